@@ -4,11 +4,11 @@
 //! transfer that both of its accounts earn interest.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::{Ids, Random, account, account_id, transfers};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAct, AgreementCommand, AgreementOrder};
+use fen_benches::{IdScheme, Random, account, account_id, transfers};
+use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::{
-    Account, Behaviour, Book, BusinessDate, Command, EVENTS_MAX, Prefetch, Reply, Stamp, Transfer,
+    Account, Behaviour, Book, BusinessDate, Command, EVENTS_MAX, Prefetch, Reply, Timestamp, Transfer,
 };
 use fen_deposits::{AnnualRate, DepositTerms};
 use fen_terms::Day;
@@ -19,7 +19,7 @@ fn book_of(accounts: u64) -> (Book, u64) {
     let all: Vec<Account> = (0..accounts).map(account).collect();
     for batch in all.chunks(EVENTS_MAX) {
         clock += batch.len() as u64;
-        book.apply(&Command::CreateAccounts(batch), Stamp::new(clock), &Prefetch::nothing());
+        book.apply(&Command::CreateAccounts(batch), Timestamp::new(clock), &Prefetch::nothing());
     }
     (book, clock)
 }
@@ -28,7 +28,7 @@ fn apply(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("apply");
     group.throughput(Throughput::Elements(EVENTS_MAX as u64)).sample_size(50);
     for accounts in [10_000u64, 1_000_000, 10_000_000] {
-        for ids in [Ids::Time, Ids::Random] {
+        for ids in [IdScheme::Time, IdScheme::Random] {
             let (mut book, mut clock) = book_of(accounts);
             let mut random = Random::new(7);
             let mut next_id = 1u128;
@@ -49,7 +49,7 @@ fn apply(criterion: &mut Criterion) {
 }
 
 /// All accounts earn from the first day on.
-fn earn(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
+fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     let product = DepositProduct {
         id: 201,
         ledger: account(0).ledger,
@@ -57,22 +57,22 @@ fn earn(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
         charges: Charges::default(),
         dormant_after: 0,
     };
-    let mut agree = |command: AgreementCommand| {
+    let mut apply_agreement = |command: AgreementCommand| {
         let body = command.encode();
         let command = Command::Agreements(&body);
         clock += command.stamp_count() as u64;
-        book.apply(&command, Stamp::new(clock), &Prefetch::nothing());
+        book.apply(&command, Timestamp::new(clock), &Prefetch::nothing());
     };
-    agree(AgreementCommand::PutProduct(Box::new(product)));
+    apply_agreement(AgreementCommand::PutProduct(Box::new(product)));
     let first = BusinessDate::new(Day::from_ymd(2026, 1, 1).expect("a day").number());
     let order = |number: &u64| AgreementOrder {
         account_id: account_id(*number),
         effective_on: first,
-        act: AgreementAct::OpenDeposit { product_id: 201, renews: false },
+        act: AgreementAction::OpenDeposit { product_id: 201, renews: false },
     };
     let numbers: Vec<u64> = (0..accounts).collect();
-    for part in numbers.chunks(AGREEMENT_ORDERS_MAX) {
-        agree(AgreementCommand::Orders(part.iter().map(order).collect()));
+    for chunk in numbers.chunks(AGREEMENT_ORDERS_MAX) {
+        apply_agreement(AgreementCommand::Orders(chunk.iter().map(order).collect()));
     }
     clock
 }
@@ -84,14 +84,14 @@ fn earning(criterion: &mut Criterion) {
         for earns in [false, true] {
             let (mut book, mut clock) = book_of(accounts);
             book.behave(Behaviour::NEWEST);
-            clock = earn(&mut book, clock, if earns { accounts } else { 1 });
+            clock = open_deposits(&mut book, clock, if earns { accounts } else { 1 });
             let (mut random, mut next_id) = (Random::new(7), 1u128);
             let name = BenchmarkId::new(if earns { "both earn" } else { "plain" }, accounts);
             group.bench_function(name, |bencher| {
                 bencher.iter_batched(
                     || {
                         next_id += EVENTS_MAX as u128;
-                        transfers(&mut random, next_id, EVENTS_MAX, accounts, Ids::Time)
+                        transfers(&mut random, next_id, EVENTS_MAX, accounts, IdScheme::Time)
                     },
                     |batch| clock = post(&mut book, &batch, clock),
                     criterion::BatchSize::LargeInput,
@@ -104,7 +104,7 @@ fn earning(criterion: &mut Criterion) {
 
 fn post(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     let clock = clock + batch.len() as u64;
-    let reply = book.apply(&Command::CreateTransfers(batch), Stamp::new(clock), &Prefetch::nothing());
+    let reply = book.apply(&Command::CreateTransfers(batch), Timestamp::new(clock), &Prefetch::nothing());
     assert!(matches!(reply, Reply::Transfers(_)));
     let full: Vec<u32> = book.tail().full_chunks().map(|chunk| chunk.number).collect();
     for number in full {

@@ -13,32 +13,32 @@ use std::time::{Duration, Instant};
 /// April's days, as days counted from the first of March.
 const APRIL: std::ops::RangeInclusive<u64> = 31..=60;
 
-fn lent(loans: u64) -> Bank {
+fn bank_with_loans(loans: u64) -> Bank {
     let mut bank = Bank::new(true);
     bank.lend_in_march(loans);
     bank
 }
 
 fn day_end(criterion: &mut Criterion) {
-    let given = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
-    let loans: u64 = given.unwrap_or(1_000_000);
-    let before = resident().now;
-    let (mut bank, mut next) = (lent(loans), *APRIL.start());
-    println!("{loans} borrowers lent to, {} bytes each", (resident().now - before) / loans);
-    let mut one = || {
+    let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
+    let loans: u64 = configured.unwrap_or(1_000_000);
+    let before = resident().current;
+    let (mut bank, mut next) = (bank_with_loans(loans), *APRIL.start());
+    println!("{loans} borrowers lent to, {} bytes each", (resident().current - before) / loans);
+    let mut close_one_day = || {
         if !APRIL.contains(&next) {
-            (bank, next) = (lent(loans), *APRIL.start());
+            (bank, next) = (bank_with_loans(loans), *APRIL.start());
         }
-        let began = Instant::now();
+        let start = Instant::now();
         bank.close(date(next));
         next += 1;
-        began.elapsed()
+        start.elapsed()
     };
     let mut group = criterion.benchmark_group("day_end");
     group.sampling_mode(SamplingMode::Flat).sample_size(20).throughput(Throughput::Elements(loans));
     group.warm_up_time(Duration::from_millis(1)).measurement_time(Duration::from_millis(1));
     group.bench_function(format!("a day of {loans} loans"), |bencher| {
-        bencher.iter_custom(|rounds| (0..rounds).map(|_| one()).sum::<Duration>());
+        bencher.iter_custom(|rounds| (0..rounds).map(|_| close_one_day()).sum::<Duration>());
     });
     group.finish();
 }

@@ -12,24 +12,24 @@ const LOANS: u64 = 1_000_000;
 fn disburse(criterion: &mut Criterion) {
     let mut bank = Bank::new(false);
     let mut next = 0;
-    let mut one = |is_timed: bool| {
+    let mut disburse_batch = |is_timed: bool| {
         let numbers = next..next + ORDERS;
         next = numbers.end;
         if is_timed {
             bank.open(numbers.clone());
         }
         let body = bank.disbursement(numbers, date(0));
-        let began = Instant::now();
-        bank.granted(&body);
-        began.elapsed()
+        let start = Instant::now();
+        bank.execute_all(&body);
+        start.elapsed()
     };
     for _ in 0..LOANS / ORDERS {
-        one(true);
+        disburse_batch(true);
     }
     let mut group = criterion.benchmark_group("disburse");
     group.throughput(Throughput::Elements(ORDERS)).sample_size(20);
     group.bench_function(format!("beside-{LOANS}"), |bencher| {
-        bencher.iter_custom(|rounds| (0..rounds).map(|_| one(true)).sum::<Duration>());
+        bencher.iter_custom(|rounds| (0..rounds).map(|_| disburse_batch(true)).sum::<Duration>());
     });
     group.finish();
 }

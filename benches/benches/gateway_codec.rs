@@ -5,9 +5,9 @@
 
 use bytes::Bytes;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_api::{answers, records, wire};
-use fen_benches::{Ids, Random, transfers};
-use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Stamp, Transfer};
+use fen_api::{replies, records, wire};
+use fen_benches::{IdScheme, Random, transfers};
+use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Transfer};
 use prost::Message;
 
 /// The request that carries them as messages, encoded.
@@ -35,7 +35,7 @@ fn read_packed(request: Bytes) -> Vec<Transfer> {
 fn gateway_codec(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("gateway_codec");
     for count in [1, EVENTS_MAX] {
-        let batch = transfers(&mut Random::new(7), 1, count, 10_000, Ids::Time);
+        let batch = transfers(&mut Random::new(7), 1, count, 10_000, IdScheme::Time);
         group.throughput(Throughput::Elements(count as u64));
         group.bench_function(BenchmarkId::new("packed, written", count), |bencher| {
             bencher.iter(|| packed(&batch));
@@ -51,12 +51,12 @@ fn gateway_codec(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::new("messages, read", count), |bencher| {
             bencher.iter(|| read_typed(&request));
         });
-        let outcome = |at| Outcome { timestamp: Stamp::new(at), status: CreateTransferStatus::Created };
+        let outcome = |at| Outcome { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created };
         let reply = Reply::Transfers((1..=count as u64).map(outcome).collect());
         group.bench_function(BenchmarkId::new("answers, packed", count), |bencher| {
-            bencher.iter(|| answers::pack(&reply));
+            bencher.iter(|| replies::pack(&reply));
         });
-        let results = answers::pack(&reply);
+        let results = replies::pack(&reply);
         group.bench_function(BenchmarkId::new("answers, as messages", count), |bencher| {
             bencher.iter(|| {
                 let results = records::unpack_results(&results).expect("whole results");

@@ -4,7 +4,7 @@
 //! time lie behind all that is there; random ones have to be looked for.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::{Ids, Random, transfers};
+use fen_benches::{IdScheme, Random, transfers};
 use fen_book::{EVENTS_MAX, RecordNumber, TransferId};
 
 const CHUNKS: usize = 40;
@@ -13,9 +13,9 @@ const ACCOUNTS: u64 = 10_000;
 fn id_index(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("id_index");
     group.sample_size(30);
-    for ids in [Ids::Time, Ids::Random] {
-        let place = fen_benches::place(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::journal(place.path(), CHUNKS, ACCOUNTS, ids);
+    for ids in [IdScheme::Time, IdScheme::Random] {
+        let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
+        let journal = fen_benches::journal(dir.path(), CHUNKS, ACCOUNTS, ids);
         let first = 1u128 << 40;
         let batch = transfers(&mut Random::new(99), first, EVENTS_MAX, ACCOUNTS, ids);
         let absent: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();

@@ -10,36 +10,36 @@ use std::time::{Duration, Instant};
 const LOANS: u64 = 976 * ORDERS;
 
 /// Rounds over all loans until the shortest of them are nearly paid back.
-const ROUNDS: u64 = 4;
+const PASSES: u64 = 4;
 
 fn bank() -> Bank {
     let mut bank = Bank::new(false);
     bank.open(0..LOANS);
     for first in (0..LOANS / ORDERS).map(|command| command * ORDERS) {
         let body = bank.disbursement(first..first + ORDERS, date(0));
-        bank.granted(&body);
+        bank.execute_all(&body);
     }
     bank.close(date(30));
     bank
 }
 
 fn repay(criterion: &mut Criterion) {
-    let (mut lender, mut taken) = (bank(), 0);
-    let mut one = || {
-        if taken == LOANS * ROUNDS {
-            (lender, taken) = (bank(), 0);
+    let (mut lender, mut sent) = (bank(), 0);
+    let mut run_command = || {
+        if sent == LOANS * PASSES {
+            (lender, sent) = (bank(), 0);
         }
-        let first = taken % LOANS;
-        taken += ORDERS;
+        let first = sent % LOANS;
+        sent += ORDERS;
         let body = lender.repayment(first..first + ORDERS, date(31));
-        let began = Instant::now();
-        lender.granted(&body);
-        began.elapsed()
+        let started = Instant::now();
+        lender.execute_all(&body);
+        started.elapsed()
     };
     let mut group = criterion.benchmark_group("repay");
     group.throughput(Throughput::Elements(ORDERS)).sample_size(20);
     group.bench_function(format!("over-{LOANS}"), |bencher| {
-        bencher.iter_custom(|rounds| (0..rounds).map(|_| one()).sum::<Duration>());
+        bencher.iter_custom(|rounds| (0..rounds).map(|_| run_command()).sum::<Duration>());
     });
     group.finish();
 }

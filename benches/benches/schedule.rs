@@ -44,11 +44,11 @@ fn loan(k: u32) -> (Money, Day) {
 }
 
 /// Bench after bench reckons the next loan.
-fn each(mut of: impl FnMut(u32)) -> impl FnMut() {
+fn cycle_loans(mut calculate: impl FnMut(u32)) -> impl FnMut() {
     let mut k = 0;
     move || {
         k = (k + 1) % 100_000;
-        of(k);
+        calculate(k);
     }
 }
 
@@ -64,23 +64,23 @@ fn schedules(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("schedule");
     group.throughput(Throughput::Elements(1)).sample_size(20);
     for (name, terms) in products {
-        let at = |k| {
+        let terms_of_loan = |k| {
             let (principal, disbursed_on) = loan(k);
             Terms { principal, disbursed_on, ..terms.clone() }
         };
         let plain = Plain::of(&terms).expect("these terms have a plain way");
         let mut rows = [Instalment::EMPTY; 96];
         group.bench_function(BenchmarkId::new("plain", name), |bencher| {
-            bencher.iter(each(|k| {
+            bencher.iter(cycle_loans(|k| {
                 let (principal, day) = loan(k);
                 black_box(plain.rows(principal, day, &mut rows)).expect("a schedule");
             }));
         });
         group.bench_function(BenchmarkId::new("either", name), |bencher| {
-            bencher.iter(each(|k| drop(black_box(schedule(&at(k)).expect("a schedule")))));
+            bencher.iter(cycle_loans(|k| drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")))));
         });
         group.bench_function(BenchmarkId::new("exact", name), |bencher| {
-            bencher.iter(each(|k| drop(black_box(exact_schedule(&at(k)).expect("a schedule")))));
+            bencher.iter(cycle_loans(|k| drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")))));
         });
     }
     group.finish();

@@ -4,7 +4,7 @@
 //! and the run of ids. One thread. The bytes at rest are printed first.
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::{FullChunk, Ids, full_chunks};
+use fen_benches::{FullChunk, IdScheme, full_chunks};
 use fen_book::CHUNK_RECORDS;
 use fen_store::disk::RealDisk;
 use fen_store::journal::Journal;
@@ -16,7 +16,7 @@ fn seal(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("seal");
     group.throughput(Throughput::Elements(CHUNK_RECORDS as u64)).sample_size(20);
     for accounts in [10_000u64, 1_000_000] {
-        for ids in [Ids::Time, Ids::Random] {
+        for ids in [IdScheme::Time, IdScheme::Random] {
             let FullChunk { chunk, account_ids } = full_chunks(1, accounts, ids).remove(0);
             let bytes = encode(&chunk, &account_ids).len();
             println!("{accounts} accounts, {} ids: {} bytes a transfer", ids.name(), bytes / CHUNK_RECORDS);
@@ -27,16 +27,16 @@ fn seal(criterion: &mut Criterion) {
                 },
             );
             group.bench_function(BenchmarkId::new(format!("seal {}-ids", ids.name()), accounts), |bencher| {
-                let empty = || {
-                    let place = fen_benches::place(env!("CARGO_TARGET_TMPDIR"));
-                    let disk = Arc::new(RealDisk::open(place.path()).expect("the directory is free"));
-                    (Journal::open(disk, Path::new("journal")).expect("a new journal"), place)
+                let new_journal = || {
+                    let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
+                    let disk = Arc::new(RealDisk::open(dir.path()).expect("the directory is free"));
+                    (Journal::open(disk, Path::new("journal")).expect("a new journal"), dir)
                 };
                 bencher.iter_batched(
-                    empty,
-                    |(journal, place)| {
+                    new_journal,
+                    |(journal, dir)| {
                         journal.seal(&chunk, &account_ids).expect("sealed");
-                        (journal, place)
+                        (journal, dir)
                     },
                     BatchSize::PerIteration,
                 );

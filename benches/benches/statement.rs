@@ -4,7 +4,7 @@
 //! 10 and 100, newest first, with and without the balances after each.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::Ids;
+use fen_benches::IdScheme;
 use fen_book::{AccountFilter, AccountSlot};
 
 const CHUNKS: usize = 20;
@@ -13,8 +13,8 @@ fn statement(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("statement");
     group.sample_size(20);
     for accounts in [10_000u64, 100_000] {
-        let place = fen_benches::place(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::journal(place.path(), CHUNKS, accounts, Ids::Time);
+        let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
+        let journal = fen_benches::journal(dir.path(), CHUNKS, accounts, IdScheme::Time);
         // Both have entries in the newest chunk with all but certainty; the walk begins in the one that has.
         let slot = AccountSlot::new(5);
         let newest = (0..journal.chunks()).rev().find(|number| {

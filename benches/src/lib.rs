@@ -2,15 +2,15 @@
 
 pub mod loans;
 
-use fen_book::{Account, AccountId, Book, Chunk, Command, EVENTS_MAX, Prefetch, Stamp, Transfer, TransferId};
-use fen_loadgen::workload::{GeneratedTransfer, Hot};
+use fen_book::{Account, AccountId, Book, Chunk, Command, EVENTS_MAX, Prefetch, Timestamp, Transfer, TransferId};
+use fen_loadgen::workload::{GeneratedTransfer, AccountDistribution};
 use fen_store::disk::RealDisk;
 use fen_store::journal::Journal;
 use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-pub use fen_loadgen::workload::{Ids, Random, account, account_id};
+pub use fen_loadgen::workload::{IdScheme, Random, account, account_id};
 
 /// `count` transfers of 1 to 10,000 minor units between evenly drawn accounts.
 pub fn transfers(
@@ -18,16 +18,16 @@ pub fn transfers(
     first_id: u128,
     count: usize,
     accounts: u64,
-    ids: Ids,
+    ids: IdScheme,
 ) -> Vec<Transfer> {
     (0..count as u128)
         .map(|n| {
-            let order = GeneratedTransfer::draw(random, Hot::Uniform, accounts);
+            let generated = GeneratedTransfer::generate(random, AccountDistribution::Uniform, accounts);
             let id = match ids {
-                Ids::Time => first_id + n,
-                Ids::Random => (u128::from(random.draw()) << 64) | u128::from(random.draw()),
+                IdScheme::Time => first_id + n,
+                IdScheme::Random => (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64()),
             };
-            order.transfer(TransferId::new(id), TransferId::ZERO)
+            generated.transfer(TransferId::new(id), TransferId::ZERO)
         })
         .collect()
 }
@@ -41,12 +41,12 @@ pub struct FullChunk {
 }
 
 /// The first `count` chunks of a book that posts transfers between evenly drawn accounts.
-pub fn full_chunks(count: usize, accounts: u64, ids: Ids) -> Vec<FullChunk> {
+pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk> {
     let mut book = Book::new();
     let mut clock = 1_000_000_000u64;
     let mut post = |book: &mut Book, command: &Command<'_>| {
         clock += command.event_count() as u64;
-        book.apply(command, Stamp::new(clock), &Prefetch::nothing());
+        book.apply(command, Timestamp::new(clock), &Prefetch::nothing());
     };
     let numbers: Vec<u64> = (0..accounts).collect();
     for batch in numbers.chunks(EVENTS_MAX) {
@@ -54,8 +54,8 @@ pub fn full_chunks(count: usize, accounts: u64, ids: Ids) -> Vec<FullChunk> {
         post(&mut book, &Command::CreateAccounts(&batch));
     }
     let mut random = Random::new(7);
-    let (mut all, mut next_id) = (Vec::new(), 1u128);
-    while all.len() < count {
+    let (mut chunks, mut next_id) = (Vec::new(), 1u128);
+    while chunks.len() < count {
         let batch = transfers(&mut random, next_id, EVENTS_MAX, accounts, ids);
         next_id += EVENTS_MAX as u128;
         post(&mut book, &Command::CreateTransfers(&batch));
@@ -63,14 +63,14 @@ pub fn full_chunks(count: usize, accounts: u64, ids: Ids) -> Vec<FullChunk> {
         for chunk in full {
             let account_ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id).collect();
             book.forget_chunk(chunk.number);
-            all.push(FullChunk { chunk, account_ids });
+            chunks.push(FullChunk { chunk, account_ids });
         }
     }
-    all
+    chunks
 }
 
 /// A journal of the first `count` chunks, on the disk under `directory`.
-pub fn journal(directory: &Path, count: usize, accounts: u64, ids: Ids) -> Journal {
+pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> Journal {
     let disk = Arc::new(RealDisk::open(directory).expect("the directory is free"));
     let journal = Journal::open(disk, Path::new("journal")).expect("a new journal");
     for full in full_chunks(count, accounts, ids) {
@@ -81,7 +81,7 @@ pub fn journal(directory: &Path, count: usize, accounts: u64, ids: Ids) -> Journ
 }
 
 /// A directory on the disk that holds the build; it goes when the bench ends.
-pub fn place(parent: &str) -> TempDir {
+pub fn temp_dir(parent: &str) -> TempDir {
     tempfile::Builder::new()
         .prefix("fen-bench-")
         .tempdir_in(parent)

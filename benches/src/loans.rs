@@ -6,13 +6,13 @@
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, CreateTransferStatus,
-    EVENTS_MAX, LedgerCode, Prefetch, Reply, Stamp, Transfer, TransferId,
+    EVENTS_MAX, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use std::ops::Range;
@@ -21,7 +21,7 @@ use std::ops::Range;
 pub const ORDERS: u64 = 1_024;
 
 /// One borrower in so many has spent what was lent when it falls due.
-const POOR_ONE_IN: u64 = 100;
+const DEFAULTER_ONE_IN: u64 = 100;
 
 const YUAN: LedgerCode = LedgerCode::new(156);
 const DEPOSIT: Code = Code::new(2);
@@ -33,13 +33,13 @@ pub struct Bank {
     /// Its books.
     pub book: Book,
     clock: u64,
-    orders: u128,
+    last_id: u128,
 }
 
 /// A day, counted from the first of March 2026.
-pub fn date(of_march: u64) -> BusinessDate {
+pub fn date(days_after_march_1: u64) -> BusinessDate {
     let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
-    let day = first.plus_days(i64::try_from(of_march).expect("a few days")).expect("a day of that year");
+    let day = first.plus_days(i64::try_from(days_after_march_1).expect("a few days")).expect("a day of that year");
     BusinessDate::new(day.number())
 }
 
@@ -47,44 +47,44 @@ fn customer(number: u64) -> u128 {
     u128::from((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 1) << 64
 }
 
-fn drawn(number: u64, below: u64) -> u64 {
-    (number + 1).wrapping_mul(0xd1b5_4a32_d192_ed03).rotate_left(29) % below
+fn pseudo_random(number: u64, bound: u64) -> u64 {
+    (number + 1).wrapping_mul(0xd1b5_4a32_d192_ed03).rotate_left(29) % bound
 }
 
 fn principal(number: u64) -> u64 {
-    100_000 + drawn(number, 2_900_001)
+    100_000 + pseudo_random(number, 2_900_001)
 }
 
 fn periods(number: u64) -> u16 {
-    [5, 10, 20][usize::try_from(drawn(number ^ 0xff, 3)).expect("one of three")]
+    [5, 10, 20][usize::try_from(pseudo_random(number ^ 0xff, 3)).expect("one of three")]
 }
 
 impl Bank {
     /// A bank with one product, whose instalments day-end collects or borrowers pay by themselves.
-    pub fn new(collects: bool) -> Self {
-        let mut bank = Self { book: Book::new(), clock: 1_000_000_000, orders: 0 };
+    pub fn new(auto_debit: bool) -> Self {
+        let mut bank = Self { book: Book::new(), clock: 1_000_000_000, last_id: 0 };
         let shop = Account { id: SHOP, ledger: YUAN, code: DEPOSIT, ..Account::default() };
         bank.apply(&Command::CreateAccounts(&[shop]));
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualPrincipal),
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         };
         let penalty_multiple = Percent::new(3, 2);
         let product =
-            Product { id: PRODUCT, ledger: YUAN, terms, penalty_multiple, collects, ..Product::default() };
-        let LoanReply::Product(told) = bank.loans(&LoanCommand::PutProduct(Box::new(product)).encode())
+            Product { id: PRODUCT, ledger: YUAN, terms, penalty_multiple, collects: auto_debit, ..Product::default() };
+        let LoanReply::Product(outcome) = bank.loans(&LoanCommand::PutProduct(Box::new(product)).encode())
         else {
             panic!("a product is answered as one")
         };
-        assert_eq!(told.status, ProductStatus::Created);
+        assert_eq!(outcome.status, ProductStatus::Created);
         bank
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.clock += command.stamp_count() as u64;
-        let reply = self.book.apply(command, Stamp::new(self.clock), &Prefetch::nothing());
+        let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing());
         let full: Vec<u32> = self.book.tail().full_chunks().map(|chunk| chunk.number).collect();
         for number in full {
             self.book.forget_chunk(number);
@@ -101,7 +101,7 @@ impl Bank {
     }
 
     /// Carries out loan orders, all of which must be granted.
-    pub fn granted(&mut self, body: &[u8]) {
+    pub fn execute_all(&mut self, body: &[u8]) {
         let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("orders are answered as such") };
         assert!(outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created), "all are granted");
     }
@@ -125,29 +125,29 @@ impl Bank {
     fn command(
         &mut self,
         numbers: impl Iterator<Item = u64>,
-        on: BusinessDate,
-        act: impl Fn(u64) -> LoanAct,
+        effective_date: BusinessDate,
+        action: impl Fn(u64) -> LoanAction,
     ) -> Vec<u8> {
-        let orders = numbers.map(|number| {
-            self.orders += 1;
-            let (id, loan_id) = (self.orders, customer(number) | 2);
-            LoanOrder { id, loan_id, effective_on: on, act: act(number) }
+        let last_id = numbers.map(|number| {
+            self.last_id += 1;
+            let (id, loan_id) = (self.last_id, customer(number) | 2);
+            LoanOrder { id, loan_id, effective_on: effective_date, act: action(number) }
         });
-        LoanCommand::Orders(orders.collect()).encode()
+        LoanCommand::Orders(last_id.collect()).encode()
     }
 
     /// Loans paid out.
-    pub fn disbursement(&mut self, numbers: impl Iterator<Item = u64>, on: BusinessDate) -> Vec<u8> {
-        self.command(numbers, on, |number| {
-            let rate = Percent::new(2 + drawn(number ^ 0xffff, 4), 100).expect("hundredths of a per cent");
-            LoanAct::Disburse(Box::new(Opening {
+    pub fn disbursement(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
+        self.command(numbers, effective_date, |number| {
+            let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100).expect("hundredths of a per cent");
+            LoanAction::Disburse(Box::new(Opening {
                 product_id: PRODUCT,
                 account_id: AccountId::new(customer(number) | 1),
                 amount: Amount::new(u128::from(principal(number))),
-                terms: StatedTerms {
+                terms: SpecifiedTerms {
                     periods: Some(periods(number)),
                     rate: Some(Rate::daily(rate)),
-                    ..StatedTerms::default()
+                    ..SpecifiedTerms::default()
                 },
                 ..Opening::default()
             }))
@@ -155,8 +155,8 @@ impl Bank {
     }
 
     /// A part of the principal and some interest paid back.
-    pub fn repayment(&mut self, numbers: impl Iterator<Item = u64>, on: BusinessDate) -> Vec<u8> {
-        self.command(numbers, on, |number| LoanAct::Repay {
+    pub fn repayment(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
+        self.command(numbers, effective_date, |number| LoanAction::Repay {
             account_id: AccountId::ZERO,
             amount: Amount::new(u128::from(principal(number) / u64::from(periods(number)))),
             in_advance: None,
@@ -166,10 +166,10 @@ impl Bank {
     /// Those who are poor spend all they were lent.
     pub fn spend(&mut self, numbers: impl Iterator<Item = u64>) {
         let mut spent = Vec::new();
-        for number in numbers.filter(|number| number % POOR_ONE_IN == 7) {
-            self.orders += 1;
+        for number in numbers.filter(|number| number % DEFAULTER_ONE_IN == 7) {
+            self.last_id += 1;
             spent.push(Transfer {
-                id: TransferId::new(self.orders),
+                id: TransferId::new(self.last_id),
                 debit_account_id: AccountId::new(customer(number) | 1),
                 credit_account_id: SHOP,
                 amount: Amount::new(u128::from(principal(number))),
@@ -212,11 +212,11 @@ impl Bank {
                 self.close(date(day - 1));
             }
             let mut numbers = (day..borrowers).step_by(30).peekable();
-            let most = usize::try_from(ORDERS).expect("a command's orders are few");
+            let batch_size = usize::try_from(ORDERS).expect("a command's orders are few");
             while numbers.peek().is_some() {
-                let batch: Vec<u64> = numbers.by_ref().take(most).collect();
+                let batch: Vec<u64> = numbers.by_ref().take(batch_size).collect();
                 let body = self.disbursement(batch.iter().copied(), date(day));
-                self.granted(&body);
+                self.execute_all(&body);
                 self.spend(batch.into_iter());
             }
         }

@@ -10,7 +10,7 @@
 use crate::config::Config;
 use fen_access::Principal;
 use fen_access::principal::PrincipalKind;
-use fen_net::{Authority, NODES_NAME, NetFault, NodeId, certificate_ends, node_name};
+use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, certificate_expiry, node_name};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::IpAddr;
@@ -26,7 +26,7 @@ const PRINCIPAL_DAYS_MAX: u16 = 825;
 
 /// Why nothing was issued or revoked.
 #[derive(Debug, Error)]
-pub enum CertificateFault {
+pub enum CertificateError {
     /// A file cannot be read or written.
     #[error("{path}: {source}")]
     File {
@@ -37,75 +37,75 @@ pub enum CertificateFault {
     },
     /// What the authority says.
     #[error(transparent)]
-    Authority(#[from] NetFault),
+    Authority(#[from] NetError),
     /// What was asked for cannot be done; the words say why.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> CertificateFault {
+fn file_error(path: &Path) -> impl FnOnce(io::Error) -> CertificateError {
     let path = path.display().to_string();
-    move |source| CertificateFault::File { path, source }
+    move |source| CertificateError::File { path, source }
 }
 
 /// See the module.
-pub struct AuthorityFolder {
-    folder: PathBuf,
-    authority: Authority,
+pub struct CaDirectory {
+    dir: PathBuf,
+    authority: CertificateAuthority,
     /// Whether it was drawn just now.
     pub is_new: bool,
 }
 
-impl AuthorityFolder {
+impl CaDirectory {
     /// The authority in a folder; where there is none a new one is drawn.
     ///
     /// # Errors
     /// The folder cannot be read or written, or holds half of an authority.
-    pub fn open_or_create(folder: &Path) -> Result<Self, CertificateFault> {
-        let (certificate, key) = (folder.join("authority.pem"), folder.join("authority.key"));
+    pub fn open_or_create(dir: &Path) -> Result<Self, CertificateError> {
+        let (certificate, key) = (dir.join("authority.pem"), dir.join("authority.key"));
         if certificate.exists() || key.exists() {
-            return Self::open(folder);
+            return Self::open(dir);
         }
-        fs::create_dir_all(folder).map_err(at(folder))?;
-        let authority = Authority::create()?;
-        write_private(&key, authority.key()).map_err(at(&key))?;
-        write_private(&certificate, authority.certificate()).map_err(at(&certificate))?;
-        Ok(Self { folder: folder.to_path_buf(), authority, is_new: true })
+        fs::create_dir_all(dir).map_err(file_error(dir))?;
+        let authority = CertificateAuthority::create()?;
+        write_private(&key, authority.key()).map_err(file_error(&key))?;
+        write_private(&certificate, authority.certificate()).map_err(file_error(&certificate))?;
+        Ok(Self { dir: dir.to_path_buf(), authority, is_new: true })
     }
 
     /// The authority in a folder.
     ///
     /// # Errors
     /// There is none, or it cannot be read.
-    pub fn open(folder: &Path) -> Result<Self, CertificateFault> {
+    pub fn open(dir: &Path) -> Result<Self, CertificateError> {
         let read = |name: &str| {
-            let path = folder.join(name);
-            fs::read_to_string(&path).map_err(at(&path))
+            let path = dir.join(name);
+            fs::read_to_string(&path).map_err(file_error(&path))
         };
-        let authority = Authority::load(&read("authority.pem")?, &read("authority.key")?)?;
-        Ok(Self { folder: folder.to_path_buf(), authority, is_new: false })
+        let authority = CertificateAuthority::load(&read("authority.pem")?, &read("authority.key")?)?;
+        Ok(Self { dir: dir.to_path_buf(), authority, is_new: false })
     }
 
     /// Writes a node's certificate, its key and what it trusts to the files that its configuration names.
     ///
     /// # Errors
     /// The configuration names no files, or they cannot be written.
-    pub fn issue_node(&self, config: &Config, days: u16) -> Result<(), CertificateFault> {
+    pub fn issue_node(&self, config: &Config, days: u16) -> Result<(), CertificateError> {
         let security = &config.security;
         let (Some(authority), Some(certificate), Some(key)) =
             (&security.authority, &security.certificate, &security.key)
         else {
-            return Err(CertificateFault::Refused(format!(
+            return Err(CertificateError::Rejected(format!(
                 "node {} speaks plaintext: name authority, certificate and key under [security] in its configuration",
                 config.node
             )));
         };
-        let (text, text_of_key) = self.authority.issue_for(&names_of(config), days)?;
-        write_private(key, &text_of_key).map_err(at(key))?;
-        write_private(certificate, &text).map_err(at(certificate))?;
-        self.trust(authority)?;
-        if let Some(revoked) = &security.revoked {
-            write_private(revoked, &self.revoked()?).map_err(at(revoked))?;
+        let (certificate_pem, key_pem) = self.authority.issue_for(&node_certificate_names(config), days)?;
+        write_private(key, &key_pem).map_err(file_error(key))?;
+        write_private(certificate, &certificate_pem).map_err(file_error(certificate))?;
+        self.write_trust_anchor(authority)?;
+        if let Some(read_crl) = &security.revoked {
+            write_private(read_crl, &self.read_crl()?).map_err(file_error(read_crl))?;
         }
         Ok(())
     }
@@ -119,18 +119,18 @@ impl AuthorityFolder {
         &self,
         node: u64,
         hosts: &[String],
-        folder: &Path,
+        dir: &Path,
         days: u16,
-    ) -> Result<PathBuf, CertificateFault> {
-        fs::create_dir_all(folder).map_err(at(folder))?;
-        let own = [node_name(NodeId(node)), NODES_NAME.to_owned()];
-        let names: Vec<String> = own.into_iter().chain(hosts.iter().cloned()).collect();
+    ) -> Result<PathBuf, CertificateError> {
+        fs::create_dir_all(dir).map_err(file_error(dir))?;
+        let node_names = [node_name(NodeId(node)), NODES_NAME.to_owned()];
+        let names: Vec<String> = node_names.into_iter().chain(hosts.iter().cloned()).collect();
         let (text, key) = self.authority.issue_for(&names, days)?;
-        let certificate = folder.join(format!("node-{node}.pem"));
+        let certificate = dir.join(format!("node-{node}.pem"));
         for (path, text) in [(certificate.with_extension("key"), &key), (certificate.clone(), &text)] {
-            write_private(&path, text).map_err(at(&path))?;
+            write_private(&path, text).map_err(file_error(&path))?;
         }
-        self.trust(&folder.join("authority.pem"))?;
+        self.write_trust_anchor(&dir.join("authority.pem"))?;
         Ok(certificate)
     }
 
@@ -138,20 +138,20 @@ impl AuthorityFolder {
     ///
     /// # Errors
     /// The name cannot stand in a certificate, or the folder cannot be written.
-    pub fn issue_client(&self, name: &str, folder: &Path, days: u16) -> Result<(), CertificateFault> {
-        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
-        if name.is_empty() || name.len() > 60 || !name.chars().all(is_plain) {
+    pub fn issue_client(&self, name: &str, dir: &Path, days: u16) -> Result<(), CertificateError> {
+        let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
+        if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
             let reason = format!("'{name}': a client's name has up to 60 letters, digits and '-'");
-            return Err(CertificateFault::Refused(reason));
+            return Err(CertificateError::Rejected(reason));
         }
-        fs::create_dir_all(folder).map_err(at(folder))?;
+        fs::create_dir_all(dir).map_err(file_error(dir))?;
         // A name of its own kind: no client is taken for a node.
         let (text, key) = self.authority.issue_for(&[format!("{name}.client.fen")], days)?;
         for (name, text) in [("client.key", &key), ("client.pem", &text)] {
-            let path = folder.join(name);
-            write_private(&path, text).map_err(at(&path))?;
+            let path = dir.join(name);
+            write_private(&path, text).map_err(file_error(&path))?;
         }
-        self.trust(&folder.join("authority.pem"))
+        self.write_trust_anchor(&dir.join("authority.pem"))
     }
 
     /// Writes `authority.pem` and `client.pem` to a folder, for a person or a program; `client.key` too, where there is no signing
@@ -163,77 +163,77 @@ impl AuthorityFolder {
         &self,
         principal: &Principal,
         request: Option<&str>,
-        folder: &Path,
+        dir: &Path,
         days: u16,
-    ) -> Result<(), CertificateFault> {
+    ) -> Result<(), CertificateError> {
         if principal.kind() == PrincipalKind::Node {
             let reason = format!("{principal}: nodes get their certificates by `fen cluster issue`");
-            return Err(CertificateFault::Refused(reason));
+            return Err(CertificateError::Rejected(reason));
         }
         if !(1..=PRINCIPAL_DAYS_MAX).contains(&days) {
             let reason = format!("{days} days: 1 to {PRINCIPAL_DAYS_MAX} are possible");
-            return Err(CertificateFault::Refused(reason));
+            return Err(CertificateError::Rejected(reason));
         }
-        let drawn = request.is_none().then(|| fen_access::issue::request(principal)).transpose();
-        let drawn = drawn.map_err(CertificateFault::Refused)?;
-        let asked = request.or_else(|| drawn.as_ref().map(|(_, asked)| asked.as_str())).unwrap_or_default();
-        let text = self.authority.certify(asked, (&principal.to_string(), &principal.uri()), days)?;
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(at(folder))?;
-        for (name, text) in drawn.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)]) {
-            let path = folder.join(name);
-            write_private(&path, text).map_err(at(&path))?;
+        let generated = request.is_none().then(|| fen_access::issue::request(principal)).transpose();
+        let generated = generated.map_err(CertificateError::Rejected)?;
+        let csr = request.or_else(|| generated.as_ref().map(|(_, csr)| csr.as_str())).unwrap_or_default();
+        let text = self.authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(file_error(dir))?;
+        for (name, text) in generated.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)]) {
+            let path = dir.join(name);
+            write_private(&path, text).map_err(file_error(&path))?;
         }
-        self.trust(&folder.join("authority.pem"))
+        self.write_trust_anchor(&dir.join("authority.pem"))
     }
 
     /// Puts a certificate on the list of revoked ones, and says where that is.
     ///
     /// # Errors
     /// The file is no certificate of this authority, or the list cannot be read or written.
-    pub fn revoke(&self, certificate: &Path) -> Result<PathBuf, CertificateFault> {
-        self.revoke_beside("", certificate)
+    pub fn revoke(&self, certificate: &Path) -> Result<PathBuf, CertificateError> {
+        self.revoke_and_merge("", certificate)
     }
 
     /// The same where a cluster goes by these lists: what they have of this authority goes on the new one, too.
     ///
     /// # Errors
     /// As [`Self::revoke`].
-    pub fn revoke_beside(&self, known: &str, certificate: &Path) -> Result<PathBuf, CertificateFault> {
-        let text = fs::read_to_string(certificate).map_err(at(certificate))?;
-        let list = self.authority.revoke(&format!("{}\n{known}", self.revoked()?), &text)?;
-        let path = self.folder.join("revoked.pem");
-        write_private(&path, &list).map_err(at(&path))?;
+    pub fn revoke_and_merge(&self, cluster_crls: &str, certificate: &Path) -> Result<PathBuf, CertificateError> {
+        let text = fs::read_to_string(certificate).map_err(file_error(certificate))?;
+        let crl = self.authority.revoke(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
+        let path = self.dir.join("revoked.pem");
+        write_private(&path, &crl).map_err(file_error(&path))?;
         Ok(path)
     }
 
     /// The list of revoked certificates; empty while there are none.
-    fn revoked(&self) -> Result<String, CertificateFault> {
-        let path = self.folder.join("revoked.pem");
+    fn read_crl(&self) -> Result<String, CertificateError> {
+        let path = self.dir.join("revoked.pem");
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-            read => read.map_err(at(&path)),
+            read => read.map_err(file_error(&path)),
         }
     }
 
-    fn trust(&self, path: &Path) -> Result<(), CertificateFault> {
+    fn write_trust_anchor(&self, path: &Path) -> Result<(), CertificateError> {
         // Beside the authority's own file there is nothing to write; one with several authorities keeps them.
-        let is_there =
+        let is_present =
             fs::read_to_string(path).is_ok_and(|text| text.contains(self.authority.certificate().trim()));
-        if is_there { Ok(()) } else { write_private(path, self.authority.certificate()).map_err(at(path)) }
+        if is_present { Ok(()) } else { write_private(path, self.authority.certificate()).map_err(file_error(path)) }
     }
 }
 
 /// The names in a node's certificate: as its peers and its clients know it, and where they reach it.
-fn names_of(config: &Config) -> Vec<String> {
+fn node_certificate_names(config: &Config) -> Vec<String> {
     let mut names = vec![node_name(config.node_id()), NODES_NAME.to_owned()];
     let advertised = [&config.advertise.client, &config.advertise.peer].into_iter().flatten();
     let advertised =
         advertised.filter_map(|address| address.rsplit_once(':')).map(|(host, _)| host.to_owned());
-    let listens = [config.client_address.ip(), config.peer_address.ip()];
+    let listen_addresses = [config.client_address.ip(), config.peer_address.ip()];
     // As people write the address of this machine.
-    let local = listens.iter().any(IpAddr::is_loopback).then(|| "localhost".to_owned());
-    let listens = listens.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
-    for name in advertised.chain(listens).chain(local).chain(config.clients.hosts.iter().cloned()) {
+    let local = listen_addresses.iter().any(IpAddr::is_loopback).then(|| "localhost".to_owned());
+    let listen_addresses = listen_addresses.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
+    for name in advertised.chain(listen_addresses).chain(local).chain(config.clients.hosts.iter().cloned()) {
         let name = name.trim_matches(['[', ']']).to_owned();
         if !names.contains(&name) {
             names.push(name);
@@ -243,22 +243,22 @@ fn names_of(config: &Config) -> Vec<String> {
 }
 
 /// Renews what ends soon in a folder that holds authority, nodes and a client alike, as a cluster for trying out does.
-pub(crate) fn renew_all(folder: &Path, nodes: &[Config]) -> Result<(), CertificateFault> {
+pub(crate) fn renew_all(dir: &Path, nodes: &[Config]) -> Result<(), CertificateError> {
     let now = jiff::Timestamp::now().as_second();
-    let ends_soon = |path: &Path| {
-        let ends = fs::read_to_string(path).ok().and_then(|text| certificate_ends(&text));
-        ends.is_some_and(|ends| ends - now < RENEW_DAYS * 86_400)
+    let expires_soon = |path: &Path| {
+        let expiry = fs::read_to_string(path).ok().and_then(|text| certificate_expiry(&text));
+        expiry.is_some_and(|expiry| expiry - now < RENEW_DAYS * 86_400)
     };
-    let client = folder.join("client.pem");
-    let nodes = nodes.iter().filter(|node| node.security.certificate.as_deref().is_some_and(ends_soon));
+    let client = dir.join("client.pem");
+    let nodes = nodes.iter().filter(|node| node.security.certificate.as_deref().is_some_and(expires_soon));
     let nodes: Vec<&Config> = nodes.collect();
-    if nodes.is_empty() && !ends_soon(&client) {
+    if nodes.is_empty() && !expires_soon(&client) {
         return Ok(());
     }
-    let authority = AuthorityFolder::open(folder)?;
+    let authority = CaDirectory::open(dir)?;
     nodes.into_iter().try_for_each(|node| authority.issue_node(node, fen_net::CERTIFICATE_DAYS))?;
-    if ends_soon(&client) {
-        authority.issue_client("client", folder, fen_net::CERTIFICATE_DAYS)
+    if expires_soon(&client) {
+        authority.issue_client("client", dir, fen_net::CERTIFICATE_DAYS)
     } else {
         Ok(())
     }
@@ -267,17 +267,17 @@ pub(crate) fn renew_all(folder: &Path, nodes: &[Config]) -> Result<(), Certifica
 /// Writes a file that is its owner's alone, whole or not at all.
 pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt as _;
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(".draft");
-    let draft = PathBuf::from(draft);
-    match fs::remove_file(&draft) {
+    let mut temp_path = path.as_os_str().to_owned();
+    temp_path.push(".draft");
+    let temp_path = PathBuf::from(temp_path);
+    match fs::remove_file(&temp_path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temp_path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    fs::rename(&draft, path)
+    fs::rename(&temp_path, path)
 }
 
 #[cfg(test)]
@@ -286,14 +286,14 @@ mod tests {
     use crate::local::{Hosts, Layout};
 
     #[test]
-    fn nodes_clients_and_the_revoked_come_from_one_folder() {
-        let folder = tempfile::tempdir().unwrap();
+    fn ca_directory_issues_and_revokes_certificates() {
+        let dir = tempfile::tempdir().unwrap();
         let layout = Layout { nodes: 1, port: 7001, is_plaintext: false, hosts: Hosts::Loopback };
-        let file = layout.files(&folder.path().join("nodes")).unwrap().remove(0);
+        let file = layout.files(&dir.path().join("nodes")).unwrap().remove(0);
         let mut config = Config::read(&file).unwrap();
         config.advertise.client = Some("node-1.bank.example:7001".to_owned());
-        let authority = AuthorityFolder::open_or_create(&folder.path().join("authority")).unwrap();
-        assert!(authority.is_new && !AuthorityFolder::open_or_create(&authority.folder).unwrap().is_new);
+        let authority = CaDirectory::open_or_create(&dir.path().join("authority")).unwrap();
+        assert!(authority.is_new && !CaDirectory::open_or_create(&authority.dir).unwrap().is_new);
         authority.issue_node(&config, 90).unwrap();
         let pem = config.certificates().unwrap().unwrap();
         assert_eq!(
@@ -302,35 +302,35 @@ mod tests {
         );
         assert_eq!(pem.authority, authority.authority.certificate(), "the node trusts who issued it");
         let days =
-            (certificate_ends(&pem.certificate).unwrap() - jiff::Timestamp::now().as_second()) / 86_400;
+            (certificate_expiry(&pem.certificate).unwrap() - jiff::Timestamp::now().as_second()) / 86_400;
         assert!((89..=90).contains(&days), "{days}");
 
-        let client = folder.path().join("payroll");
+        let client = dir.path().join("payroll");
         authority.issue_client("payroll", &client, 90).unwrap();
         assert!(authority.issue_client("node-1.fen", &client, 90).is_err());
         assert_eq!(fs::read_to_string(client.join("authority.pem")).unwrap(), pem.authority);
-        let list = authority.revoke(&client.join("client.pem")).unwrap();
-        config.security.revoked = Some(list);
+        let crl = authority.revoke(&client.join("client.pem")).unwrap();
+        config.security.revoked = Some(crl);
         fen_net::Credentials::new(config.pem().unwrap().unwrap()).unwrap();
-        let (clerk, chief): (Principal, Principal) = ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
-        let (_, request) = fen_access::issue::request(&chief).unwrap();
-        let out = folder.path().join("clerk-1");
-        authority.issue_principal(&clerk, Some(&request), &out, 90).unwrap();
+        let (teller, manager): (Principal, Principal) = ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
+        let (_, request) = fen_access::issue::request(&manager).unwrap();
+        let out = dir.path().join("clerk-1");
+        authority.issue_principal(&teller, Some(&request), &out, 90).unwrap();
         let issued = fs::read_to_string(out.join("client.pem")).unwrap();
         let (_, pem) = x509_parser::pem::parse_x509_pem(issued.as_bytes()).unwrap();
-        let named = Principal::of_certificate(&pem.contents).unwrap();
-        assert_eq!(named, Some(clerk.clone()), "whom the authority means, and not whom the request does");
+        let principal = Principal::from_certificate(&pem.contents).unwrap();
+        assert_eq!(principal, Some(teller.clone()), "whom the authority means, and not whom the request does");
         assert!(!out.join("client.key").exists(), "who made the request has the key");
-        authority.issue_principal(&clerk, None, &out, 90).unwrap();
+        authority.issue_principal(&teller, None, &out, 90).unwrap();
         assert!(out.join("client.key").exists());
-        let wrong = authority.issue_principal(&clerk, Some("no request"), &out, 90).unwrap_err().to_string();
-        assert!(wrong.contains("signing request"), "{wrong}");
+        let error = authority.issue_principal(&teller, Some("no request"), &out, 90).unwrap_err().to_string();
+        assert!(error.contains("signing request"), "{error}");
         assert!(
-            authority.issue_principal(&clerk, None, &out, 0).unwrap_err().to_string().contains("1 to 825")
+            authority.issue_principal(&teller, None, &out, 0).unwrap_err().to_string().contains("1 to 825")
         );
         assert!(authority.issue_principal(&"node/1".parse().unwrap(), None, &out, 90).is_err());
 
-        let of_another = folder.path().join("nodes/client.pem");
-        assert!(authority.revoke(&of_another).unwrap_err().to_string().contains("has not issued"));
+        let foreign_certificate = dir.path().join("nodes/client.pem");
+        assert!(authority.revoke(&foreign_certificate).unwrap_err().to_string().contains("has not issued"));
     }
 }

@@ -8,7 +8,7 @@ pub trait ProposalClock: Send + Sync + 'static {
     fn now(&self) -> u64;
 
     /// Whether a leap forward is meant, as where a script sets the time. A machine's clock does not leap unless it was wrong.
-    fn may_leap(&self) -> bool {
+    fn may_jump(&self) -> bool {
         false
     }
 
@@ -24,7 +24,7 @@ pub struct SystemClock;
 
 impl ProposalClock for SystemClock {
     fn now(&self) -> u64 {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
+        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX)
     }
 }

@@ -10,19 +10,19 @@
 //! one, whoever made it, opening balances, repayments, loans, and what is taken back. A linked chain counts as one. Before
 //! [`Behaviour::FIFTH`] a shard's log goes by fewer rules.
 
-mod agreed;
+mod agreements;
 
-pub(crate) use agreed::{customer, of_agreement};
+pub(crate) use agreements::{customer, agreement_operation};
 
-use agreed::{amount_of, goes_later, leaves_customer, ledger_of_agreement, lent_later, moved_at_once};
-use fen_access::check::{Eyes, Holders, Powers, Reach, Touched, all_of};
+use agreements::{receivable_amount, deferred_transfer, leaves_customer, ledger_of_agreement, contingent_loan, immediate_amount};
+use fen_access::check::{ApprovalRole, PermissionTable, EffectivePermissions, Coverage, EventAttributes, combine_results};
 use fen_access::day_sums::SumKind;
-use fen_access::{Operation, Permission, Principal, Refusal};
-use fen_book::agreement::command::{AgreementAct, AgreementOrder};
+use fen_access::{Operation, Permission, Principal, Rejection};
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::batches::{BatchFile, BatchOrder};
 use fen_book::command::kind;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{DUE, LoanAct, LoanOrder, Opening};
+use fen_book::loan::order::{DUE, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
@@ -33,10 +33,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
 /// What ends a reservation.
-const ENDS: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// A currency and a product; zero where it is not known.
-pub(crate) type Of = (u32, ProductId);
+pub(crate) type LedgerAndProduct = (u32, ProductId);
 
 /// Records wherever they lie; what is cut off is refused elsewhere.
 pub(crate) fn records<R: FromBytes + KnownLayout + Immutable>(bytes: &[u8]) -> impl Iterator<Item = R> {
@@ -46,7 +46,7 @@ pub(crate) fn records<R: FromBytes + KnownLayout + Immutable>(bytes: &[u8]) -> i
 /// What only the books know of what a command names. A gateway knows little of it.
 pub(crate) trait CommandFacts {
     /// Of which currency and product a loan event is: what it names, or its loan has.
-    fn of_loan(&self, order: &LoanOrder, named: ProductId) -> Of;
+    fn loan_ledger_and_product(&self, order: &LoanOrder, product_id: ProductId) -> LedgerAndProduct;
 
     /// What a loan event moves that leaves the amount to the books.
     fn moved_by(&self, _order: &LoanOrder) -> Amount {
@@ -74,12 +74,12 @@ pub(crate) trait CommandFacts {
     }
 
     /// Whether a customer may do more by this record than before, and not by a teller's own limits.
-    fn lifts(&self, _account: AccountId, _record: &CustomerRecord) -> bool {
+    fn relaxes_restrictions(&self, _account: AccountId, _record: &CustomerRecord) -> bool {
         false
     }
 
     /// What a person has moved today.
-    fn moved_today(&self, _who: &Principal, _ledger: u32, _kind: SumKind) -> u128 {
+    fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: SumKind) -> u128 {
         0
     }
 }
@@ -100,17 +100,17 @@ struct MovedByTransfer {
     /// What is posted of a reservation that only a shard knows, that one counts.
     is_counted: bool,
     /// It posts what the same command has reserved, and is one payment with it.
-    is_judged: bool,
+    is_already_authorised: bool,
 }
 
 /// Reservations that earlier events of a command make: no book knows them yet.
 #[derive(Default)]
-struct MadeBefore(BTreeMap<TransferId, (LedgerCode, Amount)>);
+struct EarlierReservations(BTreeMap<TransferId, (LedgerCode, Amount)>);
 
-impl MadeBefore {
+impl EarlierReservations {
     /// What the next transfer moves: of a reservation that it posts as much as it says, or all; what is released stays where it is.
     fn moved_by(&mut self, transfer: &Transfer, facts: &dyn CommandFacts) -> MovedByTransfer {
-        if !transfer.flags.intersects(ENDS) {
+        if !transfer.flags.intersects(POST_OR_VOID) {
             let reserves = transfer.flags.contains(TransferFlags::PENDING);
             if reserves {
                 self.0.insert(transfer.id, (transfer.ledger, transfer.amount));
@@ -120,28 +120,28 @@ impl MadeBefore {
                 amount: transfer.amount.get(),
                 kind: if reserves { SumKind::Reserved } else { SumKind::Paid },
                 is_counted: true,
-                is_judged: false,
+                is_already_authorised: false,
             };
         }
-        let in_books = facts.reservation(transfer.pending_id);
-        let made = self.0.get(&transfer.pending_id).filter(|_| in_books.0 == LedgerCode::default());
-        let (known, reserved) = made.copied().unwrap_or(in_books);
+        let stored = facts.reservation(transfer.pending_id);
+        let earlier = self.0.get(&transfer.pending_id).filter(|_| stored.0 == LedgerCode::default());
+        let (reserved_ledger, reserved) = earlier.copied().unwrap_or(stored);
         let posts = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let amount = if transfer.amount.is_max() { reserved } else { transfer.amount };
         MovedByTransfer {
-            ledger: if transfer.ledger == LedgerCode::default() { known } else { transfer.ledger },
+            ledger: if transfer.ledger == LedgerCode::default() { reserved_ledger } else { transfer.ledger },
             amount: if posts { amount.get() } else { 0 },
             kind: SumKind::Posted,
-            is_counted: known != LedgerCode::default(),
-            is_judged: made.is_some(),
+            is_counted: reserved_ledger != LedgerCode::default(),
+            is_already_authorised: earlier.is_some(),
         }
     }
 }
 
 /// The reservations that packed records post.
-pub(crate) fn posted_by_records(number: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
+pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
     let posts = |flags: TransferFlags| flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-    match number {
+    match record_kind {
         kind::END_CHAINS => {
             let ends = records::<ChainEnd>(bytes).filter(|end| posts(end.flags));
             ends.map(|end| end.pending_id).collect()
@@ -155,8 +155,8 @@ pub(crate) fn posted_by_records(number: u16, bytes: &[u8]) -> BTreeSet<TransferI
 }
 
 /// The same under the first rules: what ends a reservation moved nothing.
-fn amount_of_transfer(transfer: &Transfer) -> u128 {
-    if transfer.flags.intersects(ENDS) { 0 } else { transfer.amount.get() }
+fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
+    if transfer.flags.intersects(POST_OR_VOID) { 0 } else { transfer.amount.get() }
 }
 
 /// What the end of a chain of reservations moves, by its members.
@@ -164,7 +164,7 @@ fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {
         let amount = if posts { amount.get() } else { 0 };
-        MovedByTransfer { ledger, amount, kind: SumKind::Posted, is_counted: true, is_judged: false }
+        MovedByTransfer { ledger, amount, kind: SumKind::Posted, is_counted: true, is_already_authorised: false }
     };
     facts.reserved_with(end.pending_id).into_iter().map(moved).collect()
 }
@@ -174,30 +174,30 @@ fn opening_balance(opening: &AccountOpening) -> u128 {
 }
 
 /// What a loan event is, and what it names of a product and an amount.
-pub(crate) fn of_act(act: &LoanAct) -> (Operation, ProductId, Amount) {
+pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, Amount) {
     use Operation as Op;
-    let drawn = |operation, opening: &Opening| (operation, opening.product_id, opening.amount);
-    match act {
-        LoanAct::OpenLine(opening) => drawn(Op::OpenLine, opening),
-        LoanAct::Disburse(opening) => drawn(Op::Disburse, opening),
-        LoanAct::Repay { amount, .. } => (Op::Repay, 0, *amount),
-        LoanAct::Prepay { amount, .. } => (Op::Prepay, 0, *amount),
-        LoanAct::Charge { amount, .. } => (Op::Charge, 0, *amount),
-        LoanAct::Waive { forgive, .. } => (Op::Waive, 0, forgive.map_or(Amount::ZERO, |(_, amount)| amount)),
-        LoanAct::Reverse { .. } => (Op::Reverse, 0, Amount::ZERO),
-        LoanAct::Chargeback { amount, .. } => (Op::Chargeback, 0, *amount),
-        LoanAct::Refund { amount, .. } => (Op::Refund, 0, *amount),
-        LoanAct::Reschedule(_) => (Op::Reschedule, 0, Amount::ZERO),
-        LoanAct::ChargeOff => (Op::ChargeOff, 0, Amount::ZERO),
-        LoanAct::WriteOff => (Op::WriteOff, 0, Amount::ZERO),
-        LoanAct::Recover { amount, .. } => (Op::Recover, 0, *amount),
-        LoanAct::Sell { .. } => (Op::SellLoan, 0, Amount::ZERO),
+    let from_opening = |operation, opening: &Opening| (operation, opening.product_id, opening.amount);
+    match event {
+        LoanAction::OpenLine(opening) => from_opening(Op::OpenLine, opening),
+        LoanAction::Disburse(opening) => from_opening(Op::Disburse, opening),
+        LoanAction::Repay { amount, .. } => (Op::Repay, 0, *amount),
+        LoanAction::Prepay { amount, .. } => (Op::Prepay, 0, *amount),
+        LoanAction::Charge { amount, .. } => (Op::Charge, 0, *amount),
+        LoanAction::Waive { forgive, .. } => (Op::Waive, 0, forgive.map_or(Amount::ZERO, |(_, amount)| amount)),
+        LoanAction::Reverse { .. } => (Op::Reverse, 0, Amount::ZERO),
+        LoanAction::Chargeback { amount, .. } => (Op::Chargeback, 0, *amount),
+        LoanAction::Refund { amount, .. } => (Op::Refund, 0, *amount),
+        LoanAction::Reschedule(_) => (Op::Reschedule, 0, Amount::ZERO),
+        LoanAction::ChargeOff => (Op::ChargeOff, 0, Amount::ZERO),
+        LoanAction::WriteOff => (Op::WriteOff, 0, Amount::ZERO),
+        LoanAction::Recover { amount, .. } => (Op::Recover, 0, *amount),
+        LoanAction::Sell { .. } => (Op::SellLoan, 0, Amount::ZERO),
     }
 }
 
 /// The operation that packed records of a kind are.
-pub(crate) fn of_records(number: u16) -> Operation {
-    match number {
+pub(crate) fn records_operation(record_kind: u16) -> Operation {
+    match record_kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => Operation::CreateAccounts,
         kind::SET_LIMITS => Operation::SetLimits,
         kind::END_CHAINS => Operation::EndReservations,
@@ -206,21 +206,21 @@ pub(crate) fn of_records(number: u16) -> Operation {
 }
 
 /// Who makes the files of standing instructions.
-const STANDING: &str = "standing instructions";
+const STANDING_INITIATOR: &str = "standing instructions";
 
 /// Whether a file is a day's standing instructions.
 pub(crate) fn is_standing(file: &BatchFile) -> bool {
-    file.initiator == STANDING && file.submitted_by == STANDING
+    file.initiator == STANDING_INITIATOR && file.submitted_by == STANDING_INITIATOR
 }
 
 /// Whether somebody may not submit so much alone: by itself, or with what else is of its day.
-pub(crate) fn needs_second(powers: &Powers, ledger: LedgerCode, amount: u128, of_day: u128) -> bool {
-    let touched = Touched { ledger: ledger.get(), amount, of_day, ..Touched::default() };
-    matches!(powers.covers(Permission::SubmitFiles, &touched), Reach::Above(_) | Reach::AboveOfDay(_))
+pub(crate) fn needs_approval(powers: &EffectivePermissions, ledger: LedgerCode, amount: u128, day_total: u128) -> bool {
+    let touched = EventAttributes { ledger: ledger.get(), amount, daily_total: day_total, ..EventAttributes::default() };
+    matches!(powers.covers(Permission::SubmitFiles, &touched), Coverage::AboveLimit(_) | Coverage::AboveDailyLimit(_))
 }
 
 /// What an order to the registry of payment files is.
-pub(crate) fn of_file(order: &BatchOrder) -> Operation {
+pub(crate) fn file_operation(order: &BatchOrder) -> Operation {
     match order {
         BatchOrder::Enter(file) if is_standing(file) => Operation::EnterStanding,
         BatchOrder::Enter(_) => Operation::SubmitFile,
@@ -235,10 +235,10 @@ pub(crate) fn of_file(order: &BatchOrder) -> Operation {
 
 /// Judges commands for one person, by the grants at a place of a log, or as a gateway has them.
 #[derive(Clone, Copy)]
-pub(crate) struct CommandJudge<'a> {
-    pub(crate) holders: &'a Holders,
-    pub(crate) who: Option<&'a Principal>,
-    pub(crate) eyes: Eyes,
+pub(crate) struct CommandAuthoriser<'a> {
+    pub(crate) holders: &'a PermissionTable,
+    pub(crate) principal: Option<&'a Principal>,
+    pub(crate) approval: ApprovalRole,
     pub(crate) facts: &'a dyn CommandFacts,
     /// By which rules.
     pub(crate) behaviour: Behaviour,
@@ -248,7 +248,7 @@ pub(crate) struct CommandJudge<'a> {
 struct MovedSums<'a> {
     facts: &'a dyn CommandFacts,
     /// Whose day is held against a sum.
-    who: Option<&'a Principal>,
+    principal: Option<&'a Principal>,
     kind: SumKind,
     chain: Vec<(u32, u128)>,
     day: Vec<(u32, u128)>,
@@ -257,238 +257,238 @@ struct MovedSums<'a> {
 }
 
 /// The sum of a ledger with this amount.
-fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, first: impl FnOnce() -> u128) -> u128 {
-    if let Some((_, sum)) = sums.iter_mut().find(|(known, _)| *known == ledger) {
+fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, initial: impl FnOnce() -> u128) -> u128 {
+    if let Some((_, sum)) = sums.iter_mut().find(|(entry_ledger, _)| *entry_ledger == ledger) {
         *sum = sum.saturating_add(amount);
         return *sum;
     }
-    let sum = first().saturating_add(amount);
+    let sum = initial().saturating_add(amount);
     sums.push((ledger, sum));
     sum
 }
 
 impl MovedSums<'_> {
     /// Adds what a transfer moves.
-    fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> Touched {
+    fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
-        let amount = if moved.is_judged { 0 } else { moved.amount };
-        let Some(who) = self.who.filter(|_| moved.kind != SumKind::Paid && moved.amount > 0) else {
+        let amount = if moved.is_already_authorised { 0 } else { moved.amount };
+        let Some(principal) = self.principal.filter(|_| moved.kind != SumKind::Paid && moved.amount > 0) else {
             return self.add(ledger, amount, is_linked);
         };
         let reserves = moved.kind == SumKind::Reserved;
-        let more = if reserves { moved.amount } else { 0 };
-        let own =
-            add_to(&mut self.reserved, ledger, more, || facts.moved_today(who, ledger, SumKind::Reserved));
-        let known = if reserves { 0 } else { own.min(moved.amount) };
-        for (_, sum) in self.reserved.iter_mut().filter(|(of, _)| *of == ledger) {
-            *sum -= known;
+        let newly_reserved = if reserves { moved.amount } else { 0 };
+        let own_reserved =
+            add_to(&mut self.reserved, ledger, newly_reserved, || facts.moved_today(principal, ledger, SumKind::Reserved));
+        let own_posted = if reserves { 0 } else { own_reserved.min(moved.amount) };
+        for (_, sum) in self.reserved.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
+            *sum -= own_posted;
         }
-        let counted = if moved.is_counted { moved.amount - known } else { 0 };
+        let counted = if moved.is_counted { moved.amount - own_posted } else { 0 };
         self.add_counting(ledger, (amount, counted), is_linked)
     }
 
-    fn add(&mut self, ledger: u32, amount: u128, is_linked: bool) -> Touched {
+    fn add(&mut self, ledger: u32, amount: u128, is_linked: bool) -> EventAttributes {
         self.add_counting(ledger, (amount, amount), is_linked)
     }
 
     /// Adds an amount, of which so much counts to the sum of the day.
-    fn add_counting(&mut self, ledger: u32, (amount, counted): (u128, u128), is_linked: bool) -> Touched {
+    fn add_counting(&mut self, ledger: u32, (amount, counted): (u128, u128), is_linked: bool) -> EventAttributes {
         let (facts, kind) = (self.facts, self.kind);
-        let of_chain = if amount == 0 { 0 } else { add_to(&mut self.chain, ledger, amount, || 0) };
-        let of_day = self
-            .who
+        let chain_total = if amount == 0 { 0 } else { add_to(&mut self.chain, ledger, amount, || 0) };
+        let day_total = self
+            .principal
             .filter(|_| counted > 0)
-            .map_or(0, |who| add_to(&mut self.day, ledger, counted, || facts.moved_today(who, ledger, kind)));
+            .map_or(0, |principal| add_to(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind)));
         if !is_linked {
             self.chain.clear();
         }
-        Touched { ledger, product: 0, amount: of_chain, of_day }
+        EventAttributes { ledger, product: 0, amount: chain_total, daily_total: day_total }
     }
 }
 
-impl<'a> CommandJudge<'a> {
-    fn is_corrected(&self) -> bool {
+impl<'a> CommandAuthoriser<'a> {
+    fn uses_current_rules(&self) -> bool {
         self.behaviour >= Behaviour::FIFTH
     }
 
-    fn admit(&self, operation: Operation, events: impl Iterator<Item = Touched>) -> Result<(), Refusal> {
-        self.holders.admit(self.who, self.eyes, operation, events)
+    fn admit(&self, operation: Operation, events: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
+        self.holders.authorize(self.principal, self.approval, operation, events)
     }
 
     fn sums(&self, kind: SumKind) -> MovedSums<'a> {
-        let has_sum = |who: &&Principal| self.holders.get(who).is_some_and(Powers::has_day_sum);
-        let who = self.who.filter(has_sum).filter(|_| self.is_corrected());
-        MovedSums { facts: self.facts, who, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
+        let has_daily_limit = |principal: &&Principal| self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+        let principal = self.principal.filter(has_daily_limit).filter(|_| self.uses_current_rules());
+        MovedSums { facts: self.facts, principal, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
     }
 
     /// Whether somebody may have all these records entered. What is no other kind is transfers.
-    pub(crate) fn records(&self, number: u16, bytes: &[u8]) -> Result<(), Refusal> {
-        let operation = of_records(number);
-        match number {
+    pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), Rejection> {
+        let operation = records_operation(record_kind);
+        match record_kind {
             kind::CREATE_ACCOUNTS => {
                 let in_ledger =
-                    |account: Account| Touched { ledger: account.ledger.get(), ..Touched::default() };
+                    |account: Account| EventAttributes { ledger: account.ledger.get(), ..EventAttributes::default() };
                 self.admit(operation, records::<Account>(bytes).map(in_ledger))?;
-                let free = records::<Account>(bytes).filter(|one| self.is_corrected() && has_no_limit(one));
-                self.set_limits(free.map(in_ledger))
+                let unlimited = records::<Account>(bytes).filter(|account| self.uses_current_rules() && has_no_limit(account));
+                self.check_limits(unlimited.map(in_ledger))
             }
-            kind::OPEN_ACCOUNTS => self.openings(bytes),
+            kind::OPEN_ACCOUNTS => self.check_openings(bytes),
             kind::SET_LIMITS => {
-                let touched = |change: LimitChange| Touched {
-                    ledger: if self.is_corrected() {
+                let touched = |change: LimitChange| EventAttributes {
+                    ledger: if self.uses_current_rules() {
                         self.facts.ledger_of(change.account_id).get()
                     } else {
                         0
                     },
                     amount: change.limit.get(),
-                    ..Touched::default()
+                    ..EventAttributes::default()
                 };
                 self.admit(operation, records::<LimitChange>(bytes).map(touched))
             }
             kind::END_CHAINS => {
                 let mut sums = self.sums(SumKind::Paid);
                 let mut touched = Vec::new();
-                for end in records::<ChainEnd>(bytes).filter(|_| self.is_corrected()) {
+                for end in records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
                     let members = moved_by_end(&end, self.facts);
                     let count = members.len();
-                    for (place, member) in (1..).zip(members) {
-                        touched.push(sums.add_moved(&member, place < count));
+                    for (index, member) in (1..).zip(members) {
+                        touched.push(sums.add_moved(&member, index < count));
                     }
                 }
                 self.admit(operation, touched.into_iter())
             }
-            _transfers => self.transfers(operation, bytes),
+            _transfers => self.check_transfers(operation, bytes),
         }
     }
 
     /// Whether somebody may set these limits, if there are any.
-    fn set_limits(&self, limits: impl Iterator<Item = Touched>) -> Result<(), Refusal> {
+    fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
         let mut limits = limits.peekable();
         if limits.peek().is_none() { Ok(()) } else { self.admit(Operation::SetLimits, limits) }
     }
 
-    fn openings(&self, bytes: &[u8]) -> Result<(), Refusal> {
-        let openings = || records::<AccountOpening>(bytes);
-        let of = |opening: &AccountOpening, amount: u128| Touched {
+    fn check_openings(&self, bytes: &[u8]) -> Result<(), Rejection> {
+        let check_openings = || records::<AccountOpening>(bytes);
+        let touched_by = |opening: &AccountOpening, amount: u128| EventAttributes {
             ledger: opening.account.ledger.get(),
             amount,
-            ..Touched::default()
+            ..EventAttributes::default()
         };
-        if !self.is_corrected() {
-            let all = openings().map(|opening| of(&opening, opening_balance(&opening)));
+        if !self.uses_current_rules() {
+            let all = check_openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
             self.admit(Operation::CreateAccounts, all)?;
-            let limited = openings().filter(|opening| !opening.limit.is_zero());
-            return self.set_limits(limited.map(|opening| of(&opening, opening_balance(&opening))));
+            let limited = check_openings().filter(|opening| !opening.limit.is_zero());
+            return self.check_limits(limited.map(|opening| touched_by(&opening, opening_balance(&opening))));
         }
-        self.admit(Operation::CreateAccounts, openings().map(|opening| of(&opening, 0)))?;
-        if openings().any(|opening| opening.has_balance()) {
+        self.admit(Operation::CreateAccounts, check_openings().map(|opening| touched_by(&opening, 0)))?;
+        if check_openings().any(|opening| opening.has_balance()) {
             // An opening balance is a payment from the account on its other side.
             let mut sums = self.sums(SumKind::Paid);
-            let paid = openings().map(|opening| {
+            let paid = check_openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
                 sums.add(opening.account.ledger.get(), opening_balance(&opening), is_linked)
             });
             self.admit(Operation::CreateTransfers, paid)?;
         }
-        let limited = openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
-        self.set_limits(limited.map(|opening| of(&opening, opening.limit.get())))
+        let limited = check_openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
+        self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
-    fn transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), Refusal> {
-        if !self.is_corrected() {
-            let touched = |event: Transfer| Touched {
+    fn check_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), Rejection> {
+        if !self.uses_current_rules() {
+            let touched = |event: Transfer| EventAttributes {
                 ledger: event.ledger.get(),
-                amount: amount_of_transfer(&event),
-                ..Touched::default()
+                amount: legacy_transfer_amount(&event),
+                ..EventAttributes::default()
             };
             return self.admit(operation, records::<Transfer>(bytes).map(touched));
         }
-        let (mut sums, mut made) = (self.sums(SumKind::Paid), MadeBefore::default());
+        let (mut sums, mut earlier) = (self.sums(SumKind::Paid), EarlierReservations::default());
         let touched = |event: Transfer| {
-            let moved = made.moved_by(&event, self.facts);
+            let moved = earlier.moved_by(&event, self.facts);
             sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         self.admit(operation, records::<Transfer>(bytes).map(touched))
     }
 
     /// Whether somebody may have all these loan events entered.
-    pub(crate) fn orders(&self, orders: &[LoanOrder]) -> Result<(), Refusal> {
-        if !self.is_corrected() {
-            return self.orders_as_before(orders);
+    pub(crate) fn check_loan_events(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
+        if !self.uses_current_rules() {
+            return self.check_loan_events_legacy(check_loan_events);
         }
         let (mut paid, mut lent) = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
-        all_of(orders.iter().map(|order| {
-            let (operation, named, _) = of_act(&order.act);
+        combine_results(check_loan_events.iter().map(|order| {
+            let (operation, product_id, _) = classify_loan_event(&order.act);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut lent } else { &mut paid };
             // Asked only where a scope is to be held against it.
             let touched = std::iter::once_with(|| {
-                let (ledger, product) = self.facts.of_loan(order, named);
-                Touched { product, ..sums.add(ledger, amount_of_order(order, self.facts).get(), false) }
+                let (ledger, check_product) = self.facts.loan_ledger_and_product(order, product_id);
+                EventAttributes { product: check_product, ..sums.add(ledger, amount_of_order(order, self.facts).get(), false) }
             });
             self.admit(operation, touched)
         }))
     }
 
     /// Repayments and what is taken back counted as nothing.
-    fn orders_as_before(&self, orders: &[LoanOrder]) -> Result<(), Refusal> {
-        all_of(orders.iter().map(|order| {
-            let (operation, named, amount) = of_act(&order.act);
+    fn check_loan_events_legacy(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
+        combine_results(check_loan_events.iter().map(|order| {
+            let (operation, product_id, amount) = classify_loan_event(&order.act);
             let counts = !matches!(
                 operation,
                 Operation::Repay | Operation::Prepay | Operation::Recover | Operation::Reverse
             );
             let amount = if counts { amount.get() } else { 0 };
-            let touched = std::iter::once_with(|| self.facts.of_loan(order, named)).flat_map(|of| {
-                let (ledger, product) = of;
-                let by_name = if named == 0 { 0 } else { ledger };
-                let by_name = Touched { ledger: by_name, product: named, amount, ..Touched::default() };
-                [by_name, Touched { ledger, product, ..Touched::default() }]
+            let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id)).flat_map(|ledger_and_product| {
+                let (ledger, check_product) = ledger_and_product;
+                let by_name = if product_id == 0 { 0 } else { ledger };
+                let by_name = EventAttributes { ledger: by_name, product: product_id, amount, ..EventAttributes::default() };
+                [by_name, EventAttributes { ledger, product: check_product, ..EventAttributes::default() }]
             });
             self.admit(operation, touched)
         }))
     }
 
     /// Whether somebody may have all this agreed on accounts.
-    pub(crate) fn agreements(&self, orders: &[AgreementOrder]) -> Result<(), Refusal> {
+    pub(crate) fn check_agreements(&self, check_loan_events: &[AgreementOrder]) -> Result<(), Rejection> {
         let mut sums = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
-        all_of(orders.iter().map(|order| {
-            let mut operation = of_agreement(&order.act);
-            if !self.is_corrected() {
-                let amount = amount_of(&order.act).map(Amount::get);
-                let amount = amount.map(|amount| Touched { amount, ..Touched::default() });
+        combine_results(check_loan_events.iter().map(|order| {
+            let mut operation = agreement_operation(&order.act);
+            if !self.uses_current_rules() {
+                let amount = receivable_amount(&order.act).map(Amount::get);
+                let amount = amount.map(|amount| EventAttributes { amount, ..EventAttributes::default() });
                 self.admit(operation, amount.into_iter())?;
-                return lent_later(&order.act, 0)
+                return contingent_loan(&order.act, 0)
                     .map_or(Ok(()), |touched| self.admit(Operation::OpenLine, std::iter::once(touched)));
             }
-            if let AgreementAct::SetCustomer(record) = &order.act
-                && self.facts.lifts(order.account_id, record)
+            if let AgreementAction::SetCustomer(record) = &order.act
+                && self.facts.relaxes_restrictions(order.account_id, record)
             {
                 operation = Operation::LiftCustomer;
             }
             let ledger = ledger_of_agreement(order, self.facts);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
-            let touched = sums.add(ledger, moved_at_once(&order.act), false);
+            let touched = sums.add(ledger, immediate_amount(&order.act), false);
             self.admit(operation, std::iter::once(touched))?;
-            if let AgreementAct::SetCustomer(record) = &order.act {
+            if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's state is his in every currency; his limits are of one.
                 let limits = self.facts.limits_changed(order.account_id, record).into_iter();
-                let limits = limits.map(|ledger| Touched { ledger: ledger.get(), ..Touched::default() });
+                let limits = limits.map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.admit(operation, limits)?;
             }
-            if let Some((operation, to)) = goes_later(&order.act)
+            if let Some((operation, to)) = deferred_transfer(&order.act)
                 && leaves_customer(order.account_id, to)
             {
-                let any = Touched { ledger, amount: u128::MAX, of_day: u128::MAX, ..Touched::default() };
-                self.admit(operation, std::iter::once(any))?;
+                let unbounded = EventAttributes { ledger, amount: u128::MAX, daily_total: u128::MAX, ..EventAttributes::default() };
+                self.admit(operation, std::iter::once(unbounded))?;
             }
-            lent_later(&order.act, ledger)
+            contingent_loan(&order.act, ledger)
                 .map_or(Ok(()), |touched| self.admit(Operation::OpenLine, std::iter::once(touched)))
         }))
     }
 
     /// Whether somebody may put a version of a product in force.
-    pub(crate) fn product(&self, product: &Product) -> Result<(), Refusal> {
-        let touched = Touched { ledger: product.ledger.get(), product: product.id, ..Touched::default() };
+    pub(crate) fn check_product(&self, check_product: &Product) -> Result<(), Rejection> {
+        let touched = EventAttributes { ledger: check_product.ledger.get(), product: check_product.id, ..EventAttributes::default() };
         self.admit(Operation::PutProduct, std::iter::once(touched))
     }
 }
@@ -512,24 +512,24 @@ pub(crate) struct ReservationDetails {
 
 impl ReservationDetails {
     /// Of one that is open in some books.
-    pub(crate) fn of(pending: TransferId, books: &dyn CommandFacts) -> Option<Self> {
-        let told = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
+    pub(crate) fn of(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
+        let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
         let alone =
-            Some(books.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
-        let in_chain = books.reserved_with(pending).into_iter().map(told).collect();
-        Some(Self { alone: told(alone), in_chain })
+            Some(facts.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
+        let in_chain = facts.reserved_with(pending).into_iter().map(to_wire).collect();
+        Some(Self { alone: to_wire(alone), in_chain })
     }
 
-    fn read((ledger, amount): &(u32, String)) -> (LedgerCode, Amount) {
+    fn from_wire((ledger, amount): &(u32, String)) -> (LedgerCode, Amount) {
         (LedgerCode::new(*ledger), amount.parse().map_or(Amount::ZERO, Amount::new))
     }
 
     pub(crate) fn alone(&self) -> (LedgerCode, Amount) {
-        Self::read(&self.alone)
+        Self::from_wire(&self.alone)
     }
 
     pub(crate) fn in_chain(&self) -> Vec<(LedgerCode, Amount)> {
-        self.in_chain.iter().map(Self::read).collect()
+        self.in_chain.iter().map(Self::from_wire).collect()
     }
 }
 
@@ -545,8 +545,8 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
 }
 
 /// What each event of packed records moves, in their order; of chains that end, [`moved_by_ends`] tells.
-pub(crate) fn moved_by_records(number: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
-    match number {
+pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+    match record_kind {
         kind::OPEN_ACCOUNTS => {
             let openings = records::<AccountOpening>(bytes);
             openings
@@ -555,9 +555,9 @@ pub(crate) fn moved_by_records(number: u16, bytes: &[u8], facts: &dyn CommandFac
         }
         kind::CREATE_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => Vec::new(),
         _transfers => {
-            let mut made = MadeBefore::default();
+            let mut earlier = EarlierReservations::default();
             let moved = |event: Transfer| {
-                let MovedByTransfer { ledger, amount, kind, is_counted, .. } = made.moved_by(&event, facts);
+                let MovedByTransfer { ledger, amount, kind, is_counted, .. } = earlier.moved_by(&event, facts);
                 (ledger.get(), kind, if is_counted { amount } else { 0 })
             };
             records::<Transfer>(bytes).map(moved).collect()
@@ -568,9 +568,9 @@ pub(crate) fn moved_by_records(number: u16, bytes: &[u8], facts: &dyn CommandFac
 /// What ends of chains move, each with its place among them: a chain may have several currencies.
 pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usize, MovedAmount)> {
     let ends = records::<ChainEnd>(bytes).enumerate();
-    let moved = ends.flat_map(|(place, end)| {
+    let moved = ends.flat_map(|(index, end)| {
         let members = moved_by_end(&end, facts).into_iter();
-        members.map(move |moved| (place, (moved.ledger.get(), moved.kind, moved.amount)))
+        members.map(move |moved| (index, (moved.ledger.get(), moved.kind, moved.amount)))
     });
     moved.collect()
 }
@@ -578,8 +578,8 @@ pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usiz
 /// The same of loan events.
 pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &LoanOrder| {
-        let (operation, named, _) = of_act(&order.act);
-        let (ledger, _) = facts.of_loan(order, named);
+        let (operation, product_id, _) = classify_loan_event(&order.act);
+        let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
         (ledger, SumKind::of(operation), amount_of_order(order, facts).get())
     };
     orders.iter().map(moved).collect()
@@ -588,8 +588,8 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
 /// The same of what is agreed on accounts.
 pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
-        let kind = SumKind::of(of_agreement(&order.act));
-        (ledger_of_agreement(order, facts), kind, moved_at_once(&order.act))
+        let kind = SumKind::of(agreement_operation(&order.act));
+        (ledger_of_agreement(order, facts), kind, immediate_amount(&order.act))
     };
     orders.iter().map(moved).collect()
 }

@@ -56,18 +56,18 @@ mod tokens;
 
 pub use tokens::TokensConfig;
 
-use crate::fault::NodeFault;
+use crate::error::NodeError;
 use fen_access::audit::AuditFileLimits;
 use fen_api::{ClientSecurity, wire};
 use fen_net::{ClusterId, NodeId, Pem};
-use fen_raft::Tempo;
+use fen_raft::RaftTiming;
 use fen_tabular::{from_toml, read_document_file};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 /// The longest request, in MiB: as long as a line of `fen exec`.
-pub(crate) const REQUEST_MB: usize = 16;
+pub(crate) const REQUEST_MB_MAX: usize = 16;
 
 /// See the module.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -93,10 +93,10 @@ pub struct Config {
     pub limits: Limits,
     /// How fast it reacts.
     #[serde(default)]
-    pub tempo: TempoConfig,
+    pub tempo: TimingConfig,
     /// Where others reach it.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub advertise: Advertised,
+    pub advertise: AdvertiseConfig,
     /// What clients may take of it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub clients: ClientLimits,
@@ -216,7 +216,7 @@ impl Default for Limits {
 /// See [`Tempo`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
-pub struct TempoConfig {
+pub struct TimingConfig {
     /// Between two heartbeats.
     pub heartbeat_ms: u64,
     /// The shortest silence after which a follower stands for election.
@@ -225,9 +225,9 @@ pub struct TempoConfig {
     pub election_ms_max: u64,
 }
 
-impl Default for TempoConfig {
+impl Default for TimingConfig {
     fn default() -> Self {
-        let Tempo { heartbeat_ms, election_ms_min, election_ms_max } = Tempo::default();
+        let RaftTiming { heartbeat_ms, election_ms_min, election_ms_max } = RaftTiming::default();
         Self { heartbeat_ms, election_ms_min, election_ms_max }
     }
 }
@@ -235,7 +235,7 @@ impl Default for TempoConfig {
 /// Where others reach a node that listens elsewhere: behind a name, a published port, on all its addresses.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
-pub struct Advertised {
+pub struct AdvertiseConfig {
     /// Its peers, host and port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
@@ -277,9 +277,9 @@ impl Default for ClientLimits {
 ///
 /// # Errors
 /// The file cannot be read, or what is wrong with it.
-pub fn entry_of(file: &Path) -> Result<wire::Node, NodeFault> {
-    let fault = |reason: String| NodeFault::Config { file: file.display().to_string(), reason };
-    Config::read(file)?.entry().map_err(fault)
+pub fn entry_of(file: &Path) -> Result<wire::Node, NodeError> {
+    let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
+    Config::read(file)?.entry().map_err(config_error)
 }
 
 fn has_port(address: &str) -> bool {
@@ -300,44 +300,44 @@ pub struct Certificates {
 
 impl Config {
     /// Which parts of another configuration count from a node's next start only.
-    pub(crate) fn counts_later(&self, other: &Self) -> Vec<&'static str> {
-        let own = |config: &Self| (config.cluster.clone(), config.node, config.data.clone());
+    pub(crate) fn changes_requiring_restart(&self, other: &Self) -> Vec<&'static str> {
+        let identity = |config: &Self| (config.cluster.clone(), config.node, config.data.clone());
         let addresses = |config: &Self| {
             (config.peer_address, config.client_address, config.watch_address, config.advertise.clone())
         };
         let console = |config: &Self| (config.clients.hosts.clone(), config.clients.console_address);
-        let callers = |config: &Self| (config.security.plaintext, config.security.tokens.clone());
-        let parts = [
-            ("cluster, node, data", own(self) != own(other)),
+        let authentication = |config: &Self| (config.security.plaintext, config.security.tokens.clone());
+        let sections = [
+            ("cluster, node, data", identity(self) != identity(other)),
             ("addresses", addresses(self) != addresses(other)),
             ("clients.hosts, clients.console_address", console(self) != console(other)),
-            ("security.plaintext, security.tokens", callers(self) != callers(other)),
+            ("security.plaintext, security.tokens", authentication(self) != authentication(other)),
             ("limits", self.limits != other.limits),
             ("tempo", self.tempo != other.tempo),
             ("archive", self.archive != other.archive),
         ];
-        parts.into_iter().filter(|(_, is_other)| *is_other).map(|(name, _)| name).collect()
+        sections.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
     }
 
     /// Reads a file; paths in it become relative to its folder.
-    pub fn read(file: &Path) -> Result<Self, NodeFault> {
-        let fault = |reason: String| NodeFault::Config { file: file.display().to_string(), reason };
-        let text = read_document_file(file).map_err(|error| fault(error.to_string()))?;
-        let mut config: Self = from_toml(&text).map_err(|error| fault(wrong(&error)))?;
-        let folder = file.parent().unwrap_or(Path::new(""));
-        config.data = folder.join(&config.data);
+    pub fn read(file: &Path) -> Result<Self, NodeError> {
+        let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
+        let text = read_document_file(file).map_err(|error| config_error(error.to_string()))?;
+        let mut config: Self = from_toml(&text).map_err(|error| config_error(with_suggestion(&error)))?;
+        let dir = file.parent().unwrap_or(Path::new(""));
+        config.data = dir.join(&config.data);
         let security = &mut config.security;
         let SecurityConfig { authority, certificate, key, revoked, tokens: _, plaintext: _ } = security;
         for path in [authority, certificate, key, revoked].into_iter().flatten() {
-            *path = folder.join(&*path);
+            *path = dir.join(&*path);
         }
         if let Some(archive) = &mut config.archive {
-            archive.directory = folder.join(&archive.directory);
+            archive.directory = dir.join(&archive.directory);
         }
         if let Some(tokens) = &mut config.security.tokens {
-            tokens.lies_in(folder);
+            tokens.resolve_paths(dir);
         }
-        config.check().map_err(fault)?;
+        config.check().map_err(config_error)?;
         Ok(config)
     }
 
@@ -359,10 +359,10 @@ impl Config {
             return Err(format!("audit.kept_gb: {}; 1 to {AUDIT_GB_MAX} are possible", self.audit.kept_gb));
         }
         let clients = &self.clients;
-        if clients.connections_max == 0 || clients.unfinished_mb < REQUEST_MB || clients.request_seconds == 0
+        if clients.connections_max == 0 || clients.unfinished_mb < REQUEST_MB_MAX || clients.request_seconds == 0
         {
             return Err(format!(
-                "clients: connections_max and request_seconds are at least 1, unfinished_mb {REQUEST_MB}, the longest request"
+                "clients: connections_max and request_seconds are at least 1, unfinished_mb {REQUEST_MB_MAX}, the longest request"
             ));
         }
         self.check_advertised()?;
@@ -371,8 +371,8 @@ impl Config {
         }
         let security = &self.security;
         let files = [&security.authority, &security.certificate, &security.key];
-        let given = files.iter().filter(|file| file.is_some()).count();
-        match (security.plaintext, given) {
+        let file_count = files.iter().filter(|file| file.is_some()).count();
+        match (security.plaintext, file_count) {
             (true, 0) => {
                 let loopback = self.peer_address.ip().is_loopback() && self.client_address.ip().is_loopback();
                 if loopback {
@@ -388,7 +388,7 @@ impl Config {
     }
 
     fn check_advertised(&self) -> Result<(), String> {
-        let Advertised { peer, client } = &self.advertise;
+        let AdvertiseConfig { peer, client } = &self.advertise;
         for (key, address) in [("peer", peer), ("client", client)] {
             if let Some(address) = address.as_ref().filter(|address| !has_port(address)) {
                 return Err(format!(
@@ -404,17 +404,17 @@ impl Config {
     /// # Errors
     /// It listens on all addresses of its machine, and says of none that it is reached there.
     pub fn entry(&self) -> Result<wire::Node, String> {
-        let reached = |advertised: &Option<String>, listens: SocketAddr, key: &str| match advertised {
+        let reachable_address = |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
             Some(address) => Ok(address.clone()),
-            None if listens.ip().is_unspecified() => Err(format!(
-                "{key}_address: {listens} is all addresses of the machine; say in advertise.{key} at which one others reach it"
+            None if listen_address.ip().is_unspecified() => Err(format!(
+                "{key}_address: {listen_address} is all addresses of the machine; say in advertise.{key} at which one others reach it"
             )),
-            None => Ok(listens.to_string()),
+            None => Ok(listen_address.to_string()),
         };
         Ok(wire::Node {
             id: self.node,
-            peer_address: reached(&self.advertise.peer, self.peer_address, "peer")?,
-            client_address: reached(&self.advertise.client, self.client_address, "client")?,
+            peer_address: reachable_address(&self.advertise.peer, self.peer_address, "peer")?,
+            client_address: reachable_address(&self.advertise.client, self.client_address, "client")?,
         })
     }
 
@@ -431,13 +431,13 @@ impl Config {
     }
 
     /// How fast it reacts.
-    pub fn tempo(&self) -> Tempo {
-        let TempoConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.tempo;
-        Tempo { heartbeat_ms, election_ms_min, election_ms_max }
+    pub fn tempo(&self) -> RaftTiming {
+        let TimingConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.tempo;
+        RaftTiming { heartbeat_ms, election_ms_min, election_ms_max }
     }
 
     /// What the node shows and whom it trusts, as the files say now; nothing where it speaks plaintext.
-    pub(crate) fn pem(&self) -> Result<Option<Pem>, NodeFault> {
+    pub(crate) fn pem(&self) -> Result<Option<Pem>, NodeError> {
         let Some(Certificates { authority, certificate, key }) = self.certificates()? else {
             return Ok(None);
         };
@@ -446,7 +446,7 @@ impl Config {
     }
 
     /// The certificates' texts, where there are any.
-    pub fn certificates(&self) -> Result<Option<Certificates>, NodeFault> {
+    pub fn certificates(&self) -> Result<Option<Certificates>, NodeError> {
         let security = &self.security;
         let (Some(authority), Some(certificate), Some(key)) =
             (&security.authority, &security.certificate, &security.key)
@@ -461,41 +461,41 @@ impl Config {
     }
 }
 
-fn read_pem(path: &Path) -> Result<String, NodeFault> {
-    let fault = |error: std::io::Error| NodeFault::Config {
+fn read_pem(path: &Path) -> Result<String, NodeError> {
+    let config_error = |error: std::io::Error| NodeError::Config {
         file: path.display().to_string(),
         reason: error.to_string(),
     };
-    std::fs::read_to_string(path).map_err(fault)
+    std::fs::read_to_string(path).map_err(config_error)
 }
 
 /// What is wrong with a file, with the nearest right key where one is misspelt.
-fn wrong(words: &str) -> String {
-    let words = words.trim_end();
+fn with_suggestion(message: &str) -> String {
+    let message = message.trim_end();
     let quoted = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>();
-    let Some(line) = words.lines().find(|line| line.contains("unknown field")) else {
-        return words.to_owned();
+    let Some(line) = message.lines().find(|line| line.contains("unknown field")) else {
+        return message.to_owned();
     };
     let names = quoted(line);
-    let Some((given, known)) = names.split_first() else { return words.to_owned() };
-    let nearest = known.iter().min_by_key(|name| distance(given, name));
-    match nearest.filter(|name| distance(given, name) <= name.len().div_ceil(2)) {
-        Some(nearest) => format!("{words}; did you mean `{nearest}`?"),
-        None => words.to_owned(),
+    let Some((unknown_key, valid_keys)) = names.split_first() else { return message.to_owned() };
+    let nearest = valid_keys.iter().min_by_key(|name| edit_distance(unknown_key, name));
+    match nearest.filter(|name| edit_distance(unknown_key, name) <= name.len().div_ceil(2)) {
+        Some(nearest) => format!("{message}; did you mean `{nearest}`?"),
+        None => message.to_owned(),
     }
 }
 
 /// How many letters have to be changed, left out or put in to make one word of the other.
-fn distance(one: &str, other: &str) -> usize {
+fn edit_distance(source: &str, other: &str) -> usize {
     let other: Vec<char> = other.chars().collect();
     let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (above, letter) in one.chars().enumerate() {
-        let mut corner = row[0];
-        row[0] = above + 1;
-        for (place, target) in other.iter().enumerate() {
-            let change = corner + usize::from(letter != *target);
-            corner = row[place + 1];
-            row[place + 1] = change.min(row[place] + 1).min(corner + 1);
+    for (row_index, character) in source.chars().enumerate() {
+        let mut diagonal = row[0];
+        row[0] = row_index + 1;
+        for (column, target) in other.iter().enumerate() {
+            let substitution = diagonal + usize::from(character != *target);
+            diagonal = row[column + 1];
+            row[column + 1] = substitution.min(row[column] + 1).min(diagonal + 1);
         }
     }
     row[other.len()]
@@ -517,39 +517,39 @@ impl Certificates {
 mod tests {
     use super::*;
 
-    const RIGHT: &str = "cluster = \"c0ffee\"\nnode = 1\ndata = \"d\"\npeer_address = \"127.0.0.1:1\"\n\
+    const VALID: &str = "cluster = \"c0ffee\"\nnode = 1\ndata = \"d\"\npeer_address = \"127.0.0.1:1\"\n\
                          client_address = \"127.0.0.1:2\"\n[security]\nplaintext = true\n";
 
     fn read(text: &str) -> Result<Config, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("node.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
         std::fs::write(&file, text).unwrap();
-        Config::read(&file).map_err(|fault| fault.to_string())
+        Config::read(&file).map_err(|config_error| config_error.to_string())
     }
 
     #[test]
-    fn a_wrong_key_is_named_with_the_nearest_right_one() {
-        assert!(read(RIGHT).is_ok());
-        let wrong = |from: &str, to: &str| read(&RIGHT.replace(from, to)).unwrap_err();
-        assert!(wrong("client_address", "client_adress").contains("did you mean `client_address`?"));
-        assert!(wrong("plaintext", "plain_text").contains("did you mean `plaintext`?"));
-        let tempo = format!("{RIGHT}[tempo]\nheartbeat = 40\n");
+    fn misspelt_key_suggests_the_closest_valid_key() {
+        assert!(read(VALID).is_ok());
+        let error_for = |from: &str, to: &str| read(&VALID.replace(from, to)).unwrap_err();
+        assert!(error_for("client_address", "client_adress").contains("did you mean `client_address`?"));
+        assert!(error_for("plaintext", "plain_text").contains("did you mean `plaintext`?"));
+        let tempo = format!("{VALID}[tempo]\nheartbeat = 40\n");
         assert!(read(&tempo).unwrap_err().contains("did you mean `heartbeat_ms`?"));
-        let strange = wrong("node = 1", "node = 1\nzzzzzzzzzzzz = 1");
-        assert!(strange.contains("zzzzzzzzzzzz") && !strange.contains("did you mean"), "{strange}");
+        let unrelated_error = error_for("node = 1", "node = 1\nzzzzzzzzzzzz = 1");
+        assert!(unrelated_error.contains("zzzzzzzzzzzz") && !unrelated_error.contains("did you mean"), "{unrelated_error}");
     }
 
     #[test]
-    fn others_reach_a_node_where_it_says_or_where_it_listens() {
+    fn entry_uses_advertised_or_listen_address() {
         let entry = |text: &str| {
-            let folder = tempfile::tempdir().unwrap();
-            let file = folder.path().join("node.toml");
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join("node.toml");
             std::fs::write(&file, text).unwrap();
-            entry_of(&file).map_err(|fault| fault.to_string())
+            entry_of(&file).map_err(|config_error| config_error.to_string())
         };
-        let plain = entry(RIGHT).unwrap();
+        let plain = entry(VALID).unwrap();
         assert_eq!((&plain.peer_address[..], &plain.client_address[..]), ("127.0.0.1:1", "127.0.0.1:2"));
-        let named = format!("{RIGHT}[advertise]\npeer = \"node-1.bank:7101\"\n[limits]\ncache_mb = 8\n");
+        let named = format!("{VALID}[advertise]\npeer = \"node-1.bank:7101\"\n[limits]\ncache_mb = 8\n");
         assert_eq!(entry(&named).unwrap().peer_address, "node-1.bank:7101");
         assert_eq!(read(&named).unwrap().limits.cache_mb, 8);
         assert!(entry(&named.replace(":7101", "")).unwrap_err().contains("not a host and port"));
@@ -557,21 +557,21 @@ mod tests {
     }
 
     #[test]
-    fn what_must_not_be_is_refused_with_its_key() {
-        let wrong = |from: &str, to: &str| read(&RIGHT.replace(from, to)).unwrap_err();
-        assert!(wrong("node = 1", "node = 0").contains("node: 0 is not a node"));
-        assert!(wrong("c0ffee", "coffee").contains("cluster: up to 32 hex digits"));
-        assert!(wrong("127.0.0.1:2", "10.0.0.1:2").contains("security.plaintext"));
-        assert!(wrong("plaintext = true", "plaintext = false").contains("all three"));
-        assert!(wrong("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
-        let trail = |kept: u32| read(&format!("{RIGHT}[audit]\nkept_gb = {kept}\n"));
-        assert_eq!(trail(22).unwrap().audit.limits().files, 352, "of 64 MiB each");
-        assert!(trail(0).unwrap_err().contains("audit.kept_gb"));
-        let archived = format!("{RIGHT}[archive]\ndirectory = \"log\"\n");
+    fn invalid_values_are_rejected_with_their_key() {
+        let error_for = |from: &str, to: &str| read(&VALID.replace(from, to)).unwrap_err();
+        assert!(error_for("node = 1", "node = 0").contains("node: 0 is not a node"));
+        assert!(error_for("c0ffee", "coffee").contains("cluster: up to 32 hex digits"));
+        assert!(error_for("127.0.0.1:2", "10.0.0.1:2").contains("security.plaintext"));
+        assert!(error_for("plaintext = true", "plaintext = false").contains("all three"));
+        assert!(error_for("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
+        let with_retention = |kept_gb: u32| read(&format!("{VALID}[audit]\nkept_gb = {kept_gb}\n"));
+        assert_eq!(with_retention(22).unwrap().audit.limits().files, 352, "of 64 MiB each");
+        assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
+        let archived = format!("{VALID}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();
         assert!(archive.directory.ends_with("log") && archive.directory.is_absolute());
         assert_eq!((archive.every_seconds, archive.log_mb_max), (10, 2_048));
-        let never = read(&format!("{archived}every_seconds = 0\n")).unwrap_err();
-        assert!(never.contains("archive.every_seconds"), "{never}");
+        let zero_interval_error = read(&format!("{archived}every_seconds = 0\n")).unwrap_err();
+        assert!(zero_interval_error.contains("archive.every_seconds"), "{zero_interval_error}");
     }
 }

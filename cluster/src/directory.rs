@@ -10,30 +10,30 @@
 
 pub mod batch_split;
 mod change;
-mod change_admission;
+mod change_authorisation;
 pub(crate) mod command_content;
-mod in_words;
+mod description;
 mod machine;
 mod node_removal;
-mod passed_over;
+mod skipped;
 mod shard_split;
 mod site;
-mod submitted_sums;
+mod daily_limits;
 
 pub use change::DirectoryChange;
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
-    FOLDER, IDLE, KeptDirectory, idle_entry_batch, log_time_of, registry_entry_batch,
+    SUBDIRECTORY, IDLE, DirectoryBackup, idle_entry_batch, log_time_of, registry_entry_batch,
     registry_entry_batch_at, registry_entry_batch_by,
 };
 pub(crate) use node_removal::SINCE as LEAVING_SINCE;
-pub(crate) use passed_over::SINCE as PASSED_OVER_SINCE;
-pub use passed_over::{Failure, PassedOverCommand};
+pub(crate) use skipped::SINCE as PASSED_OVER_SINCE;
+pub use skipped::{Failure, SkippedCommand};
 pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
 
 use fen_access::Access;
 use fen_book::home::{SLOTS, Slot, Slots};
-use fen_net::{BEHAVIOUR_FIRST, NodeId, Peers};
+use fen_net::{INITIAL_BEHAVIOUR, NodeId, Peers};
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,11 +42,11 @@ const VERSION: u32 = 1;
 /// Shards of one cluster, at most.
 pub const SHARDS_MAX: u32 = 256;
 /// Members of one shard's group, where there are so many nodes and the founders wanted no others.
-pub const REPLICAS: usize = 3;
+pub const DEFAULT_REPLICAS: usize = 3;
 /// Members of one shard's group that can be wanted: an even number outlives no more lost nodes than the one below it.
-pub const REPLICAS_WANTED: [u32; 2] = [3, 5];
+pub const SUPPORTED_REPLICA_COUNTS: [u32; 2] = [3, 5];
 /// Voters of the directory's own group, where there are so many nodes.
-pub const KEEPERS: usize = 5;
+pub const DIRECTORY_VOTERS: usize = 5;
 
 /// A node as others reach it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -76,7 +76,7 @@ pub struct ShardEntry {
     #[serde(default)]
     pub is_copy: bool,
     /// As which version it behaves: from its log.
-    #[serde(default = "first_behaviour")]
+    #[serde(default = "initial_behaviour")]
     pub behaviour: u16,
     /// How many changes of who may do what are in its log.
     #[serde(default)]
@@ -101,13 +101,13 @@ pub struct ShardSplit {
     /// Whether it serves its customers, or is given up since its first founder was lost with the only copy; what is left to
     /// do is the parent's.
     #[serde(default)]
-    pub end: Option<SplitEnd>,
+    pub end: Option<SplitOutcome>,
 }
 
 /// How a shard split ended.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
-pub enum SplitEnd {
+pub enum SplitOutcome {
     /// The shard is there.
     Open,
     /// There is no such shard, and its customers are the parent's again.
@@ -127,7 +127,7 @@ pub struct ProductEntry {
 
 /// A run of slots on one shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-struct SlotRun {
+struct SlotRange {
     first: u16,
     group: u32,
 }
@@ -140,7 +140,7 @@ pub struct Directory {
     pub nodes: BTreeMap<u64, NodeEntry>,
     /// In order of their groups.
     pub shards: Vec<ShardEntry>,
-    slots: Vec<SlotRun>,
+    slots: Vec<SlotRange>,
     /// How many members each shard's group is to have; nought is [`REPLICAS`].
     #[serde(default, skip_serializing_if = "is_default")]
     replicas: u32,
@@ -173,7 +173,7 @@ pub struct Directory {
     pub access: Access,
     /// Commands that failed on a majority of a shard's members: every reader of its log passes them over.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub passed_over: Vec<PassedOverCommand>,
+    pub passed_over: Vec<SkippedCommand>,
     /// Commands that have failed on fewer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
@@ -190,7 +190,7 @@ pub struct Directory {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) term: u64,
     /// As which version the cluster behaves, see [`fen_net::Release`]; its shards follow.
-    #[serde(default = "first_behaviour")]
+    #[serde(default = "initial_behaviour")]
     pub behaviour: u16,
 }
 
@@ -198,13 +198,13 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-fn first_behaviour() -> u16 {
-    BEHAVIOUR_FIRST
+fn initial_behaviour() -> u16 {
+    INITIAL_BEHAVIOUR
 }
 
 impl Directory {
     /// What an earlier release did not write is as it was then: all holders are voters, all nodes keep the directory.
-    fn complete(&mut self) {
+    fn fill_legacy_defaults(&mut self) {
         for shard in &mut self.shards {
             if shard.wanted.is_empty() {
                 shard.wanted.clone_from(&shard.holders);
@@ -217,18 +217,18 @@ impl Directory {
 
     /// How many members each shard's group is to have, where there are so many nodes.
     pub fn replicas(&self) -> usize {
-        usize::try_from(self.replicas).ok().filter(|replicas| *replicas > 0).unwrap_or(REPLICAS)
+        usize::try_from(self.replicas).ok().filter(|replicas| *replicas > 0).unwrap_or(DEFAULT_REPLICAS)
     }
 
     /// Whether the cluster has been founded.
-    pub fn is_founded(&self) -> bool {
+    pub fn is_initialised(&self) -> bool {
         !self.shards.is_empty()
     }
 
     /// The shard that holds a slot; `None` before the founding.
     pub fn shard_of(&self, slot: Slot) -> Option<GroupId> {
-        let after = self.slots.partition_point(|run| run.first <= slot.number());
-        self.slots.get(after.checked_sub(1)?).map(|run| GroupId(run.group))
+        let after = self.slots.partition_point(|range| range.first <= slot.number());
+        self.slots.get(after.checked_sub(1)?).map(|range| GroupId(range.group))
     }
 
     /// A shard's entry, also while it is being made.
@@ -243,36 +243,36 @@ impl Directory {
 
     /// All shards, the one that is being made among them.
     pub fn groups(&self) -> impl Iterator<Item = &ShardEntry> {
-        self.shards.iter().chain(self.open_split().map(|shard_split| &shard_split.shard))
+        self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.shard))
     }
 
     /// The shard split that is not over yet for customers.
-    pub fn open_split(&self) -> Option<&ShardSplit> {
+    pub fn active_split(&self) -> Option<&ShardSplit> {
         self.shard_split.as_ref().filter(|shard_split| shard_split.end.is_none())
     }
 
     /// Whether a slot is on its way to another shard.
     pub fn is_moving(&self, slot: Slot) -> bool {
-        self.open_split().is_some_and(|shard_split| shard_split.slots.binary_search(&slot.number()).is_ok())
+        self.active_split().is_some_and(|shard_split| shard_split.slots.binary_search(&slot.number()).is_ok())
     }
 
     /// The slots of a shard split's parent: those that stay, and those that move.
-    pub fn slots_after(&self, shard_split: &ShardSplit) -> (Slots, Slots) {
-        let (mut stay, mut move_on) = (Slots::NONE, Slots::NONE);
+    pub fn slots_after_split(&self, shard_split: &ShardSplit) -> (Slots, Slots) {
+        let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
         for slot in &shard_split.slots {
-            move_on.add(*slot);
+            moving.add(*slot);
         }
         for slot in self.slots_in(shard_split.parent) {
-            stay.add(slot);
+            staying.add(slot);
         }
-        (stay.without(&move_on), move_on)
+        (staying.without(&moving), moving)
     }
 
     /// The slots of a shard, in order.
     fn slots_in(&self, group: u32) -> impl Iterator<Item = u16> {
-        let ends = self.slots.iter().skip(1).map(|run| run.first).chain([SLOTS]);
-        let runs = self.slots.iter().zip(ends).filter(move |(run, _)| run.group == group);
-        runs.flat_map(|(run, end)| run.first..end)
+        let ends = self.slots.iter().skip(1).map(|range| range.first).chain([SLOTS]);
+        let ranges = self.slots.iter().zip(ends).filter(move |(range, _)| range.group == group);
+        ranges.flat_map(|(range, end)| range.first..end)
     }
 
     /// Whether a node would be told from one that comes with another disk under its id.
@@ -283,7 +283,7 @@ impl Directory {
     /// By what nodes know each other.
     pub(crate) fn peers(&self) -> Peers {
         let addresses = self.nodes.iter().map(|(id, entry)| (*id, entry.peer_address.clone()));
-        Peers { folders: self.folders.clone(), addresses: addresses.collect(), gone: self.retired.clone() }
+        Peers { data_dir_ids: self.folders.clone(), addresses: addresses.collect(), removed: self.retired.clone() }
     }
 
     /// A node's entry.
@@ -292,7 +292,7 @@ impl Directory {
     }
 
     /// How many slots a shard holds.
-    pub fn slots_of(&self, group: GroupId) -> u32 {
+    pub fn slot_count(&self, group: GroupId) -> u32 {
         self.slots_in(group.0).map(|_| 1).sum()
     }
 

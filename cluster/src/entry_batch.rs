@@ -22,11 +22,11 @@ const VERSION: u16 = 1;
 const FOLLOWED: u16 = 2;
 /// Of the entry behind which nothing is followed any more.
 const FOLLOWED_ENDS: u16 = 3;
-const HEAD_BYTES: usize = 16;
+const HEADER_BYTES: usize = 16;
 /// Commands in one entry batch, at most.
 pub const COMMANDS_MAX: usize = 1_024;
 /// The longest body of a command that fits an entry batch alone.
-pub const BODY_BYTES_MAX: usize = ENTRY_BATCH_BYTES_MAX - 2 * HEAD_BYTES;
+pub const BODY_BYTES_MAX: usize = ENTRY_BATCH_BYTES_MAX - 2 * HEADER_BYTES;
 
 /// A command as the log carries it: the kind's number and the records.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,7 +38,7 @@ pub struct PackedCommand {
 }
 
 fn padded(bytes: usize) -> usize {
-    bytes.next_multiple_of(HEAD_BYTES)
+    bytes.next_multiple_of(HEADER_BYTES)
 }
 
 /// Gathers commands into one entry batch.
@@ -51,7 +51,7 @@ pub struct Packer {
 impl Default for Packer {
     fn default() -> Self {
         let mut bytes = BytesMut::with_capacity(4_096);
-        bytes.put_bytes(0, HEAD_BYTES);
+        bytes.put_bytes(0, HEADER_BYTES);
         Self { bytes, commands: 0 }
     }
 }
@@ -60,13 +60,13 @@ impl Packer {
     /// Whether a command with such a body still fits.
     pub fn fits(&self, body_bytes: usize) -> bool {
         usize::from(self.commands) < COMMANDS_MAX
-            && self.bytes.len() + HEAD_BYTES + padded(body_bytes) <= ENTRY_BATCH_BYTES_MAX
+            && self.bytes.len() + HEADER_BYTES + padded(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Whether such a command still fits, with so many others that have no body of their own.
-    pub fn fits_beside(&self, body_bytes: usize, others: u16) -> bool {
+    pub fn fits_with(&self, body_bytes: usize, others: u16) -> bool {
         usize::from(self.commands + others) < COMMANDS_MAX
-            && self.fits(body_bytes + usize::from(others) * HEAD_BYTES)
+            && self.fits(body_bytes + usize::from(others) * HEADER_BYTES)
     }
 
     /// Adds a command, which must fit.
@@ -98,7 +98,7 @@ impl Packer {
 
 /// The log time that an entry batch bears; 0 where it bears none.
 pub fn log_time(entry_batch: &[u8]) -> u64 {
-    entry_batch.get(8..HEAD_BYTES).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
+    entry_batch.get(8..HEADER_BYTES).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }
 
 /// In whose log an entry batch was written first.
@@ -114,7 +114,7 @@ pub(crate) enum Origin {
 
 /// An entry of another log, for the one that follows it; one that is no entry batch becomes one without commands.
 pub(crate) fn followed(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
-    let mut bytes = BytesMut::from(entry_batch.unwrap_or(&[0; HEAD_BYTES]));
+    let mut bytes = BytesMut::from(entry_batch.unwrap_or(&[0; HEADER_BYTES]));
     bytes[..2].copy_from_slice(&FOLLOWED.to_le_bytes());
     bytes[4..8].copy_from_slice(&index.to_le_bytes()[..4]);
     bytes.freeze()
@@ -122,7 +122,7 @@ pub(crate) fn followed(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
 
 /// The entry that ends following.
 pub(crate) fn followed_ends() -> Bytes {
-    let mut bytes = BytesMut::zeroed(HEAD_BYTES);
+    let mut bytes = BytesMut::zeroed(HEADER_BYTES);
     bytes[..2].copy_from_slice(&FOLLOWED_ENDS.to_le_bytes());
     bytes.freeze()
 }
@@ -140,32 +140,32 @@ pub(crate) fn origin(entry_batch: &[u8]) -> Origin {
 
 /// Whether an entry batch does nothing but let time pass.
 pub fn is_idle(entry_batch: &[u8]) -> bool {
-    let pulse = |head: &[u8]| head.first_chunk() == Some(&PULSE.to_le_bytes()) && head[4..8] == [0; 4];
-    entry_batch.len().is_multiple_of(HEAD_BYTES) && entry_batch.chunks_exact(HEAD_BYTES).skip(1).all(pulse)
+    let pulse = |header: &[u8]| header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4];
+    entry_batch.len().is_multiple_of(HEADER_BYTES) && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
 }
 
 /// An entry batch's commands; in words, why the bytes are none.
 pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
-    if entry_batch.len() < HEAD_BYTES {
+    if entry_batch.len() < HEADER_BYTES {
         return Err("an entry batch without a head".to_owned());
     }
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
-    entry_batch.advance(HEAD_BYTES - 4);
+    entry_batch.advance(HEADER_BYTES - 4);
     if ![VERSION, FOLLOWED].contains(&version) {
         return Err(format!("an entry batch of version {version}; this release knows {FOLLOWED_ENDS}"));
     }
     let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_MAX));
     for _command in 0..count {
-        if entry_batch.len() < HEAD_BYTES {
+        if entry_batch.len() < HEADER_BYTES {
             return Err("an entry batch that ends within a command's head".to_owned());
         }
         let kind = entry_batch.get_u16_le();
         entry_batch.advance(2);
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         entry_batch.advance(8);
-        let taken = length.checked_next_multiple_of(HEAD_BYTES).filter(|taken| *taken <= entry_batch.len());
-        let taken = taken.ok_or("an entry batch that ends within a command's body")?;
-        let body = entry_batch.split_to(taken).slice(..length);
+        let padded_length = length.checked_next_multiple_of(HEADER_BYTES).filter(|padded_length| *padded_length <= entry_batch.len());
+        let padded_length = padded_length.ok_or("an entry batch that ends within a command's body")?;
+        let body = entry_batch.split_to(padded_length).slice(..length);
         commands.push(PackedCommand { kind, body });
     }
     if entry_batch.is_empty() {
@@ -176,23 +176,23 @@ pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
 }
 
 /// Adds one command's answer to an entry batch's.
-pub fn add_answer(answers: &mut BytesMut, answer: &[u8]) {
-    answers.put_u32_le(u32::try_from(answer.len()).expect("an answer is shorter than 4 GiB"));
-    answers.put_slice(answer);
+pub fn add_response(responses: &mut BytesMut, response: &[u8]) {
+    responses.put_u32_le(u32::try_from(response.len()).expect("an answer is shorter than 4 GiB"));
+    responses.put_slice(response);
 }
 
 /// The answers to an entry batch's commands, in their order.
-pub fn split_answers(mut answers: Bytes) -> Option<Vec<Bytes>> {
+pub fn split_responses(mut responses: Bytes) -> Option<Vec<Bytes>> {
     let mut all = Vec::new();
-    while !answers.is_empty() {
-        if answers.len() < 4 {
+    while !responses.is_empty() {
+        if responses.len() < 4 {
             return None;
         }
-        let length = usize::try_from(answers.get_u32_le()).ok()?;
-        if answers.len() < length {
+        let length = usize::try_from(responses.get_u32_le()).ok()?;
+        if responses.len() < length {
             return None;
         }
-        all.push(answers.split_to(length));
+        all.push(responses.split_to(length));
     }
     Some(all)
 }
@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_packed_comes_out_and_cut_or_grown_parcels_do_not() {
+    fn batches_round_trip_and_reject_wrong_lengths() {
         let mut packer = Packer::default();
         let commands: Vec<PackedCommand> = [0_usize, 1, 16, 128, 300]
             .iter()
@@ -216,13 +216,13 @@ mod tests {
         for cut in 0..entry_batch.len() {
             assert!(unpack(entry_batch.slice(..cut)).is_err(), "cut at {cut}");
         }
-        let mut grown = BytesMut::from(&entry_batch[..]);
-        grown.put_u8(0);
-        assert!(unpack(grown.freeze()).is_err());
+        let mut extended = BytesMut::from(&entry_batch[..]);
+        extended.put_u8(0);
+        assert!(unpack(extended.freeze()).is_err());
     }
 
     #[test]
-    fn a_entry_batch_bears_its_log_time_and_only_pulses_are_idle() {
+    fn batch_carries_log_time_and_only_pulses_are_idle() {
         let entry_batch = |kinds: &[(u16, usize)], time| {
             let mut packer = Packer::default();
             for (kind, bytes) in kinds {
@@ -238,13 +238,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_followed_keeps_its_commands_and_says_where_it_was() {
+    fn replicated_batch_keeps_its_commands_and_origin() {
         let mut packer = Packer::default();
         packer.add(&PackedCommand { kind: 7, body: Bytes::from_static(b"abc") });
         let own = packer.finish_at(77);
-        let there = followed(Some(&own), (5 << 32) + 9);
-        assert_eq!((origin(&own), origin(&there)), (Origin::Own, Origin::Followed(9)));
-        assert_eq!((log_time(&there), unpack(there.clone())), (77, unpack(own)));
+        let replicated = followed(Some(&own), (5 << 32) + 9);
+        assert_eq!((origin(&own), origin(&replicated)), (Origin::Own, Origin::Followed(9)));
+        assert_eq!((log_time(&replicated), unpack(replicated.clone())), (77, unpack(own)));
         assert_eq!(unpack(followed(None, 3)).unwrap(), []);
         assert_eq!((origin(&followed_ends()), origin(&[])), (Origin::Ends, Origin::Own));
     }

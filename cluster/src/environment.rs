@@ -4,29 +4,29 @@
 
 use crate::clock::{ProposalClock, SystemClock};
 use crate::config::{ArchiveConfig, Config};
-use crate::fault::NodeFault;
-use fen_net::{Release, Tcp, Wire};
-use fen_raft::{EntryBatch, Executor, LogPlace};
+use crate::error::NodeError;
+use fen_net::{Release, Tcp, Transport};
+use fen_raft::{EntryBatch, Executor, LogPosition};
 use fen_store::disk::{Disk, RealDisk};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 /// How clients come in.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ClientDoor {
+pub enum ClientListener {
     /// Over the network, at the configured address.
-    Open,
+    Network,
     /// Only from inside the process, through [`crate::Node::gateway`].
-    Shut,
+    InProcess,
 }
 
 /// Who looks on while a node's shards apply their logs, such as a simulation that keeps books of its own.
-pub trait Witness: Send + Sync {
+pub trait ApplyObserver: Send + Sync {
     /// A shard is about to apply this; after a restart, what it had applied behind its checkpoint once more.
-    fn applies(&self, shard: u32, place: LogPlace, entry_batch: &EntryBatch);
+    fn on_apply(&self, shard: u32, position: LogPosition, entry_batch: &EntryBatch);
 
     /// A shard is about to begin as a copy of what its parent was after so many commands.
-    fn copies(&self, shard: u32, parent: u32, applied: u64);
+    fn on_copy(&self, shard: u32, parent: u32, applied: u64);
 }
 
 /// See the module.
@@ -35,13 +35,13 @@ pub struct Environment {
     /// Where everything is kept.
     pub disk: Arc<dyn Disk>,
     /// The way to the peers.
-    pub wire: Arc<dyn Wire>,
+    pub wire: Arc<dyn Transport>,
     /// Who waits for the disk.
     pub executor: Executor,
     /// The time of day.
     pub clock: Arc<dyn ProposalClock>,
     /// How clients come in.
-    pub door: ClientDoor,
+    pub listener: ClientListener,
     /// Where the shards' secondary indexes lie, in files of the machine's own; without it there are none.
     pub indexes: Option<PathBuf>,
     /// Where logs are archived, if they are: a disk that all nodes share.
@@ -49,7 +49,7 @@ pub struct Environment {
     /// The other site's log archive, for a standby; without it the folder that its directory names.
     pub followed_archive: Option<Arc<dyn Disk>>,
     /// Nobody looks on where a bank is served.
-    pub witness: Option<Arc<dyn Witness>>,
+    pub observer: Option<Arc<dyn ApplyObserver>>,
     /// What the node's binary knows; a test may say that it is the next one.
     pub release: Release,
 }
@@ -60,19 +60,19 @@ fn shared(archive: &ArchiveConfig) -> Arc<dyn Disk> {
 
 impl Environment {
     /// The machine's own disk, network, threads and clock.
-    pub fn machine(config: &Config) -> Result<Self, NodeFault> {
-        let disk = RealDisk::open(&config.data).map_err(|fault| NodeFault::Data(fault.to_string()))?;
+    pub fn machine(config: &Config) -> Result<Self, NodeError> {
+        let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
         Ok(Self {
             disk: Arc::new(disk),
             wire: Arc::new(Tcp),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
-            door: ClientDoor::Open,
+            listener: ClientListener::Network,
             indexes: Some(config.data.clone()),
             archive: config.archive.as_ref().map(shared),
             followed_archive: None,
-            witness: None,
-            release: Release::THIS,
+            observer: None,
+            release: Release::CURRENT,
         })
     }
 }

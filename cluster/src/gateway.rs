@@ -16,7 +16,7 @@ macro_rules! service {
                 &self,
                 request: Request<wire::$asked>,
             ) -> Result<Response<wire::$reply>, Status> {
-                let ($gateway, $call) = (self, &Call::of(request.metadata()));
+                let ($gateway, $call) = (self, &Call::from_metadata(request.metadata()));
                 let $message = request.into_inner();
                 let told = $told.await.map_err(status)?;
                 $(let told = $form(&told);)?
@@ -32,7 +32,7 @@ mod access;
 mod admission;
 mod agreements;
 mod all_shards;
-mod askers;
+mod initiators;
 mod backup;
 pub mod backup_check;
 mod batches;
@@ -42,16 +42,16 @@ mod clearing;
 mod clearing_check;
 mod cluster;
 mod console;
-mod crossed;
+mod cross_shard_transfers;
 mod customer_closing;
 mod customers;
-mod day_sums;
-pub(crate) mod door;
+mod daily_limits;
+pub(crate) mod listener;
 mod effects;
 mod execute;
 mod feed;
 mod history;
-mod joint_statement;
+mod merged_statement;
 mod ledger;
 mod loans;
 mod metrics_page;
@@ -67,7 +67,7 @@ mod verify;
 
 pub(crate) use execute::ExecuteError;
 
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::{AGE_KEY, LEADER_KEY, READ_KEY, RETRY_KEY};
 use fen_net::NodeId;
@@ -79,23 +79,23 @@ use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
 /// How long a call may take that names no deadline.
-const PATIENCE: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// However long a caller would wait.
-const PATIENCE_MAX: Duration = Duration::from_mins(1);
+const TIMEOUT_MAX: Duration = Duration::from_mins(1);
 /// When a busy node wants to be asked again.
 pub(crate) const RETRY_MS: u64 = 20;
 
 /// See the module. Cheap to clone.
 #[derive(Clone)]
 pub struct Gateway {
-    office: Arc<NodeContext>,
+    context: Arc<NodeContext>,
 }
 
 /// One call: until when its answer is of use, and who may answer its reads.
 pub(crate) struct Call {
     pub(crate) deadline: Instant,
     /// Any member may answer reads, as it has the books.
-    is_near: bool,
+    allows_replica_reads: bool,
     /// How old the oldest part of such an answer is.
     age_ms: AtomicU64,
     /// The node that led the shard which was asked last to do something; 0 where none was.
@@ -104,74 +104,74 @@ pub(crate) struct Call {
 
 impl Call {
     /// A call that may take so long, with the leaders' answers.
-    pub(crate) fn within(patience: Option<Duration>, is_near: bool) -> Self {
-        let deadline = Instant::now() + patience.unwrap_or(PATIENCE).min(PATIENCE_MAX);
-        Self { deadline, is_near, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
+    pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
+        let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(TIMEOUT_MAX);
+        Self { deadline, allows_replica_reads, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
     }
 
     /// As gRPC says it.
-    fn of(metadata: &MetadataMap) -> Self {
+    fn from_metadata(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
-        Self::within(text("grpc-timeout").and_then(timeout), text(READ_KEY) == Some("member"))
+        Self::with_timeout(text("grpc-timeout").and_then(parse_timeout), text(READ_KEY) == Some("member"))
     }
 
     /// The same, but that only leaders answer.
-    fn of_leaders(&self) -> Self {
-        Self { deadline: self.deadline, is_near: false, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
+    fn leaders_only(&self) -> Self {
+        Self { deadline: self.deadline, allows_replica_reads: false, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
     }
 
-    fn note_age(&self, age_ms: u64) {
+    fn record_age(&self, age_ms: u64) {
         self.age_ms.fetch_max(age_ms, Ordering::Relaxed);
     }
 
-    fn note_leader(&self, leader: NodeId) {
+    fn record_leader(&self, leader: NodeId) {
         self.leader.store(leader.0, Ordering::Relaxed);
     }
 
     /// How old the answer is, where others than leaders gave it.
     pub(crate) fn age_ms(&self) -> Option<u64> {
-        self.is_near.then(|| self.age_ms.load(Ordering::Relaxed))
+        self.allows_replica_reads.then(|| self.age_ms.load(Ordering::Relaxed))
     }
 }
 
 impl Gateway {
     /// For the node with this office.
-    pub fn new(office: Arc<NodeContext>) -> Self {
-        Self { office }
+    pub fn new(context: Arc<NodeContext>) -> Self {
+        Self { context }
     }
 
     /// What the node's doors share.
-    pub(crate) fn office(&self) -> Arc<NodeContext> {
-        self.office.clone()
+    pub(crate) fn context(&self) -> Arc<NodeContext> {
+        self.context.clone()
     }
 
     /// The response to what may have changed something. Where there is one shard, its leader is named: who goes there next time
     /// saves a hop.
-    fn changed<T>(&self, message: T, call: &Call) -> Response<T> {
+    fn write_response<T>(&self, message: T, call: &Call) -> Response<T> {
         let leader = Some(call.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
         let mut response = Self::read_response(message, call);
-        let has_one_shard = self.office.router.directory().shards.len() == 1;
-        self.name_leader(&mut response, leader.filter(|_| has_one_shard));
+        let has_one_shard = self.context.router.directory().shards.len() == 1;
+        self.add_leader_hint(&mut response, leader.filter(|_| has_one_shard));
         response
     }
 
     fn response<T>(&self, message: T, leader: Option<NodeId>) -> Response<T> {
         let mut response = Response::new(message);
-        self.name_leader(&mut response, leader);
+        self.add_leader_hint(&mut response, leader);
         response
     }
 
     /// Says who leads, where that is another node.
-    fn name_leader<T>(&self, response: &mut Response<T>, leader: Option<NodeId>) {
-        if let Some(address) = self.leader_elsewhere(leader).and_then(|address| address.parse().ok()) {
+    fn add_leader_hint<T>(&self, response: &mut Response<T>, leader: Option<NodeId>) {
+        if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
             response.metadata_mut().insert(LEADER_KEY, address);
         }
     }
 
     /// Where clients reach the leader, if that is another node.
-    fn leader_elsewhere(&self, leader: Option<NodeId>) -> Option<String> {
-        let leader = leader.filter(|leader| *leader != self.office.node)?;
-        let directory = self.office.router.directory();
+    fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
+        let leader = leader.filter(|leader| *leader != self.context.node)?;
+        let directory = self.context.router.directory();
         directory.node(leader).map(|entry| entry.client_address.clone())
     }
 
@@ -186,24 +186,24 @@ impl Gateway {
 }
 
 /// A node that has lost its disk knows no cluster either, and must not found a second one.
-fn not_founded() -> ServeFault {
-    let words =
+fn not_bootstrapped() -> ServeError {
+    let message =
         "this node knows of no cluster: fen cluster status says whether it is to be founded, or replaced";
-    ServeFault::Unavailable(words.to_owned())
+    ServeError::Unavailable(message.to_owned())
 }
 
-fn unreadable() -> ServeFault {
-    ServeFault::Unavailable("a shard's answer cannot be read".to_owned())
+fn malformed_response() -> ServeError {
+    ServeError::Unavailable("a shard's answer cannot be read".to_owned())
 }
 
-fn status(fault: ServeFault) -> Status {
-    match fault {
-        ServeFault::NotLeader(_) | ServeFault::Unavailable(_) => Status::unavailable(fault.to_string()),
-        ServeFault::Refused(reason) => Status::invalid_argument(reason),
-        ServeFault::Forbidden(reason) => Status::permission_denied(reason),
-        ServeFault::NoRoom(reason) => Status::failed_precondition(reason),
-        ServeFault::Busy => {
-            let mut status = Status::resource_exhausted(fault.to_string());
+fn status(error: ServeError) -> Status {
+    match error {
+        ServeError::NotLeader(_) | ServeError::Unavailable(_) => Status::unavailable(error.to_string()),
+        ServeError::Rejected(reason) => Status::invalid_argument(reason),
+        ServeError::Forbidden(reason) => Status::permission_denied(reason),
+        ServeError::DiskFull(reason) => Status::failed_precondition(reason),
+        ServeError::Busy => {
+            let mut status = Status::resource_exhausted(error.to_string());
             let retry = RETRY_MS.to_string().parse().expect("digits are metadata");
             status.metadata_mut().insert(RETRY_KEY, retry);
             status
@@ -212,7 +212,7 @@ fn status(fault: ServeFault) -> Status {
 }
 
 /// A timeout as gRPC writes it: up to eight digits and a unit.
-fn timeout(text: &str) -> Option<Duration> {
+fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
     match unit {

@@ -16,7 +16,7 @@
 //!
 //! Every node serves every call. What it leads it answers itself, the rest it passes on, once.
 
-pub mod ask;
+pub mod peer_request;
 pub mod certificates;
 pub mod clock;
 mod command_subjects;
@@ -24,7 +24,7 @@ pub mod config;
 pub mod directory;
 pub mod entry_batch;
 pub mod environment;
-pub mod fault;
+pub mod error;
 pub mod gateway;
 pub mod local;
 pub mod log_time;
@@ -33,9 +33,9 @@ mod server;
 pub mod shard;
 pub mod traces;
 
-pub use config::{ArchiveConfig, Certificates, Config, Limits, SecurityConfig, TempoConfig};
-pub use environment::{ClientDoor, Environment};
-pub use fault::{NodeFault, ServeFault};
+pub use config::{ArchiveConfig, Certificates, Config, Limits, SecurityConfig, TimingConfig};
+pub use environment::{ClientListener, Environment};
+pub use error::{NodeError, ServeError};
 pub use fen_book::home as route;
 pub use node::backup;
 pub use server::Node;

@@ -5,10 +5,10 @@
 //!
 //! Used by `fen dev`, by the load generator and by tests; a cluster for customers is one node a machine.
 
-use crate::certificates::{self, AuthorityFolder, CertificateFault, write_private};
-use crate::config::{Advertised, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TempoConfig};
-use crate::fault::NodeFault;
-use fen_api::{Client, ClientFault, ClientOptions, wire};
+use crate::certificates::{self, CaDirectory, CertificateError, write_private};
+use crate::config::{AdvertiseConfig, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig};
+use crate::error::NodeError;
+use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_net::CERTIFICATE_DAYS;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -21,7 +21,7 @@ use std::sync::{Mutex, PoisonError};
 use thiserror::Error;
 
 /// Peers' ports are counted from so far above the clients'.
-const PEERS_ABOVE: u16 = 100;
+const PEER_PORT_OFFSET: u16 = 100;
 /// Where free ports are looked for: Linux draws those of outgoing connections from 32,768 on.
 const PORTS: Range<u16> = 10_000..32_000;
 /// So many first ports are tried.
@@ -29,42 +29,42 @@ const ATTEMPTS_MAX: usize = 1_000;
 
 /// What [`Layout::free_port`] gave out, held against all others who ask it on this machine until this process ends. Nodes
 /// listen by TCP, so that a socket for datagrams on the same port is in nobody's way.
-static GIVEN_OUT: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
+static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
 /// The variable that says to a node's runtime how many threads serve its tasks; else it is as many as there are processors.
-const THREADS: &str = "TOKIO_WORKER_THREADS";
+const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
 /// Why a cluster could not be laid out, started or founded.
 #[derive(Debug, Error)]
-pub enum LocalFault {
+pub enum LocalError {
     /// What is in the folder is for another layout.
     #[error("{0} holds another number of nodes; name the same number as before, or another folder")]
-    AnotherLayout(String),
+    LayoutMismatch(String),
     /// What is in the folder has certificates, and is to have none, or the other way round.
-    #[error("{folder} was set up {advice}, or name another folder")]
-    AnotherSecurity {
+    #[error("{directory} was set up {advice}, or name another folder")]
+    SecurityMismatch {
         /// Which.
-        folder: String,
+        directory: String,
         /// How it is, and what to do.
         advice: &'static str,
     },
     /// The folder cannot be written, or a process not be started.
-    #[error("{what}: {reason}")]
-    Broken {
+    #[error("{path}: {reason}")]
+    Io {
         /// The folder or the program.
-        what: String,
+        path: String,
         /// Why.
         reason: String,
     },
     /// A configuration is wrong.
     #[error(transparent)]
-    Config(#[from] NodeFault),
+    Config(#[from] NodeError),
     /// Certificates cannot be issued.
     #[error(transparent)]
-    Certificates(#[from] CertificateFault),
+    Certificates(#[from] CertificateError),
     /// The nodes do not answer.
     #[error(transparent)]
-    Client(#[from] ClientFault),
+    Client(#[from] ClientError),
 }
 
 /// How a cluster is laid out.
@@ -99,9 +99,9 @@ impl Layout {
     pub fn free_port(nodes: u16) -> io::Result<u16> {
         for _attempt in 0..ATTEMPTS_MAX {
             let [.., high, low] = *uuid::Uuid::now_v7().as_bytes();
-            let drawn = u16::from_be_bytes([high, low]);
-            let first = PORTS.start + drawn % (PORTS.end - PORTS.start);
-            let ports = (0..nodes).flat_map(|node| [first + node, first + PEERS_ABOVE + node]);
+            let random = u16::from_be_bytes([high, low]);
+            let first = PORTS.start + random % (PORTS.end - PORTS.start);
+            let ports = (0..nodes).flat_map(|node| [first + node, first + PEER_PORT_OFFSET + node]);
             let claimed: io::Result<Vec<UdpSocket>> = ports
                 .map(|port| {
                     let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
@@ -109,7 +109,7 @@ impl Layout {
                 })
                 .collect();
             if let Ok(claimed) = claimed {
-                GIVEN_OUT.lock().unwrap_or_else(PoisonError::into_inner).extend(claimed);
+                RESERVED_PORTS.lock().unwrap_or_else(PoisonError::into_inner).extend(claimed);
                 return Ok(first);
             }
         }
@@ -120,45 +120,45 @@ impl Layout {
     ///
     /// # Errors
     /// The folder cannot be written, or holds another number of nodes.
-    pub fn files(&self, folder: &Path) -> Result<Vec<PathBuf>, LocalFault> {
+    pub fn files(&self, directory: &Path) -> Result<Vec<PathBuf>, LocalError> {
         let files: Vec<PathBuf> =
-            (1..=self.nodes).map(|node| folder.join(format!("node-{node}.toml"))).collect();
+            (1..=self.nodes).map(|node| directory.join(format!("node-{node}.toml"))).collect();
         if files.iter().all(|file| file.exists()) {
             let configs = files.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>()?;
-            if configs.iter().any(|known| known.security.plaintext != self.is_plaintext) {
+            if configs.iter().any(|existing| existing.security.plaintext != self.is_plaintext) {
                 let advice = if self.is_plaintext {
                     "with certificates: leave --plaintext out"
                 } else {
                     "without certificates: add --plaintext"
                 };
-                return Err(LocalFault::AnotherSecurity { folder: folder.display().to_string(), advice });
+                return Err(LocalError::SecurityMismatch { directory: directory.display().to_string(), advice });
             }
-            certificates::renew_all(folder, &configs)?;
+            certificates::renew_all(directory, &configs)?;
             return Ok(files);
         }
         if files.iter().any(|file| file.exists()) {
-            return Err(LocalFault::AnotherLayout(folder.display().to_string()));
+            return Err(LocalError::LayoutMismatch(directory.display().to_string()));
         }
-        let broken = |reason| LocalFault::Broken { what: folder.display().to_string(), reason };
-        std::fs::create_dir_all(folder).map_err(|error| broken(error.to_string()))?;
+        let io_error = |reason| LocalError::Io { path: directory.display().to_string(), reason };
+        std::fs::create_dir_all(directory).map_err(|error| io_error(error.to_string()))?;
         let cluster = uuid::Uuid::now_v7().simple().to_string();
-        let authority = if self.is_plaintext { None } else { Some(AuthorityFolder::open_or_create(folder)?) };
-        if let Some(authority) = &authority {
-            authority.issue_client("client", folder, CERTIFICATE_DAYS)?;
+        let ca = if self.is_plaintext { None } else { Some(CaDirectory::open_or_create(directory)?) };
+        if let Some(ca) = &ca {
+            ca.issue_client("client", directory, CERTIFICATE_DAYS)?;
         }
-        for (place, file) in (0..self.nodes).zip(&files) {
-            let config = self.config(place, &cluster).map_err(broken)?;
-            let text = toml::to_string(&config).map_err(|error| broken(error.to_string()))?;
-            write_private(file, &text).map_err(|error| broken(error.to_string()))?;
-            if let Some(authority) = &authority {
-                authority.issue_node(&Config::read(file)?, CERTIFICATE_DAYS)?;
+        for (index, file) in (0..self.nodes).zip(&files) {
+            let config = self.config(index, &cluster).map_err(io_error)?;
+            let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
+            write_private(file, &text).map_err(|error| io_error(error.to_string()))?;
+            if let Some(ca) = &ca {
+                ca.issue_node(&Config::read(file)?, CERTIFICATE_DAYS)?;
             }
         }
         Ok(files)
     }
 
-    fn config(self, place: u16, cluster: &str) -> Result<Config, String> {
-        let node = u64::from(place) + 1;
+    fn config(self, index: u16, cluster: &str) -> Result<Config, String> {
+        let node = u64::from(index) + 1;
         let security = if self.is_plaintext {
             SecurityConfig { plaintext: true, ..SecurityConfig::default() }
         } else {
@@ -168,13 +168,13 @@ impl Layout {
             cluster: cluster.to_owned(),
             node,
             data: format!("node-{node}").into(),
-            peer_address: self.address(place, PEERS_ABOVE)?,
-            client_address: self.address(place, 0)?,
+            peer_address: self.address(index, PEER_PORT_OFFSET)?,
+            client_address: self.address(index, 0)?,
             watch_address: None,
             security,
             limits: Limits::default(),
-            tempo: TempoConfig::default(),
-            advertise: Advertised::default(),
+            tempo: TimingConfig::default(),
+            advertise: AdvertiseConfig::default(),
             clients: ClientLimits::default(),
             archive: None,
             audit: AuditConfig::default(),
@@ -182,18 +182,18 @@ impl Layout {
     }
 
     /// Where the node at a place, counted from nought, is.
-    fn host(self, place: u16) -> IpAddr {
+    fn host(self, index: u16) -> IpAddr {
         IpAddr::V4(match self.hosts {
             Hosts::Loopback => Ipv4Addr::LOCALHOST,
-            Hosts::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(place)),
+            Hosts::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(index)),
         })
     }
 
-    fn address(self, place: u16, above: u16) -> Result<SocketAddr, String> {
-        let offset = above + place;
+    fn address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
+        let offset = port_offset + index;
         let port =
             self.port.checked_add(offset).ok_or_else(|| format!("no port {offset} above {}", self.port))?;
-        Ok(SocketAddr::from((self.host(place), port)))
+        Ok(SocketAddr::from((self.host(index), port)))
     }
 }
 
@@ -202,19 +202,19 @@ impl Layout {
 ///
 /// # Errors
 /// A configuration cannot be read or written.
-pub fn open_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalFault> {
+pub fn open_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
     for (port, file) in (port..).zip(files) {
-        let broken = |reason| LocalFault::Broken { what: file.display().to_string(), reason };
-        let text = std::fs::read_to_string(file).map_err(|error| broken(error.to_string()))?;
+        let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
+        let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
         let mut config: toml::Table =
-            text.parse().map_err(|error: toml::de::Error| broken(error.to_string()))?;
+            text.parse().map_err(|error: toml::de::Error| io_error(error.to_string()))?;
         let clients = config.entry("clients").or_insert_with(|| toml::Table::new().into());
         if let Some(clients) = clients.as_table_mut()
             && !clients.contains_key("console_address")
         {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             clients.insert("console_address".to_owned(), address.to_string().into());
-            write_private(file, &config.to_string()).map_err(|error| broken(error.to_string()))?;
+            write_private(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
         }
     }
     Ok(())
@@ -254,7 +254,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// A configuration is wrong, or a process cannot be started.
-    pub fn start(program: &Path, files: &[PathBuf]) -> Result<Self, LocalFault> {
+    pub fn start(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
         Self::start_all(program, files, false, Vec::new())
     }
 
@@ -262,7 +262,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// As [`LocalCluster::start`].
-    pub fn start_quietly(program: &Path, files: &[PathBuf]) -> Result<Self, LocalFault> {
+    pub fn start_quietly(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
         Self::start_all(program, files, true, Vec::new())
     }
 
@@ -271,11 +271,11 @@ impl LocalCluster {
     ///
     /// # Errors
     /// As [`LocalCluster::start`].
-    pub fn start_by(
+    pub fn start_with_launchers(
         launchers: Vec<Vec<String>>,
         program: &Path,
         files: &[PathBuf],
-    ) -> Result<Self, LocalFault> {
+    ) -> Result<Self, LocalError> {
         Self::start_all(program, files, true, launchers)
     }
 
@@ -284,12 +284,12 @@ impl LocalCluster {
         files: &[PathBuf],
         is_quiet: bool,
         launchers: Vec<Vec<String>>,
-    ) -> Result<Self, LocalFault> {
+    ) -> Result<Self, LocalError> {
         let read =
             |file: &PathBuf| Ok(LocalNode { file: file.clone(), config: Config::read(file)?, child: None });
-        let nodes = files.iter().map(read).collect::<Result<_, LocalFault>>()?;
+        let nodes = files.iter().map(read).collect::<Result<_, LocalError>>()?;
         let mut cluster = Self { program: program.to_owned(), is_quiet, launchers, nodes };
-        (0..files.len()).try_for_each(|place| cluster.start_node(place))?;
+        (0..files.len()).try_for_each(|index| cluster.start_node(index))?;
         Ok(cluster)
     }
 
@@ -302,8 +302,8 @@ impl LocalCluster {
     ///
     /// # Errors
     /// It cannot be started.
-    pub fn start_node(&mut self, place: usize) -> Result<(), LocalFault> {
-        self.start_node_under(place, &[])
+    pub fn start_node(&mut self, index: usize) -> Result<(), LocalError> {
+        self.start_node_under(index, &[])
     }
 
     /// As [`LocalCluster::start_node`], this once under another program, which is called with these words and ends in the
@@ -311,52 +311,52 @@ impl LocalCluster {
     ///
     /// # Errors
     /// As [`LocalCluster::start_node`].
-    pub fn start_node_under(&mut self, place: usize, words: &[&str]) -> Result<(), LocalFault> {
-        let threads = self.threads_each();
-        let node = &mut self.nodes[place];
+    pub fn start_node_under(&mut self, index: usize, wrapper: &[&str]) -> Result<(), LocalError> {
+        let threads = self.threads_per_node();
+        let node = &mut self.nodes[index];
         if node.child.is_some() {
             return Ok(());
         }
-        let launcher = self.launchers.get(place).into_iter().flatten().map(OsStr::new);
-        let mut line = launcher.chain(words.iter().map(OsStr::new)).chain([self.program.as_os_str()]);
-        let mut command = Command::new(line.next().unwrap_or_default());
-        command.args(line);
+        let launcher = self.launchers.get(index).into_iter().flatten().map(OsStr::new);
+        let mut command_line = launcher.chain(wrapper.iter().map(OsStr::new)).chain([self.program.as_os_str()]);
+        let mut command = Command::new(command_line.next().unwrap_or_default());
+        command.args(command_line);
         command.arg("start").arg("--config").arg(&node.file).arg("--until-stdin-closes");
-        command.env(THREADS, threads.to_string());
-        let broken = |error: io::Error| LocalFault::Broken {
-            what: self.program.display().to_string(),
+        command.env(WORKER_THREADS_VARIABLE, threads.to_string());
+        let io_error = |error: io::Error| LocalError::Io {
+            path: self.program.display().to_string(),
             reason: format!("cannot be started: {error}"),
         };
         if self.is_quiet {
             let log = File::options().create(true).append(true).open(node.file.with_extension("log"));
-            command.stderr(log.map_err(broken)?);
+            command.stderr(log.map_err(io_error)?);
         }
         let started = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
-        node.child = Some(started.map_err(broken)?);
+        node.child = Some(started.map_err(io_error)?);
         Ok(())
     }
 
     /// The processors are there for all nodes.
-    fn threads_each(&self) -> usize {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        (processors / self.nodes.len()).max(1)
+    fn threads_per_node(&self) -> usize {
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        (cpus / self.nodes.len()).max(1)
     }
 
     /// Kills a node's process with SIGKILL, as a power cut would end it.
-    pub fn kill(&mut self, place: usize) {
-        if let Some(mut child) = self.nodes[place].child.take() {
+    pub fn kill(&mut self, index: usize) {
+        if let Some(mut child) = self.nodes[index].child.take() {
             // It may have ended by itself; either way it is waited for.
-            let _ended = child.kill();
+            let _result = child.kill();
             let _status = child.wait();
         }
     }
 
     /// Stops a node's process in order, and waits for its end.
-    pub fn stop_node(&mut self, place: usize) {
-        if let Some(mut child) = self.nodes[place].child.take() {
+    pub fn stop_node(&mut self, index: usize) {
+        if let Some(mut child) = self.nodes[index].child.take() {
             drop(child.stdin.take());
             // One that has already ended needs no waiting.
-            let _ended = child.wait();
+            let _result = child.wait();
         }
     }
 
@@ -364,28 +364,28 @@ impl LocalCluster {
     ///
     /// # Errors
     /// It does not run.
-    pub fn stop_for_now(&mut self, place: usize) -> Result<(), LocalFault> {
-        self.signal(place, rustix::process::Signal::STOP)
+    pub fn suspend(&mut self, index: usize) -> Result<(), LocalError> {
+        self.signal(index, rustix::process::Signal::STOP)
     }
 
     /// A process that stands still goes on (SIGCONT).
     ///
     /// # Errors
     /// It does not run.
-    pub fn go_on(&mut self, place: usize) -> Result<(), LocalFault> {
-        self.signal(place, rustix::process::Signal::CONT)
+    pub fn resume(&mut self, index: usize) -> Result<(), LocalError> {
+        self.signal(index, rustix::process::Signal::CONT)
     }
 
-    fn signal(&self, place: usize, signal: rustix::process::Signal) -> Result<(), LocalFault> {
-        let node = &self.nodes[place];
+    fn signal(&self, index: usize, signal: rustix::process::Signal) -> Result<(), LocalError> {
+        let node = &self.nodes[index];
         let process = node.child.as_ref().map(rustix::process::Pid::from_child);
         let sent = process.ok_or(rustix::io::Errno::SRCH);
         let sent = sent.and_then(|process| rustix::process::kill_process(process, signal));
-        let broken = |error| LocalFault::Broken {
-            what: node.file.display().to_string(),
+        let io_error = |error| LocalError::Io {
+            path: node.file.display().to_string(),
             reason: format!("its process cannot be signalled: {error}"),
         };
-        sent.map_err(broken)
+        sent.map_err(io_error)
     }
 
     /// A node is gone for good, with its disk: it is killed, and an empty one is started in its place, under an id and
@@ -393,52 +393,52 @@ impl LocalCluster {
     ///
     /// # Errors
     /// The folder cannot be written, or the process not be started.
-    pub fn replace(&mut self, place: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalFault> {
-        self.kill(place);
+    pub fn replace(&mut self, index: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalError> {
+        self.kill(index);
         let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
-        let node = &mut self.nodes[place];
-        let broken = |reason: String| LocalFault::Broken { what: node.file.display().to_string(), reason };
-        let port = Layout::free_port(1).map_err(|error| broken(error.to_string()))?;
-        let at = |above| SocketAddr::new(node.config.client_address.ip(), port + above);
+        let node = &mut self.nodes[index];
+        let io_error = |reason: String| LocalError::Io { path: node.file.display().to_string(), reason };
+        let port = Layout::free_port(1).map_err(|error| io_error(error.to_string()))?;
+        let address_at = |port_offset| SocketAddr::new(node.config.client_address.ip(), port + port_offset);
         let is_plaintext = node.config.security.plaintext;
         let config = Config {
             node: id,
             data: format!("node-{id}").into(),
-            peer_address: at(PEERS_ABOVE),
-            client_address: at(0),
+            peer_address: address_at(PEER_PORT_OFFSET),
+            client_address: address_at(0),
             security: if is_plaintext { node.config.security.clone() } else { security_of(id) },
             ..node.config.clone()
         };
-        let text = toml::to_string(&config).map_err(|error| broken(error.to_string()))?;
+        let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
         let file = node.file.with_file_name(format!("node-{id}.toml"));
-        write_private(&file, &text).map_err(|error| broken(error.to_string()))?;
+        write_private(&file, &text).map_err(|error| io_error(error.to_string()))?;
         let config = Config::read(&file)?;
         if !is_plaintext {
-            let folder = file.parent().unwrap_or(Path::new(""));
-            AuthorityFolder::open(folder)?.issue_node(&config, CERTIFICATE_DAYS)?;
+            let data_directory = file.parent().unwrap_or(Path::new(""));
+            CaDirectory::open(data_directory)?.issue_node(&config, CERTIFICATE_DAYS)?;
         }
         let addresses = (id, config.peer_address, config.client_address);
         *node = LocalNode { file, config, child: None };
-        self.start_node(place)?;
+        self.start_node(index)?;
         Ok(addresses)
     }
 
     /// Whether a node's process has ended by itself, and how.
-    pub fn has_ended(&mut self, place: usize) -> Option<ExitStatus> {
-        let status = self.nodes[place].child.as_mut()?.try_wait().ok()??;
-        self.nodes[place].child = None;
+    pub fn exit_status(&mut self, index: usize) -> Option<ExitStatus> {
+        let status = self.nodes[index].child.as_mut()?.try_wait().ok()??;
+        self.nodes[index].child = None;
         Some(status)
     }
 
     /// A node's id, its process if it runs, its configuration's file, and its address for clients.
-    pub fn node(&self, place: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
-        let LocalNode { file, config, child } = &self.nodes[place];
+    pub fn node(&self, index: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
+        let LocalNode { file, config, child } = &self.nodes[index];
         (config.node, child.as_ref().map(Child::id), file, config.client_address)
     }
 
     /// The folder with a node's data.
-    pub fn folder(&self, place: usize) -> &Path {
-        &self.nodes[place].config.data
+    pub fn data_directory(&self, index: usize) -> &Path {
+        &self.nodes[index].config.data
     }
 
     /// The processes that run.
@@ -455,7 +455,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// The certificates cannot be read.
-    pub fn client(&self) -> Result<Client, LocalFault> {
+    pub fn client(&self) -> Result<Client, LocalError> {
         self.client_to(&self.endpoints())
     }
 
@@ -463,13 +463,13 @@ impl LocalCluster {
     ///
     /// # Errors
     /// As [`LocalCluster::client`].
-    pub fn client_of(&self, place: usize) -> Result<Client, LocalFault> {
-        self.client_to(&[self.nodes[place].config.client_address.to_string()])
+    pub fn client_of(&self, index: usize) -> Result<Client, LocalError> {
+        self.client_to(&[self.nodes[index].config.client_address.to_string()])
     }
 
-    fn client_to(&self, endpoints: &[String]) -> Result<Client, LocalFault> {
+    fn client_to(&self, endpoints: &[String]) -> Result<Client, LocalError> {
         let Some(first) = self.nodes.first() else {
-            return Err(LocalFault::AnotherLayout("a layout of no nodes".to_owned()));
+            return Err(LocalError::LayoutMismatch("a layout of no nodes".to_owned()));
         };
         let security = first.config.certificates()?.map(|pem| pem.client_security());
         let options = ClientOptions { security, ..ClientOptions::default() };
@@ -480,7 +480,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// No node answers.
-    pub async fn found(&self, shards: u32) -> Result<(), LocalFault> {
+    pub async fn bootstrap(&self, shards: u32) -> Result<(), LocalError> {
         let node = |node: &LocalNode| wire::Node {
             id: node.config.node,
             peer_address: node.config.peer_address.to_string(),
@@ -494,9 +494,9 @@ impl LocalCluster {
 impl Drop for LocalCluster {
     /// Closes every node's standard input, which tells it to stop, and waits.
     fn drop(&mut self) {
-        for place in 0..self.nodes.len() {
+        for index in 0..self.nodes.len() {
             // One that stands still would not hear of it; one that has ended needs not.
-            let _heard = self.go_on(place);
+            let _resumed = self.resume(index);
         }
         let mut children: Vec<Child> = self.nodes.iter_mut().filter_map(|node| node.child.take()).collect();
         for child in &mut children {
@@ -504,7 +504,7 @@ impl Drop for LocalCluster {
         }
         for mut child in children {
             // One that has already ended needs no waiting.
-            let _ended = child.wait();
+            let _result = child.wait();
         }
     }
 }
@@ -514,18 +514,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_laid_out_once() {
-        let folder = tempfile::tempdir().unwrap();
+    fn directory_is_initialised_once() {
+        let directory = tempfile::tempdir().unwrap();
         let layout = Layout { nodes: 3, port: 7001, is_plaintext: false, hosts: Hosts::Loopback };
-        let files = layout.files(folder.path()).unwrap();
+        let files = layout.files(directory.path()).unwrap();
         let first = std::fs::read_to_string(&files[2]).unwrap();
-        assert_eq!(layout.files(folder.path()).unwrap(), files);
+        assert_eq!(layout.files(directory.path()).unwrap(), files);
         assert_eq!(std::fs::read_to_string(&files[2]).unwrap(), first, "what is there stays");
         let config = Config::read(&files[2]).unwrap();
         assert_eq!((config.node, config.client_address.port(), config.peer_address.port()), (3, 7003, 7103));
         let more = Layout { nodes: 5, ..layout };
-        assert!(matches!(more.files(folder.path()), Err(LocalFault::AnotherLayout(_))));
-        let plain = Layout { is_plaintext: true, ..layout }.files(folder.path()).unwrap_err().to_string();
+        assert!(matches!(more.files(directory.path()), Err(LocalError::LayoutMismatch(_))));
+        let plain = Layout { is_plaintext: true, ..layout }.files(directory.path()).unwrap_err().to_string();
         assert!(plain.contains("leave --plaintext out"), "{plain}");
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct LogTime(Arc<AtomicU64>);
 
 impl LogTime {
     /// An entry somewhere bears this time.
-    pub(crate) fn meet(&self, time: u64) {
+    pub(crate) fn observe(&self, time: u64) {
         self.0.fetch_max(time, Ordering::AcqRel);
     }
 
@@ -36,7 +36,7 @@ impl LogTime {
     /// The time of an entry that is proposed while the clock shows `now`.
     pub(crate) fn next(&self, now: u64) -> u64 {
         #[cfg(feature = "planted")]
-        if fen_raft::planted::is_here(fen_raft::planted::Bug::LogTimeOfClock) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::LogTimeOfClock) {
             return now;
         }
         let next = |latest: u64| now.max(latest.saturating_add(1));
@@ -59,7 +59,7 @@ impl Cut {
     }
 
     /// Whether the next entry, which bears this time or 0, belongs to it. After one that does not, none does.
-    pub fn takes(&mut self, time: u64) -> bool {
+    pub fn includes(&mut self, time: u64) -> bool {
         self.latest = self.latest.max(time);
         self.latest <= self.until
     }
@@ -70,21 +70,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_follows_bears_a_later_time_whatever_clocks_show() {
+    fn effects_have_later_log_times_despite_clock_skew() {
         let (one, other) = (LogTime::default(), LogTime::default());
         let cause = one.next(1_000);
         assert_eq!(cause, 1_000);
         // The other node's clock is behind.
-        other.meet(one.latest());
+        other.observe(one.latest());
         assert_eq!(other.next(400), 1_001);
         assert_eq!(other.next(401), 1_002);
         assert_eq!(other.next(2_000), 2_000);
-        other.meet(7);
+        other.observe(7);
         assert_eq!(other.latest(), 2_000);
     }
 
     #[test]
-    fn times_that_ran_ahead_stand_nearly_still_until_real_time_has_come_so_far() {
+    fn log_time_barely_advances_until_real_time_catches_up() {
         const HOUR: u64 = 3_600_000_000_000;
         let times = LogTime::default();
         // A leader whose clock is an hour ahead; then one whose clock is right.
@@ -98,9 +98,9 @@ mod tests {
     }
 
     #[test]
-    fn a_log_belongs_to_a_moment_up_to_its_first_later_entry() {
+    fn cut_ends_at_the_first_later_entry() {
         let mut cut = Cut::new(10, 3);
-        assert_eq!([4, 0, 10, 2, 11, 5].map(|time| cut.takes(time)), [true, true, true, true, false, false]);
-        assert!(!Cut::new(10, 11).takes(0));
+        assert_eq!([4, 0, 10, 2, 11, 5].map(|time| cut.includes(time)), [true, true, true, true, false, false]);
+        assert!(!Cut::new(10, 11).includes(0));
     }
 }

@@ -22,14 +22,14 @@
 pub(crate) mod access;
 pub mod backup;
 pub(crate) mod certificate_renewal;
-pub(crate) mod clock_watch;
+pub(crate) mod clock_monitor;
 pub(crate) mod clocks;
 pub(crate) mod consoles;
-pub(crate) mod crossing_driver;
+pub(crate) mod cross_shard_driver;
 pub(crate) mod customers;
-pub(crate) mod disk_room;
+pub(crate) mod disk_space;
 pub(crate) mod failed_commands;
-pub(crate) mod hand_over;
+pub(crate) mod leadership_transfer;
 pub(crate) mod health;
 pub(crate) mod identity;
 pub(crate) mod indexes;
@@ -48,11 +48,11 @@ pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
 
-use crate::ask::{self, Ask};
-use crate::directory::{Directory, DirectoryChange, NodeEntry, REPLICAS_WANTED, SHARDS_MAX};
-use crate::fault::ServeFault;
+use crate::peer_request::{self, PeerRequest};
+use crate::directory::{Directory, DirectoryChange, NodeEntry, SUPPORTED_REPLICA_COUNTS, SHARDS_MAX};
+use crate::error::ServeError;
 use crate::shard::membership::status_message;
-use access::Control;
+use access::NodeAccess;
 use fen_api::wire;
 use fen_console::Logins;
 use fen_customers::CustomerStore;
@@ -61,7 +61,7 @@ use fen_raft::{GroupId, Members, Peer};
 use health::Health;
 use log_archive::Archiver;
 use router::Router;
-use standby::status::takeover_status;
+use standby::status::failover_status;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -69,8 +69,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long founding waits for nodes that are only just starting, and how often it asks them.
-const FOUNDERS_PATIENCE: Duration = Duration::from_secs(5);
-const FOUNDERS_PAUSE: Duration = Duration::from_millis(100);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
+const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What the node's doors share.
 pub struct NodeContext {
@@ -82,7 +82,7 @@ pub struct NodeContext {
     pub(crate) health: Health,
     /// Who archives its logs, if anybody does.
     pub(crate) archiver: Option<Archiver>,
-    pub(crate) access: Control,
+    pub(crate) access: NodeAccess,
     /// Who has logged in to the console by a link.
     pub(crate) logins: Arc<Logins>,
     /// Where browsers find the console, once the door is open.
@@ -105,15 +105,15 @@ impl NodeContext {
         let shards = proposers
             .iter()
             .map(|proposer| status_message(proposer.group().id(), &proposer.group().status()));
-        let own = self.router.directory_group().map(|group| status_message(group.id(), &group.status()));
-        let mut groups: Vec<wire::GroupStatus> = own.into_iter().chain(shards).collect();
+        let directory_status = self.router.directory_group().map(|group| status_message(group.id(), &group.status()));
+        let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
             let shard = directory.shard(GroupId(group.group));
             group.wanted = shard.map_or_else(|| directory.keepers.clone(), |shard| shard.wanted.clone());
-            group.slots = directory.slots_of(GroupId(group.group));
+            group.slots = directory.slot_count(GroupId(group.group));
             for lag in &mut group.lags {
-                lag.is_silent = self.router.clocks().is_silent(lag.node);
+                lag.is_silent = self.router.clocks().is_unresponsive(lag.node);
             }
         }
         let node = |(id, entry): (&u64, &NodeEntry)| wire::Node {
@@ -134,8 +134,8 @@ impl NodeContext {
             access: directory.access.mode().name().to_owned(),
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
-            takeover: directory.takeover.as_ref().map(|takeover| takeover_status(takeover, directory.term)),
-            log_time: self.router.clocks().log_time().latest().max(self.router.clocks().shown()),
+            takeover: directory.takeover.as_ref().map(|takeover| failover_status(takeover, directory.term)),
+            log_time: self.router.clocks().log_time().latest().max(self.router.clocks().system_time()),
             standbys: self.standby_reports(),
             split: directory.shard_split.as_ref().map(|split| wire::SplitStatus {
                 shard: split.shard.group,
@@ -151,57 +151,57 @@ impl NodeContext {
     }
 
     /// Founds the cluster: the directory's group among all nodes, then the directory's first words.
-    pub async fn found(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeFault> {
-        let refused = |reason: String| Err(ServeFault::Refused(reason));
+    pub async fn bootstrap(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeError> {
+        let reject = |reason: String| Err(ServeError::Rejected(reason));
         if !request.nodes.iter().any(|node| node.id == self.node.0) {
-            return refused(format!(
+            return reject(format!(
                 "the nodes that are named do not include {}, which was asked to found the cluster: name it too",
                 self.node
             ));
         }
         if request.shards == 0 || request.shards > SHARDS_MAX {
-            return refused(format!("shards: 1 to {SHARDS_MAX}"));
+            return reject(format!("shards: 1 to {SHARDS_MAX}"));
         }
-        if request.replicas != 0 && !REPLICAS_WANTED.contains(&request.replicas) {
-            return refused(
+        if request.replicas != 0 && !SUPPORTED_REPLICA_COUNTS.contains(&request.replicas) {
+            return reject(
                 "replicas: 3, or 5 where each shard is to outlive the loss of two nodes".to_owned(),
             );
         }
         // An earlier release knows three, and cannot read of others.
-        let replicas = if request.replicas == REPLICAS_WANTED[0] { 0 } else { request.replicas };
+        let replicas = if request.replicas == SUPPORTED_REPLICA_COUNTS[0] { 0 } else { request.replicas };
         let members: Members = request
             .nodes
             .iter()
             .map(|node| (NodeId(node.id), Peer { address: node.peer_address.clone() }))
             .collect();
         if members.len() != request.nodes.len() {
-            return refused("a node is named twice".to_owned());
+            return reject("a node is named twice".to_owned());
         }
-        let known = self.router.directory();
-        if !known.is_founded() && !self.router.refusals().is_empty() {
-            return refused(self.not_founded());
+        let current = self.router.directory();
+        if !current.is_initialised() && !self.router.rejections_by_peers().is_empty() {
+            return reject(self.uninitialised_reason());
         }
-        if known.standby.is_some() {
-            return refused(
+        if current.standby.is_some() {
+            return reject(
                 "this site is a standby: it was founded by fen cluster follow, and needs no init".to_owned(),
             );
         }
-        if known.is_founded() {
-            let shards = known.shards.len();
-            let is_this = request.nodes.iter().all(|node| known.node(NodeId(node.id)).is_some())
-                && usize::try_from(request.shards).is_ok_and(|asked| asked <= shards);
+        if current.is_initialised() {
+            let shards = current.shards.len();
+            let is_same_cluster = request.nodes.iter().all(|node| current.node(NodeId(node.id)).is_some())
+                && usize::try_from(request.shards).is_ok_and(|requested| requested <= shards);
             let reason = format!(
                 "the cluster has been founded before, with {} nodes and {shards} shards: fen cluster add-node, add-shard",
-                known.nodes.len()
+                current.nodes.len()
             );
-            return if is_this {
-                self.wait_for_rules(known.behaviour, deadline).await
+            return if is_same_cluster {
+                self.wait_for_behaviour(current.behaviour, deadline).await
             } else {
-                refused(reason)
+                reject(reason)
             };
         }
-        let group = self.router.directory_group().ok_or(ServeFault::NotLeader(None))?;
-        group.found(&members).await?;
+        let group = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
+        group.bootstrap(&members).await?;
         let nodes: BTreeMap<u64, NodeEntry> = request
             .nodes
             .into_iter()
@@ -216,27 +216,27 @@ impl NodeContext {
         // A new cluster has no earlier ways: it begins with the newest that all its nodes know.
         if self.upgrade(None, deadline).await.is_err() {
             // One of them may only just be starting.
-            let patience = deadline.min(Instant::now() + FOUNDERS_PATIENCE);
-            while Instant::now() < patience && self.releases().await.iter().any(|node| !node.fault.is_empty())
+            let wait_deadline = deadline.min(Instant::now() + BOOTSTRAP_TIMEOUT);
+            while Instant::now() < wait_deadline && self.releases().await.iter().any(|node| !node.fault.is_empty())
             {
-                tokio::time::sleep(FOUNDERS_PAUSE).await;
+                tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
             }
-            if let Err(fault) = self.upgrade(None, deadline).await {
-                tracing::warn!(%fault, "the cluster begins with its first behaviour: fen cluster upgrade");
+            if let Err(error) = self.upgrade(None, deadline).await {
+                tracing::warn!(fault = %error, "the cluster begins with its first behaviour: fen cluster upgrade");
             }
         }
-        self.wait_for_rules(self.router.directory_now(deadline).await?.behaviour, deadline).await
+        self.wait_for_behaviour(self.router.latest_directory(deadline).await?.behaviour, deadline).await
     }
 
     /// Waits until a version is in every shard's log: what came before that would go by the first rules, a loan for all its life.
-    async fn wait_for_rules(&self, version: u16, deadline: Instant) -> Result<(), ServeFault> {
-        let is_in_force =
+    async fn wait_for_behaviour(&self, version: u16, deadline: Instant) -> Result<(), ServeError> {
+        let is_active =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
-        if self.router.directory_becomes(is_in_force, deadline).await {
+        if self.router.wait_for_directory(is_active, deadline).await {
             return Ok(());
         }
         let reason = "the cluster is founded, and not all of its shards have begun yet: ask again";
-        Err(ServeFault::Unavailable(reason.to_owned()))
+        Err(ServeError::Unavailable(reason.to_owned()))
     }
 
     /// Hands a group's leadership over.
@@ -245,27 +245,27 @@ impl NodeContext {
         group: GroupId,
         to: NodeId,
         deadline: Instant,
-    ) -> Result<(), ServeFault> {
-        let question = Ask::Members(ask::Members::HandOver(wire::NodeIds { ids: vec![to.0] }));
+    ) -> Result<(), ServeError> {
+        let request = PeerRequest::Membership(peer_request::MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to.0] }));
         if group == GroupId::DIRECTORY {
-            return self.router.ask_directory(&question, deadline).await.map(|_| ());
+            return self.router.request_directory(&request, deadline).await.map(|_| ());
         }
         if self.router.directory().shard(group).is_none() {
-            return Err(ServeFault::Refused(format!("there is no shard {}", group.0)));
+            return Err(ServeError::Rejected(format!("there is no shard {}", group.0)));
         }
-        self.router.ask(group, &question, deadline).await.map(|_| ())
+        self.router.request(group, &request, deadline).await.map(|_| ())
     }
 
     /// Keeps a change of the directory; what follows from it is done by and by.
-    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeFault> {
+    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
         self.router.change(change, deadline).await?;
         tracing::info!(?change, "an operator has changed what the cluster is to be");
         Ok(())
     }
 
     /// What is still to be done until everything is as wanted.
-    pub async fn plan(&self, deadline: Instant) -> Result<wire::PlanReply, ServeFault> {
-        let answer = self.router.ask_directory(&Ask::Plan, deadline).await?;
-        ask::read(answer).map_err(ServeFault::Unavailable)
+    pub async fn plan(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
+        let response = self.router.request_directory(&PeerRequest::Plan, deadline).await?;
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 }

@@ -14,19 +14,19 @@
 
 pub mod books;
 pub(crate) mod caller;
-pub mod crossing;
+pub mod cross_shard_transfer;
 pub mod kind;
 pub mod machine;
 pub(crate) mod membership;
 pub(crate) mod new_ids;
-pub mod passed_over;
+pub mod skipped;
 pub mod proposer;
 pub(crate) mod reads;
-pub mod shard_folder;
+pub mod shard_dir;
 pub mod slot_ownership;
 pub(crate) mod snapshot;
 pub(crate) mod tally;
 
 pub use machine::ShardMachine;
 pub(crate) use machine::followed::set_followed;
-pub(crate) use machine::{TIME_PAGE, folder_of, log_time_in, read_books, read_mark, set_mark};
+pub(crate) use machine::{TIME_PAGE, shard_dir, log_time_in, read_books, read_meta, set_meta};

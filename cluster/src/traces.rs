@@ -4,7 +4,7 @@
 //! Names, places and outcomes go out; nothing of customers does. With the feature `traces` a call goes on with the caller's trace, by the header `traceparent`. Deliberately absent: what the leader on another node does meanwhile, for which there are figures.
 
 use axum::http::HeaderMap;
-use fen_api::troubles::name;
+use fen_api::problems::name;
 use fen_raft::GroupId;
 use tracing::Span;
 use tracing::field::Empty;
@@ -13,14 +13,14 @@ use tracing::field::Empty;
 pub const TARGET: &str = "fen_traces";
 
 /// A call of a client.
-pub(crate) fn of_call(call: &str, headers: &HeaderMap) -> Span {
+pub(crate) fn call_span(call: &str, headers: &HeaderMap) -> Span {
     let span = tracing::info_span!(target: TARGET, "call", otel.name = call, otel.kind = "server", outcome = Empty, otel.status_code = Empty);
-    follow(&span, headers);
+    link_to_parent(&span, headers);
     span
 }
 
 /// A call has its answer.
-pub(crate) fn ended(call: &Span, outcome: &'static str) {
+pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
     call.record("outcome", outcome);
     if outcome == "unavailable" {
         call.record("otel.status_code", "error");
@@ -28,21 +28,21 @@ pub(crate) fn ended(call: &Span, outcome: &'static str) {
 }
 
 /// A question to a group's leader, wherever that is.
-pub(crate) fn of_group(group: GroupId) -> Span {
+pub(crate) fn group_span(group: GroupId) -> Span {
     tracing::info_span!(target: TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
 }
 
 /// Who answered the question that is being asked.
-pub(crate) fn answered_by(leader: u64) {
+pub(crate) fn record_leader(leader: u64) {
     Span::current().record("leader", leader);
 }
 
 #[cfg(not(feature = "traces"))]
-fn follow(_call: &Span, _headers: &HeaderMap) {}
+fn link_to_parent(_call: &Span, _headers: &HeaderMap) {}
 
 /// The call belongs to the trace that its headers name.
 #[cfg(feature = "traces")]
-fn follow(call: &Span, headers: &HeaderMap) {
+fn link_to_parent(call: &Span, headers: &HeaderMap) {
     use opentelemetry::propagation::Extractor;
     use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
@@ -58,8 +58,8 @@ fn follow(call: &Span, headers: &HeaderMap) {
     }
 
     if !call.is_disabled() {
-        let asker = opentelemetry::global::get_text_map_propagator(|known| known.extract(&Headers(headers)));
+        let parent = opentelemetry::global::get_text_map_propagator(|propagator| propagator.extract(&Headers(headers)));
         // Where nobody collects spans, none has a parent.
-        let _followed = call.set_parent(asker);
+        let _result = call.set_parent(parent);
     }
 }

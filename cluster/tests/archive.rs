@@ -7,7 +7,7 @@ use crate::test_cluster;
 
 use fen_api::{Client, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer};
-use fen_cluster::backup::{self, Moment, Progress, RestorableSpan};
+use fen_cluster::backup::{self, RestorePoint, Progress, RestorableSpan};
 use fen_cluster::{ArchiveConfig, Config, Limits};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -19,14 +19,14 @@ const CUSTOMERS: u64 = 40;
 /// Payments of one call.
 const BATCH: u64 = 5;
 /// Payments between two moments, at least.
-const BETWEEN: u64 = 100;
-const PATIENCE: Duration = Duration::from_mins(1);
+const PAYMENTS_BETWEEN_POINTS: u64 = 100;
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn now() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap()
 }
 
-fn unheard(_progress: Progress) {}
+fn ignore_progress(_progress: Progress) {}
 
 /// The payment with this number, between customers of any two shards.
 fn payment(number: u64) -> Transfer {
@@ -45,7 +45,7 @@ struct Load {
     calls: Mutex<Vec<Call>>,
 }
 
-async fn pay_on(client: Client, load: Arc<Load>) {
+async fn send_payments(client: Client, load: Arc<Load>) {
     while !load.stop.load(Ordering::Relaxed) {
         let first = load.next.fetch_add(BATCH, Ordering::Relaxed);
         let batch: Vec<Transfer> = (first..first + BATCH).map(payment).collect();
@@ -58,27 +58,27 @@ async fn pay_on(client: Client, load: Arc<Load>) {
 }
 
 /// Waits until something is so.
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
-        while !is_so().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.unwrap_or_else(|_late| panic!("{what}"));
+    tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{description}"));
 }
 
 /// Waits for some more payments, and says when that is.
-async fn some_later(load: &Load) -> u64 {
+async fn wait_for_payments(load: &Load) -> u64 {
     let calls = || u64::try_from(load.calls.lock().unwrap().len()).unwrap();
-    let enough = calls() + BETWEEN / BATCH;
-    until("payments go on", async || calls() >= enough).await;
+    let enough = calls() + PAYMENTS_BETWEEN_POINTS / BATCH;
+    wait_until("payments go on", async || calls() >= enough).await;
     now()
 }
 
-async fn is_sound(client: &Client) {
-    until("nothing is found wrong", async || {
+async fn assert_consistent(client: &Client) {
+    wait_until("nothing is found wrong", async || {
         let reply = client.verify(&|_loans| {}).await.unwrap();
-        reply.faults.is_empty() && reply.members.iter().all(|member| member.faults.is_empty())
+        reply.faults.is_empty() && reply.members.iter().all(|replica| replica.faults.is_empty())
     })
     .await;
     for ledger in client.trial_balance().await.unwrap().ledgers {
@@ -87,7 +87,7 @@ async fn is_sound(client: &Client) {
     }
 }
 
-async fn founded(archive: &Path) -> TestCluster {
+async fn bootstrap(archive: &Path) -> TestCluster {
     let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
     let archived = |configs: &mut [Config]| {
         for config in configs {
@@ -96,7 +96,7 @@ async fn founded(archive: &Path) -> TestCluster {
     };
     // Checkpoints and cuts of the log all the time.
     let limits = Limits { replay_mb: 1, kept_entries: 1, ..Limits::default() };
-    let test_cluster = TestCluster::started(Vec::new(), None, &limits, archived).await;
+    let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits, archived).await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
         id: config.node,
         peer_address: config.peer_address.to_string(),
@@ -107,78 +107,78 @@ async fn founded(archive: &Path) -> TestCluster {
 }
 
 /// A new cluster as the first one was at a moment.
-async fn restored(backups: &Path, moment: &Moment) -> TestCluster {
+async fn restored(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
     let restore = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
         }
-        let restored = backup::restore_until(backups, (None, moment), configs, None, &unheard).unwrap();
+        let restored = backup::restore_until(backups, (None, restore_point), configs, None, &ignore_progress).unwrap();
         assert_eq!((restored.shards, &restored.nodes[..]), (2, &[1, 2, 3][..]));
     };
-    TestCluster::started(Vec::new(), None, &Limits::default(), restore).await
+    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), restore).await
 }
 
-async fn check(test_cluster: &TestCluster, moment: u64, calls: &[Call]) {
-    is_sound(&test_cluster.client).await;
-    for (first, sent_at, answered_at) in calls {
+async fn check(test_cluster: &TestCluster, restore_point: u64, calls: &[Call]) {
+    assert_consistent(&test_cluster.client).await;
+    for (first, sent_at, acked_at) in calls {
         let ids: Vec<_> = (*first..first + BATCH).map(|number| payment(number).id).collect();
         let found = test_cluster.client.lookup_transfers(&ids).await.unwrap();
-        if *answered_at < moment {
-            assert!(found.iter().all(Option::is_some), "answered {} ns before", moment - answered_at);
-        } else if *sent_at > moment {
-            assert!(found.iter().all(Option::is_none), "sent {} ns after", sent_at - moment);
+        if *acked_at < restore_point {
+            assert!(found.iter().all(Option::is_some), "answered {} ns before", restore_point - acked_at);
+        } else if *sent_at > restore_point {
+            assert!(found.iter().all(Option::is_none), "sent {} ns after", sent_at - restore_point);
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_moment_comes_back_whole() {
+async fn point_in_time_restore_is_consistent() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut test_cluster = founded(archive.path()).await;
+    let mut test_cluster = bootstrap(archive.path()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
     test_cluster.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
 
     let load = Arc::new(Load::default());
-    let paying: Vec<_> =
-        (0..3).map(|_| tokio::spawn(pay_on(test_cluster.client.clone(), load.clone()))).collect();
-    some_later(&load).await;
+    let payers: Vec<_> =
+        (0..3).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
+    wait_for_payments(&load).await;
     let before = now();
-    backup::take(&test_cluster.client, backups.path(), false, &unheard).await.unwrap();
-    let mut moments = vec![some_later(&load).await];
+    backup::take(&test_cluster.client, backups.path(), false, &ignore_progress).await.unwrap();
+    let mut restore_points = vec![wait_for_payments(&load).await];
     let leader = test_cluster.leader_of(1).unwrap();
     test_cluster.kill(leader);
-    moments.push(some_later(&load).await);
+    restore_points.push(wait_for_payments(&load).await);
     test_cluster.start(leader).await;
-    moments.push(some_later(&load).await);
-    some_later(&load).await;
+    restore_points.push(wait_for_payments(&load).await);
+    wait_for_payments(&load).await;
     load.stop.store(true, Ordering::Relaxed);
-    for payer in paying {
+    for payer in payers {
         payer.await.unwrap();
     }
     let calls = load.calls.lock().unwrap().clone();
 
-    let (last, span) = (moments[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
-    until("the logs are archived", async || span(false).moments[0].1 > last).await;
-    let RestorableSpan { moments: spans, damaged, .. } = span(true);
-    assert!(spans.len() == 1 && spans[0].0 > before && damaged.is_empty(), "{spans:?} {damaged:?}");
+    let (last, span) = (restore_points[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
+    wait_until("the logs are archived", async || span(false).ranges[0].1 > last).await;
+    let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
+    assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
     // A folder that is not mounted is no archive without logs.
-    let away = backup::span(backups.path(), &archive.path().join("away"), false);
-    assert!(matches!(away, Err(backup::BackupFault::File { .. })), "{away:?}");
+    let unmounted = backup::span(backups.path(), &archive.path().join("away"), false);
+    assert!(matches!(unmounted, Err(backup::BackupError::File { .. })), "{unmounted:?}");
     // No moment before the backup, and none that has yet to come.
-    let at = |nanoseconds| Moment { nanoseconds, archive: archive.path().to_owned() };
-    let refused = |moment| {
+    let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
+    let restore_error = |restore_point| {
         let configs = [Config { cluster: "feed".to_owned(), ..test_cluster.configs[0].clone() }];
-        let restored = backup::restore_until(backups.path(), (None, &at(moment)), &configs, None, &unheard);
+        let restored = backup::restore_until(backups.path(), (None, &at(restore_point)), &configs, None, &ignore_progress);
         restored.unwrap_err().to_string()
     };
-    assert!(refused(before).contains("no backup is from before"), "{}", refused(before));
-    let to_come = refused(now() + 3_600_000_000_000);
-    assert!(to_come.contains("no later moment can be restored"), "{to_come}");
+    assert!(restore_error(before).contains("no backup is from before"), "{}", restore_error(before));
+    let future_error = restore_error(now() + 3_600_000_000_000);
+    assert!(future_error.contains("no later moment can be restored"), "{future_error}");
 
-    for moment in moments {
-        let anew = restored(backups.path(), &at(moment)).await;
-        check(&anew, moment, &calls).await;
+    for restore_point in restore_points {
+        let restored_cluster = restored(backups.path(), &at(restore_point)).await;
+        check(&restored_cluster, restore_point, &calls).await;
     }
 }

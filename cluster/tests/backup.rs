@@ -7,7 +7,7 @@ use crate::test_cluster;
 
 use fen_api::Client;
 use fen_book::{CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags};
-use fen_cluster::backup::{self, BackupFault, Progress};
+use fen_cluster::backup::{self, BackupError, Progress};
 use fen_cluster::{Config, Limits};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -42,54 +42,54 @@ struct Load {
     stop: AtomicBool,
     /// All payments below this number may have been sent.
     sent: AtomicU64,
-    answered: Mutex<Vec<u64>>,
+    acknowledged: Mutex<Vec<u64>>,
 }
 
-async fn pay_on(client: Client, load: Arc<Load>) {
+async fn send_payments(client: Client, load: Arc<Load>) {
     while !load.stop.load(Ordering::Relaxed) && load.sent.load(Ordering::Relaxed) < PAYMENTS_MAX {
         let first = load.sent.fetch_add(BATCH, Ordering::Relaxed);
         let batch: Vec<Transfer> = (first..first + BATCH).map(payment).collect();
         for outcome in client.create_transfers(&batch).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
         }
-        load.answered.lock().unwrap().extend(first..first + BATCH);
+        load.acknowledged.lock().unwrap().extend(first..first + BATCH);
     }
 }
 
 async fn balances(test_cluster: &TestCluster) -> Vec<(u128, u128, u128, u128)> {
     let ids: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     let accounts = test_cluster.client.lookup_accounts(&ids).await.unwrap();
-    let four = |account: fen_book::Account| {
+    let totals = |account: fen_book::Account| {
         let posted = (account.debits_posted.get(), account.credits_posted.get());
         (posted.0, posted.1, account.debits_pending.get(), account.credits_pending.get())
     };
-    accounts.into_iter().map(|account| four(account.unwrap())).collect()
+    accounts.into_iter().map(|account| totals(account.unwrap())).collect()
 }
 
 /// Waits until the cluster finds nothing wrong: while a step between shards is due, it says so.
-async fn is_sound(client: &Client) {
-    let sound = async {
+async fn assert_consistent(client: &Client) {
+    let consistent = async {
         loop {
             let reply = client.verify(&|_loans| {}).await.unwrap();
-            let own = reply.members.iter().flat_map(|member| &member.faults);
-            let faults: Vec<&String> = reply.faults.iter().chain(own).collect();
-            if faults.is_empty() {
+            let replica_errors = reply.members.iter().flat_map(|replica| &replica.faults);
+            let errors: Vec<&String> = reply.faults.iter().chain(replica_errors).collect();
+            if errors.is_empty() {
                 return;
             }
-            assert!(!faults.iter().any(|fault| fault.contains("different books")), "{faults:?}");
+            assert!(!errors.iter().any(|error| error.contains("different books")), "{errors:?}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), sound).await.expect("nothing is found wrong");
+    tokio::time::timeout(Duration::from_secs(30), consistent).await.expect("nothing is found wrong");
 }
 
-fn restore(folder: &Path, configs: &mut [Config]) -> Result<backup::Restored, BackupFault> {
-    backup::restore(folder, None, configs, None, &|_progress| {})
+fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::Restored, BackupError> {
+    backup::restore(directory, None, configs, None, &|_progress| {})
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_under_load_is_one_moment_and_founds_a_cluster() {
-    let test_cluster = TestCluster::found_with(SHARDS, None, &limits()).await;
+async fn backup_under_load_is_consistent_and_restorable() {
+    let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
     // They never pay: their pages are fetched once.
@@ -100,165 +100,165 @@ async fn a_backup_under_load_is_one_moment_and_founds_a_cluster() {
     test_cluster.client.create_transfers(&funds).await.unwrap();
 
     let load =
-        Arc::new(Load { stop: AtomicBool::new(false), sent: AtomicU64::new(0), answered: Mutex::default() });
-    let paying: Vec<_> =
-        (0..4).map(|_| tokio::spawn(pay_on(test_cluster.client.clone(), load.clone()))).collect();
-    let folder = tempfile::tempdir().unwrap();
-    let unheard = |_progress: Progress| {};
-    let (first, whole) = backup::take(&test_cluster.client, folder.path(), false, &unheard).await.unwrap();
-    let answered = load.answered.lock().unwrap().clone();
-    assert!(!answered.is_empty(), "there was traffic");
-    let taken = backup::take_checked(&test_cluster.client, folder.path(), true, &unheard).await.unwrap();
-    assert!(taken.is_checked && taken.faults.is_empty(), "{taken:?}");
-    let (last, added) = (taken.name, taken.progress);
+        Arc::new(Load { stop: AtomicBool::new(false), sent: AtomicU64::new(0), acknowledged: Mutex::default() });
+    let payers: Vec<_> =
+        (0..4).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
+    let directory = tempfile::tempdir().unwrap();
+    let ignore_progress = |_progress: Progress| {};
+    let (first, full_progress) = backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+    let acknowledged = load.acknowledged.lock().unwrap().clone();
+    assert!(!acknowledged.is_empty(), "there was traffic");
+    let report = backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
+    assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
+    let (last, incremental_progress) = (report.name, report.progress);
     // The books are added up while payments go on.
     let reply = test_cluster.client.verify(&|_loans| {}).await.unwrap();
-    let own = reply.members.iter().flat_map(|member| &member.faults);
-    assert_eq!(reply.faults.iter().chain(own).collect::<Vec<_>>(), Vec::<&String>::new());
+    let same_cluster = reply.members.iter().flat_map(|replica| &replica.faults);
+    assert_eq!(reply.faults.iter().chain(same_cluster).collect::<Vec<_>>(), Vec::<&String>::new());
     load.stop.store(true, Ordering::Relaxed);
-    for payer in paying {
+    for payer in payers {
         payer.await.unwrap();
     }
-    assert!(first != last && whole.bytes_fetched > 0, "{first} {last}");
-    assert!(added.bytes_done == added.bytes && added.bytes_fetched < added.bytes, "{added:?}");
+    assert!(first != last && full_progress.bytes_fetched > 0, "{first} {last}");
+    assert!(incremental_progress.bytes_done == incremental_progress.bytes && incremental_progress.bytes_fetched < incremental_progress.bytes, "{incremental_progress:?}");
 
     // The same cluster's id, or a folder in use: refused with the repair.
-    let mut own = test_cluster.configs.clone();
-    assert!(restore(folder.path(), &mut own).unwrap_err().to_string().contains("an id of its own"));
-    let anew = |configs: &mut [Config]| {
+    let mut same_cluster = test_cluster.configs.clone();
+    assert!(restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("an id of its own"));
+    let restored_cluster = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
             config.cluster = "feed".to_owned();
         }
-        let restored = restore(folder.path(), configs).unwrap();
+        let restored = restore(directory.path(), configs).unwrap();
         assert_eq!((&restored.backup, &restored.nodes[..]), (&last, &[1, 2, 3][..]));
-        assert!(restore(folder.path(), configs).unwrap_err().to_string().contains("it holds a node's data"));
+        assert!(restore(directory.path(), configs).unwrap_err().to_string().contains("it holds a node's data"));
     };
-    let anew = TestCluster::started(Vec::new(), None, &limits(), anew).await;
-    is_sound(&anew.client).await;
-    let ids: Vec<_> = answered.iter().map(|number| payment(*number).id).collect();
-    for some in ids.chunks(4_000) {
-        let found = anew.client.lookup_transfers(some).await.unwrap();
+    let restored_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits(), restored_cluster).await;
+    assert_consistent(&restored_cluster.client).await;
+    let ids: Vec<_> = acknowledged.iter().map(|number| payment(*number).id).collect();
+    for chunk in ids.chunks(4_000) {
+        let found = restored_cluster.client.lookup_transfers(chunk).await.unwrap();
         assert!(found.iter().all(Option::is_some), "what was answered before the backup is in it");
     }
     // Sent once more, all payments come to what the first cluster has: none was lost, none counts twice.
     let all: Vec<Transfer> = (0..load.sent.load(Ordering::Relaxed)).map(payment).collect();
-    for some in all.chunks(500) {
-        for outcome in anew.client.create_transfers(some).await.unwrap() {
+    for chunk in all.chunks(500) {
+        for outcome in restored_cluster.client.create_transfers(chunk).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
         }
     }
-    is_sound(&anew.client).await;
-    assert_eq!(balances(&anew).await, balances(&test_cluster).await);
+    assert_consistent(&restored_cluster.client).await;
+    assert_eq!(balances(&restored_cluster).await, balances(&test_cluster).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_backup_is_named_and_mended_by_the_next() {
-    let test_cluster = TestCluster::found_with(1, None, &limits()).await;
+async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
+    let test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
     test_cluster.open(&[BANK, customer(1)]).await;
-    let folder = tempfile::tempdir().unwrap();
-    let unheard = |_progress: Progress| {};
-    backup::take(&test_cluster.client, folder.path(), false, &unheard).await.unwrap();
-    let pages = folder.path().join("pages");
-    let some = std::fs::read_dir(pages).unwrap().next().unwrap().unwrap().path();
-    let page = std::fs::read_dir(some).unwrap().next().unwrap().unwrap().path();
+    let directory = tempfile::tempdir().unwrap();
+    let ignore_progress = |_progress: Progress| {};
+    backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+    let pages = directory.path().join("pages");
+    let subdirectory = std::fs::read_dir(pages).unwrap().next().unwrap().unwrap().path();
+    let page = std::fs::read_dir(subdirectory).unwrap().next().unwrap().unwrap().path();
     let mut bytes = std::fs::read(&page).unwrap();
     bytes[77] ^= 1;
     std::fs::write(&page, &bytes).unwrap();
 
-    let elsewhere = tempfile::tempdir().unwrap();
+    let target = tempfile::tempdir().unwrap();
     let mut configs = vec![Config {
         cluster: "feed".to_owned(),
-        data: elsewhere.path().join("data"),
+        data: target.path().join("data"),
         ..test_cluster.configs[0].clone()
     }];
-    let fault = restore(folder.path(), &mut configs).unwrap_err().to_string();
+    let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
     assert!(
-        fault.contains("is damaged") && fault.contains(page.file_name().unwrap().to_str().unwrap()),
-        "{fault}"
+        error.contains("is damaged") && error.contains(page.file_name().unwrap().to_str().unwrap()),
+        "{error}"
     );
     std::fs::remove_file(&page).unwrap();
-    let fault = restore(folder.path(), &mut configs).unwrap_err().to_string();
-    assert!(fault.starts_with(page.to_str().unwrap()), "what is gone is named, too: {fault}");
-    let refused = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
-    assert!(refused.contains("half a restored backup"), "{refused}");
-    let (_, progress) = backup::take(&test_cluster.client, folder.path(), true, &unheard).await.unwrap();
+    let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
+    assert!(error.starts_with(page.to_str().unwrap()), "what is gone is named, too: {error}");
+    let start_error = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
+    assert!(start_error.contains("half a restored backup"), "{start_error}");
+    let (_, progress) = backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0);
-    restore(folder.path(), &mut configs).unwrap();
+    restore(directory.path(), &mut configs).unwrap();
 
     // Encrypted from the next one on: nobody opens it, or goes on without, who has no key.
     let (key, newer, newest) = ("5a".repeat(32), "6b".repeat(32), "7c".repeat(32));
-    let sealed_by = |keys: &[&str]| {
+    let encrypted_with = |keys: &[&str]| {
         let keys = backup::Keys::read(&keys.join("\n")).unwrap();
-        backup::Folder::from(folder.path()).with_keys(Some(keys))
+        backup::BackupDirectory::from(directory.path()).with_keys(Some(keys))
     };
-    let sealed = || sealed_by(&[&key]);
-    let (_, progress) = backup::take(&test_cluster.client, sealed(), false, &unheard).await.unwrap();
+    let encrypted = || encrypted_with(&[&key]);
+    let (_, progress) = backup::take(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0, "what lay there in the clear is encrypted, too");
-    backup::take(&test_cluster.client, sealed(), true, &unheard).await.unwrap();
-    configs[0].data = elsewhere.path().join("sealed");
-    assert!(restore(folder.path(), &mut configs).unwrap_err().to_string().contains("--key"));
-    let fault = backup::take(&test_cluster.client, folder.path(), false, &unheard).await.unwrap_err();
-    assert!(fault.to_string().contains("are encrypted"), "{fault}");
-    backup::restore(sealed(), None, &configs, None, &unheard).unwrap();
+    backup::take(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
+    configs[0].data = target.path().join("sealed");
+    assert!(restore(directory.path(), &mut configs).unwrap_err().to_string().contains("--key"));
+    let error = backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap_err();
+    assert!(error.to_string().contains("are encrypted"), "{error}");
+    backup::restore(encrypted(), None, &configs, None, &ignore_progress).unwrap();
 
     // A new key alone opens all of the last backup once all was read.
-    let both = || sealed_by(&[&newer, &key]);
-    backup::take(&test_cluster.client, both(), false, &unheard).await.unwrap();
-    let fault = backup::take(&test_cluster.client, sealed_by(&[&newer]), false, &unheard).await.unwrap_err();
-    assert!(fault.to_string().contains("with another key"), "{fault}");
-    backup::take(&test_cluster.client, both(), true, &unheard).await.unwrap();
-    configs[0].data = elsewhere.path().join("newer");
-    backup::restore(sealed_by(&[&newer]), None, &configs, None, &unheard).unwrap();
+    let both = || encrypted_with(&[&newer, &key]);
+    backup::take(&test_cluster.client, both(), false, &ignore_progress).await.unwrap();
+    let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress).await.unwrap_err();
+    assert!(error.to_string().contains("with another key"), "{error}");
+    backup::take(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
+    configs[0].data = target.path().join("newer");
+    backup::restore(encrypted_with(&[&newer]), None, &configs, None, &ignore_progress).unwrap();
     // Whatever lies there under a key that is gone, a backup that is taken can be restored.
-    std::fs::remove_dir_all(folder.path().join("contents")).unwrap();
-    backup::take(&test_cluster.client, sealed_by(&[&newest]), false, &unheard).await.unwrap();
-    configs[0].data = elsewhere.path().join("newest");
-    backup::restore(sealed_by(&[&newest]), None, &configs, None, &unheard).unwrap();
+    std::fs::remove_dir_all(directory.path().join("contents")).unwrap();
+    backup::take(&test_cluster.client, encrypted_with(&[&newest]), false, &ignore_progress).await.unwrap();
+    configs[0].data = target.path().join("newest");
+    backup::restore(encrypted_with(&[&newest]), None, &configs, None, &ignore_progress).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damage_to_an_earlier_backup_is_told_every_night_until_nobody_needs_the_file() {
-    let test_cluster = TestCluster::found_with(1, None, &limits()).await;
-    let folder = tempfile::tempdir().unwrap();
+async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
+    let test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
+    let directory = tempfile::tempdir().unwrap();
     let take = async |reads_all| {
-        backup::take_checked(&test_cluster.client, folder.path(), reads_all, &|_progress| {}).await.unwrap()
+        backup::take_checked(&test_cluster.client, directory.path(), reads_all, &|_progress| {}).await.unwrap()
     };
-    let files = |of: &str| -> BTreeSet<PathBuf> {
-        std::fs::read_dir(folder.path().join(of)).unwrap().map(|entry| entry.unwrap().path()).collect()
+    let files = |subdirectory: &str| -> BTreeSet<PathBuf> {
+        std::fs::read_dir(directory.path().join(subdirectory)).unwrap().map(|entry| entry.unwrap().path()).collect()
     };
-    let first = folder.path().join(take(false).await.name);
-    let of_first = files("contents");
+    let first = directory.path().join(take(false).await.name);
+    let first_contents = files("contents");
     test_cluster.open(&[BANK, customer(1)]).await;
-    for file in &of_first {
+    for file in &first_contents {
         std::fs::write(file, vec![0; std::fs::read(file).unwrap().len()]).unwrap();
     }
     take(false).await;
-    let elsewhere = tempfile::tempdir().unwrap();
-    let data = elsewhere.path().join("data");
+    let target = tempfile::tempdir().unwrap();
+    let data = target.path().join("data");
     let mut configs = vec![Config { cluster: "feed".to_owned(), data, ..test_cluster.configs[0].clone() }];
-    restore(folder.path(), &mut configs).expect("a new backup counts on no list that has rotted");
+    restore(directory.path(), &mut configs).expect("a new backup counts on no list that has rotted");
 
-    let damaged = take(true).await.damaged;
+    let corrupt = take(true).await.corrupt_files;
     assert!(
-        !damaged.is_empty() && damaged.iter().all(|path| of_first.contains(Path::new(path))),
-        "{damaged:?}"
+        !corrupt.is_empty() && corrupt.iter().all(|path| first_contents.contains(Path::new(path))),
+        "{corrupt:?}"
     );
-    assert_eq!(take(false).await.damaged, damaged, "whichever night it is");
-    for path in damaged.iter().map(PathBuf::from).chain([folder.path().join("DAMAGED")]) {
+    assert_eq!(take(false).await.corrupt_files, corrupt, "whichever night it is");
+    for path in corrupt.iter().map(PathBuf::from).chain([directory.path().join("DAMAGED")]) {
         std::fs::remove_file(path).unwrap();
     }
-    assert_eq!(take(false).await.damaged, damaged, "what is gone is missed at once");
+    assert_eq!(take(false).await.corrupt_files, corrupt, "what is gone is missed at once");
     std::fs::write(&first, "{").unwrap();
-    assert_eq!(take(false).await.damaged, [first.display().to_string()]);
+    assert_eq!(take(false).await.corrupt_files, [first.display().to_string()]);
     std::fs::remove_file(first).unwrap();
-    std::fs::write(folder.path().join("contents").join("0".repeat(64)), "rot").unwrap();
-    std::fs::write(folder.path().join("notes.json"), "{}").unwrap();
-    assert_eq!(take(true).await.damaged, Vec::<String>::new());
+    std::fs::write(directory.path().join("contents").join("0".repeat(64)), "rot").unwrap();
+    std::fs::write(directory.path().join("notes.json"), "{}").unwrap();
+    assert_eq!(take(true).await.corrupt_files, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_says_that_the_disk_of_archived_history_is_away() {
-    let test_cluster = TestCluster::found(1, None).await;
+async fn backup_reports_unmounted_archive_disk() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
     test_cluster.open(&[BANK, customer(1)]).await;
     let client = &test_cluster.client;
     let payments: Vec<Transfer> = (1..=66_000).map(|id| pay(id, BANK, customer(1), 1)).collect();
@@ -268,8 +268,8 @@ async fn a_backup_says_that_the_disk_of_archived_history_is_away() {
     let is_archived = async {
         let mut moved = 0;
         while moved < 3 {
-            let members = client.archive(fen_book::BusinessDate::new(80_000)).await.unwrap();
-            moved += members.iter().map(|member| member.moved).sum::<u32>();
+            let replicas = client.archive(fen_book::BusinessDate::new(80_000)).await.unwrap();
+            moved += replicas.iter().map(|replica| replica.moved).sum::<u32>();
         }
     };
     tokio::time::timeout(Duration::from_mins(1), is_archived).await.expect("each member seals a segment");
@@ -279,10 +279,10 @@ async fn a_backup_says_that_the_disk_of_archived_history_is_away() {
             std::fs::rename(journal.join(from), journal.join(to)).unwrap();
         }
     };
-    let (folder, unheard) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
+    let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
     rename("archive", "away");
-    let fault = backup::take(client, folder.path(), false, &unheard).await.unwrap_err().to_string();
-    assert!(fault.contains("shard 1 on node") && fault.contains("there?"), "{fault}");
+    let error = backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
+    assert!(error.contains("shard 1 on node") && error.contains("there?"), "{error}");
     rename("away", "archive");
-    backup::take(client, folder.path(), false, &unheard).await.unwrap();
+    backup::take(client, directory.path(), false, &ignore_progress).await.unwrap();
 }

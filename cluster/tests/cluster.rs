@@ -4,12 +4,12 @@
 
 use crate::test_cluster;
 
-use fen_api::{Client, ClientFault, ClientOptions, wire};
+use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_book::{
     AccountFilter, AccountId, CreateTransferStatus, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::Limits;
-use fen_net::Authority;
+use fen_net::CertificateAuthority;
 use fen_store::disk::MemoryDisk;
 use fen_store::segment::{SegmentHash, parse_file_name};
 use futures_util::future::join_all;
@@ -28,8 +28,8 @@ use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn money_is_right_under_each_leader_and_after_all_were_gone() {
-    let mut test_cluster = TestCluster::found(1, None).await;
+async fn balances_survive_failovers_and_full_restart() {
+    let mut test_cluster = TestCluster::bootstrap(1, None).await;
     let (anna, baker) = (customer(1), customer(2));
     test_cluster.open(&[BANK, anna, baker]).await;
     let mut id = 0;
@@ -72,8 +72,8 @@ async fn money_is_right_under_each_leader_and_after_all_were_gone() {
 
 /// Members that do not lead add them up, and one that is gone keeps nobody waiting.
 #[tokio::test(flavor = "multi_thread")]
-async fn sums_over_all_accounts_have_every_payment_that_was_answered() {
-    let mut test_cluster = TestCluster::found(1, None).await;
+async fn trial_balance_includes_every_acknowledged_payment() {
+    let mut test_cluster = TestCluster::bootstrap(1, None).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     for id in 1..=60_u128 {
@@ -88,8 +88,8 @@ async fn sums_over_all_accounts_have_every_payment_that_was_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_clients_share_parcels_and_each_gets_its_own_answer() {
-    let test_cluster = TestCluster::found(1, None).await;
+async fn batched_clients_each_get_their_own_result() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
     let customers: Vec<AccountId> = (1..=32).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
     let mut tasks = Vec::new();
@@ -116,16 +116,16 @@ async fn many_clients_share_parcels_and_each_gets_its_own_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn batches_are_split_by_shard_under_mutual_tls() {
-    let authority = Authority::create().unwrap();
-    let test_cluster = TestCluster::found(4, Some(&authority)).await;
+    let authority = CertificateAuthority::create().unwrap();
+    let test_cluster = TestCluster::bootstrap(4, Some(&authority)).await;
     let customers: Vec<AccountId> = (1..=40).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
     let salaries: Vec<Transfer> =
         (1_u128..).zip(&customers).map(|(id, customer)| pay(id, BANK, *customer, id * 100)).collect();
     let outcomes = test_cluster.client.create_transfers(&salaries).await.unwrap();
     assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
-    let again = test_cluster.client.create_transfers(&salaries).await.unwrap();
-    for (first, second) in outcomes.iter().zip(&again) {
+    let retry = test_cluster.client.create_transfers(&salaries).await.unwrap();
+    for (first, second) in outcomes.iter().zip(&retry) {
         assert_eq!((second.status, second.timestamp), (CreateTransferStatus::Exists, first.timestamp));
     }
     let bank = test_cluster.client.lookup_accounts(&[BANK]).await.unwrap()[0].unwrap();
@@ -136,8 +136,8 @@ async fn batches_are_split_by_shard_under_mutual_tls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reservation_lapses_by_itself_and_wrong_requests_are_refused_with_their_reason() {
-    let test_cluster = TestCluster::found(1, None).await;
+async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     let pending =
@@ -145,21 +145,21 @@ async fn a_reservation_lapses_by_itself_and_wrong_requests_are_refused_with_thei
     assert_eq!(post(&test_cluster.client, pending).await, CreateTransferStatus::Created);
     let (_account, pendings) = test_cluster.client.position(anna).await.unwrap().unwrap();
     assert_eq!(pendings.len(), 1);
-    let lapsed = async {
+    let expired = async {
         while !test_cluster.client.position(anna).await.unwrap().unwrap().1.is_empty() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(10), lapsed).await.unwrap();
-    let odd = test_cluster.client.submit(wire::RecordKind::Transfers, vec![0; 127].into()).await;
-    assert!(matches!(odd, Err(ClientFault::Refused(reason)) if reason.contains("127 bytes")));
-    let nobody = format!(
+    tokio::time::timeout(Duration::from_secs(10), expired).await.unwrap();
+    let malformed = test_cluster.client.submit(wire::RecordKind::Transfers, vec![0; 127].into()).await;
+    assert!(matches!(malformed, Err(ClientError::Refused(reason)) if reason.contains("127 bytes")));
+    let unknown_supplier = format!(
         r#"{{"op":"confirm_receivable","id":1,"debtor_account_id":"{anna}","supplier_account_id":77,"amount":1,"due_on":"2090-01-01"}}"#
     );
-    let told = test_cluster.client.execute(&nobody).await.unwrap();
-    assert!(told.contains("holder_account_not_found"), "{told}");
+    let response = test_cluster.client.execute(&unknown_supplier).await.unwrap();
+    assert!(response.contains("holder_account_not_found"), "{response}");
     let many = vec![pay(1, BANK, anna, 1); 8_190];
-    assert!(matches!(test_cluster.client.create_transfers(&many).await, Err(ClientFault::Refused(_))));
+    assert!(matches!(test_cluster.client.create_transfers(&many).await, Err(ClientError::Refused(_))));
     let full: Vec<Transfer> = (10..10 + 8_189).map(|id| pay(id, BANK, anna, 1)).collect();
     let outcomes = test_cluster.client.create_transfers(&full).await.unwrap();
     assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
@@ -167,14 +167,14 @@ async fn a_reservation_lapses_by_itself_and_wrong_requests_are_refused_with_thei
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn checkpoints_free_the_log_and_a_member_that_missed_it_gets_the_books_whole() {
+async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     let limits = Limits { replay_mb: 2, kept_entries: 2, ..Limits::default() };
-    let mut test_cluster = TestCluster::found_with(1, None, &limits).await;
+    let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let (anna, baker) = (customer(1), customer(2));
     test_cluster.open(&[BANK, anna, baker]).await;
-    let late = (test_cluster.leader_of(1).unwrap() + 1) % 3;
-    let known_to_late = test_cluster.shard_status(late).last_index;
-    test_cluster.stop(late).await;
+    let lagging = (test_cluster.leader_of(1).unwrap() + 1) % 3;
+    let lagging_last_index = test_cluster.shard_status(lagging).last_index;
+    test_cluster.stop(lagging).await;
     let mut id = 0;
     // More than one chunk of the journal, so that segments travel too.
     for _batch in 0..10 {
@@ -185,18 +185,18 @@ async fn checkpoints_free_the_log_and_a_member_that_missed_it_gets_the_books_who
     }
     let leader = test_cluster.leader_of(1).unwrap();
     // What is asked again makes the log grow and nothing else, until a checkpoint has freed what the late member lacks.
-    let again: Vec<Transfer> = (1..=8_000).map(|id| pay(id, BANK, anna, 1)).collect();
-    while test_cluster.shard_status(leader).purged_index <= known_to_late {
-        let outcomes = test_cluster.client.create_transfers(&again).await.unwrap();
+    let retry: Vec<Transfer> = (1..=8_000).map(|id| pay(id, BANK, anna, 1)).collect();
+    while test_cluster.shard_status(leader).purged_index <= lagging_last_index {
+        let outcomes = test_cluster.client.create_transfers(&retry).await.unwrap();
         assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Exists));
     }
-    test_cluster.start(late).await;
-    let other = (0..3).find(|index| *index != late && *index != leader).unwrap();
+    test_cluster.start(lagging).await;
+    let other = (0..3).find(|index| *index != lagging && *index != leader).unwrap();
     test_cluster.stop(other).await;
     // The late member is needed for a majority now: an answer means that it has caught up.
     assert_eq!(post(&test_cluster.client, pay(id + 1, anna, baker, 5)).await, CreateTransferStatus::Created);
-    let taken_in = test_cluster.configs[late].data.join("shards/1/CURRENT");
-    assert!(taken_in.exists(), "it got a snapshot, once or more often, and not entry by entry");
+    let current_file = test_cluster.configs[lagging].data.join("shards/1/CURRENT");
+    assert!(current_file.exists(), "it got a snapshot, once or more often, and not entry by entry");
     test_cluster.stop(leader).await;
     test_cluster.start(other).await;
     assert_eq!((test_cluster.balance(anna).await, test_cluster.balance(baker).await), (79_995, 5));
@@ -207,7 +207,7 @@ async fn checkpoints_free_the_log_and_a_member_that_missed_it_gets_the_books_who
     let filter = AccountFilter { account_id: anna, limit: 3, credits: true, ..AccountFilter::default() };
     let entries = test_cluster.client.account_transfers(&filter).await.unwrap();
     assert_eq!(entries.iter().map(|entry| entry.id.get()).collect::<Vec<_>>(), [1, 2, 3]);
-    for index in [late, other] {
+    for index in [lagging, other] {
         test_cluster.stop(index).await;
     }
     for index in 0..3 {
@@ -217,10 +217,10 @@ async fn checkpoints_free_the_log_and_a_member_that_missed_it_gets_the_books_who
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_takes_no_writes_answers_reads_and_goes_on_when_there_is_room() {
+async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let limits = Limits { segment_mb: 4, replay_mb: 3, ..Limits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
-    let test_cluster = TestCluster::found_on(disks, 1, None, &limits).await;
+    let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     let batch = |number: u128| -> Vec<Transfer> {
@@ -231,33 +231,33 @@ async fn a_full_disk_takes_no_writes_answers_reads_and_goes_on_when_there_is_roo
         disk.set_capacity(Some(disk.used_bytes()));
     }
     let mut full = 0;
-    let told = loop {
+    let full_error = loop {
         full += 1;
         assert!(full < 40, "files in reserve and half a checkpoint are all that it can have had room for");
-        if let Err(fault) = test_cluster.client.create_transfers(&batch(full)).await {
-            break fault;
+        if let Err(error) = test_cluster.client.create_transfers(&batch(full)).await {
+            break error;
         }
     };
-    assert!(matches!(&told, ClientFault::NoRoom(reason) if reason.contains("is full")), "{told}");
-    let known = test_cluster.balance(anna).await;
-    assert!(known == full * 8_000 || known == (full + 1) * 8_000, "{known} after {full} batches");
+    assert!(matches!(&full_error, ClientError::NoRoom(reason) if reason.contains("is full")), "{full_error}");
+    let balance = test_cluster.balance(anna).await;
+    assert!(balance == full * 8_000 || balance == (full + 1) * 8_000, "{balance} after {full} batches");
     let more = test_cluster.client.create_transfers(&batch(full + 1)).await;
-    assert!(matches!(more, Err(ClientFault::NoRoom(_))), "it says so at once");
+    assert!(matches!(more, Err(ClientError::NoRoom(_))), "it says so at once");
     for disk in &test_cluster.disks {
         disk.set_capacity(None);
     }
-    let goes_on = async {
+    let resumed = async {
         loop {
             match test_cluster.client.create_transfers(&batch(full)).await {
                 Ok(outcomes) => return outcomes,
-                Err(ClientFault::NoRoom(_)) => tokio::time::sleep(Duration::from_millis(10)).await,
-                Err(fault) => panic!("{fault}"),
+                Err(ClientError::NoRoom(_)) => tokio::time::sleep(Duration::from_millis(10)).await,
+                Err(error) => panic!("{error}"),
             }
         }
     };
-    let outcomes = tokio::time::timeout(Duration::from_secs(30), goes_on).await.unwrap();
-    let is_there = |status| matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists);
-    assert!(outcomes.iter().all(|outcome| is_there(outcome.status)));
+    let outcomes = tokio::time::timeout(Duration::from_secs(30), resumed).await.unwrap();
+    let is_posted = |status| matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists);
+    assert!(outcomes.iter().all(|outcome| is_posted(outcome.status)));
     assert_eq!(test_cluster.balance(anna).await, (full + 1) * 8_000);
     let verified = test_cluster.client.verify(&|_loans| ()).await.unwrap();
     assert!(verified.faults.is_empty(), "{:?}", verified.faults);
@@ -265,32 +265,32 @@ async fn a_full_disk_takes_no_writes_answers_reads_and_goes_on_when_there_is_roo
 
 /// More than the machine takes in before it waits for room.
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_that_wait_when_the_disks_become_full_keep_nobody_from_reading() {
+async fn writes_blocked_on_full_disks_do_not_block_reads() {
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
-    let test_cluster = TestCluster::found_on(disks, 1, None, &Limits::default()).await;
+    let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &Limits::default()).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     for disk in &test_cluster.disks {
         disk.set_capacity(Some(disk.used_bytes()));
     }
     let client = &test_cluster.client;
-    let paying = (0..40_u128).map(|batch| async move {
+    let payments = (0..40_u128).map(|batch| async move {
         let transfers: Vec<Transfer> =
             (batch * 8_000 + 1..=(batch + 1) * 8_000).map(|id| pay(id, BANK, anna, 1)).collect();
         client.create_transfers(&transfers).await
     });
-    let told = join_all(paying).await;
-    assert!(told.iter().any(|told| matches!(told, Err(ClientFault::NoRoom(_)))), "{:?}", told.last());
+    let results = join_all(payments).await;
+    assert!(results.iter().any(|results| matches!(results, Err(ClientError::NoRoom(_)))), "{:?}", results.last());
     let balance = tokio::time::timeout(Duration::from_secs(30), test_cluster.balance(anna)).await.unwrap();
-    let paid = told.iter().filter(|told| told.is_ok()).count() as u128 * 8_000;
+    let paid = results.iter().filter(|results| results.is_ok()).count() as u128 * 8_000;
     assert!(balance >= paid, "{balance}: {paid} were answered");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_room_serves_its_clients_by_the_others() {
+async fn node_with_full_disk_forwards_to_other_nodes() {
     let limits = Limits { segment_mb: 4, replay_mb: 3, ..Limits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
-    let test_cluster = TestCluster::found_on(disks, 1, None, &limits).await;
+    let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     let full = (test_cluster.leader_of(1).unwrap() + 1) % 3;
@@ -309,29 +309,29 @@ async fn a_node_without_room_serves_its_clients_by_the_others() {
     assert_eq!(found.credits_posted.get(), 96_000);
     assert_eq!(post(&client, pay(96_001, BANK, anna, 1)).await, CreateTransferStatus::Created);
     test_cluster.disks[full].set_capacity(None);
-    all_well(&test_cluster).await;
+    wait_until_healthy(&test_cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn programs_that_know_only_grpc_hear_how_a_node_stands_and_what_it_can_do() {
-    let test_cluster = TestCluster::found(1, None).await;
+async fn grpc_health_and_reflection_are_served() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
     let address = format!("http://{}", test_cluster.configs[0].client_address);
     let channel = Endpoint::from_shared(address).unwrap().connect().await.unwrap();
     let mut health = HealthClient::new(channel.clone());
     for service in ["", "fen.v1.Ledger"] {
-        let asked = HealthCheckRequest { service: service.to_owned() };
-        assert_eq!(health.check(asked).await.unwrap().into_inner().status(), ServingStatus::Serving);
+        let request = HealthCheckRequest { service: service.to_owned() };
+        assert_eq!(health.check(request).await.unwrap().into_inner().status(), ServingStatus::Serving);
     }
     let unknown = HealthCheckRequest { service: "fen.v1.Casino".to_owned() };
     assert_eq!(health.check(unknown).await.unwrap_err().code(), tonic::Code::NotFound);
 
-    let asked = MessageRequest::ListServices(String::new());
-    let asked = ServerReflectionRequest { host: String::new(), message_request: Some(asked) };
-    let asked = futures_util::stream::iter([asked]);
-    let mut told =
-        ServerReflectionClient::new(channel).server_reflection_info(asked).await.unwrap().into_inner();
-    let told = told.message().await.unwrap().unwrap().message_response;
-    let Some(MessageResponse::ListServicesResponse(list)) = told else { panic!("{told:?}") };
+    let request = MessageRequest::ListServices(String::new());
+    let request = ServerReflectionRequest { host: String::new(), message_request: Some(request) };
+    let request = futures_util::stream::iter([request]);
+    let mut response =
+        ServerReflectionClient::new(channel).server_reflection_info(request).await.unwrap().into_inner();
+    let response = response.message().await.unwrap().unwrap().message_response;
+    let Some(MessageResponse::ListServicesResponse(list)) = response else { panic!("{response:?}") };
     let names: Vec<&str> = list.service.iter().map(|service| service.name.as_str()).collect();
     for service in ["fen.v1.Ledger", "fen.v1.Cluster", "grpc.health.v1.Health"] {
         assert!(names.contains(&service), "{names:?}");
@@ -339,8 +339,8 @@ async fn programs_that_know_only_grpc_hear_how_a_node_stands_and_what_it_can_do(
 }
 
 /// Waits until all three members of the shard have one digest, and nothing is wrong with any.
-async fn all_well(test_cluster: &TestCluster) {
-    let asked = async {
+async fn wait_until_healthy(test_cluster: &TestCluster) {
+    let healthy = async {
         loop {
             let verified = test_cluster.client.verify(&|_loans| ()).await.unwrap();
             if verified.members.len() == 3 && verified.faults.is_empty() {
@@ -349,12 +349,12 @@ async fn all_well(test_cluster: &TestCluster) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), asked).await.expect("all members have one digest");
+    tokio::time::timeout(Duration::from_secs(30), healthy).await.expect("all members have one digest");
 }
 
 /// Turns a bit in the middle of the first segment.
-fn flip(folder: &Path) -> PathBuf {
-    let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+fn flip_bit(directory: &Path) -> PathBuf {
+    let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
     let mut files: Vec<PathBuf> =
         files.filter(|file| file.extension().is_some_and(|kind| kind == "seg")).collect();
     files.sort();
@@ -366,9 +366,9 @@ fn flip(folder: &Path) -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damaged_pages_and_segments_are_mended_from_the_other_members() {
+async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
     let limits = Limits { replay_mb: 2, kept_entries: 2, ..Limits::default() };
-    let mut test_cluster = TestCluster::found_with(1, None, &limits).await;
+    let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let anna = customer(1);
     test_cluster.open(&[BANK, anna]).await;
     let batches: Vec<Vec<Transfer>> = (0..10_u128)
@@ -377,72 +377,72 @@ async fn damaged_pages_and_segments_are_mended_from_the_other_members() {
     for batch in &batches {
         test_cluster.client.create_transfers(batch).await.unwrap();
     }
-    let hurt = (test_cluster.leader_of(1).unwrap() + 1) % 3;
-    let books = test_cluster.configs[hurt].data.join("shards/1");
-    let has_segment = |folder: PathBuf| {
-        let files = std::fs::read_dir(folder).into_iter().flatten();
+    let victim = (test_cluster.leader_of(1).unwrap() + 1) % 3;
+    let shard_dir = test_cluster.configs[victim].data.join("shards/1");
+    let has_segment = |directory: PathBuf| {
+        let files = std::fs::read_dir(directory).into_iter().flatten();
         files.flatten().any(|file| file.path().extension().is_some_and(|kind| kind == "seg"))
     };
-    while !has_segment(books.join("journal"))
-        || !std::fs::read_dir(books.join("0/checkpoint"))
+    while !has_segment(shard_dir.join("journal"))
+        || !std::fs::read_dir(shard_dir.join("0/checkpoint"))
             .unwrap()
             .any(|file| file.unwrap().file_name().to_str().unwrap().starts_with("MANIFEST-"))
     {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    test_cluster.stop(hurt).await;
-    let segment = flip(&books.join("journal"));
+    test_cluster.stop(victim).await;
+    let segment = flip_bit(&shard_dir.join("journal"));
     let name = segment.file_name().unwrap().to_owned();
-    test_cluster.start(hurt).await;
+    test_cluster.start(victim).await;
     let (_, hash) = parse_file_name(name.to_str().unwrap()).unwrap();
-    let sound = async {
+    let repaired = async {
         while SegmentHash::of(&std::fs::read(&segment).unwrap_or_default()) != hash {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), sound).await.expect("the segment is repaired");
+    tokio::time::timeout(Duration::from_secs(30), repaired).await.expect("the segment is repaired");
     // Now the pages: the books cannot be opened, and come whole; the segment that is sound is taken along.
-    test_cluster.stop(hurt).await;
-    let pages = std::fs::read(books.join("0/checkpoint/pages")).unwrap();
-    std::fs::write(books.join("0/checkpoint/pages"), vec![7; pages.len()]).unwrap();
-    test_cluster.start(hurt).await;
-    all_well(&test_cluster).await;
+    test_cluster.stop(victim).await;
+    let pages = std::fs::read(shard_dir.join("0/checkpoint/pages")).unwrap();
+    std::fs::write(shard_dir.join("0/checkpoint/pages"), vec![7; pages.len()]).unwrap();
+    test_cluster.start(victim).await;
+    wait_until_healthy(&test_cluster).await;
     // Damage that is met while a command is applied: the command waits until the segment is repaired.
-    flip(&books.join("journal"));
+    flip_bit(&shard_dir.join("journal"));
     for batch in &batches {
-        let again = test_cluster.client.create_transfers(batch).await.unwrap();
-        assert!(again.iter().all(|outcome| outcome.status == CreateTransferStatus::Exists));
+        let retry = test_cluster.client.create_transfers(batch).await.unwrap();
+        assert!(retry.iter().all(|outcome| outcome.status == CreateTransferStatus::Exists));
     }
-    all_well(&test_cluster).await;
+    wait_until_healthy(&test_cluster).await;
     // What is no damage is left to the operator: the books stay where they are. On a busy machine the member may have been
     // sent a snapshot once more, so that they are a folder further.
-    test_cluster.stop(hurt).await;
-    let last = (1..100).find(|number: &u32| !books.join((number + 1).to_string()).exists()).unwrap();
-    let (present, next) = (books.join(last.to_string()), books.join((last + 1).to_string()));
-    std::fs::rename(present.join("checkpoint"), present.join("aside")).unwrap();
-    std::fs::write(present.join("checkpoint"), b"a file where the folder was").unwrap();
-    test_cluster.start(hurt).await;
-    let seen = async {
+    test_cluster.stop(victim).await;
+    let last = (1..100).find(|number: &u32| !shard_dir.join((number + 1).to_string()).exists()).unwrap();
+    let (current, next) = (shard_dir.join(last.to_string()), shard_dir.join((last + 1).to_string()));
+    std::fs::rename(current.join("checkpoint"), current.join("aside")).unwrap();
+    std::fs::write(current.join("checkpoint"), b"a file where the folder was").unwrap();
+    test_cluster.start(victim).await;
+    let shard_stopped = async {
         while test_cluster.client.verify(&|_loans| ()).await.unwrap().members.len() != 2 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), seen).await.expect("the shard is not served there");
-    assert!(!next.exists() && present.join("aside").exists(), "nothing is fetched");
-    assert!(books.join("journal").join(name).exists(), "the journal is the same");
+    tokio::time::timeout(Duration::from_secs(30), shard_stopped).await.expect("the shard is not served there");
+    assert!(!next.exists() && current.join("aside").exists(), "nothing is fetched");
+    assert!(shard_dir.join("journal").join(name).exists(), "the journal is the same");
     assert_eq!(test_cluster.balance(anna).await, 80_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_whose_first_node_hangs_asks_the_next_within_a_second() {
-    let test_cluster = TestCluster::found(1, None).await;
+async fn client_fails_over_from_hung_node_within_a_second() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
     test_cluster.open(&[BANK, customer(1)]).await;
     // It takes connections in and never says a word.
-    let hangs = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let unresponsive = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addresses =
-        [hangs.local_addr().unwrap().to_string(), test_cluster.configs[0].client_address.to_string()];
+        [unresponsive.local_addr().unwrap().to_string(), test_cluster.configs[0].client_address.to_string()];
     let client = Client::new(&addresses, ClientOptions::default()).unwrap();
-    let begun = std::time::Instant::now();
+    let started = std::time::Instant::now();
     assert!(client.lookup_accounts(&[BANK]).await.unwrap()[0].is_some());
-    assert!(begun.elapsed() < Duration::from_millis(1_500), "{:?}", begun.elapsed());
+    assert!(started.elapsed() < Duration::from_millis(1_500), "{:?}", started.elapsed());
 }

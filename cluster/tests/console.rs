@@ -1,13 +1,13 @@
 //! The console of a running cluster: it does what the person who is logged in may do, and nothing else.
 
-use crate::access::{ask, client, grant};
+use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, TestCluster, customer};
 use fen_access::Role;
 use fen_access::access::Scope;
 use fen_access::request::{AccessReply, Request};
 use fen_api::{Client, wire};
 use fen_cluster::Limits;
-use fen_net::Authority;
+use fen_net::CertificateAuthority;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -27,8 +27,8 @@ struct Page {
 
 impl Browser {
     /// Follows the link that a node makes for the holder of a certificate.
-    async fn of(client: &Client) -> Self {
-        let Ok(AccessReply::Link { url }) = ask(client, Request::Link).await else { panic!("no link") };
+    async fn log_in(client: &Client) -> Self {
+        let Ok(AccessReply::Link { url }) = access_request(client, Request::Link).await else { panic!("no link") };
         let (address, path) = url.strip_prefix("http://").unwrap().split_once('/').unwrap();
         let mut browser = Self { address: address.to_owned(), cookies: BTreeMap::new() };
         assert_eq!(browser.open(&format!("/{path}")).await.status, 200);
@@ -39,7 +39,7 @@ impl Browser {
         let cookies: Vec<String> =
             self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let origin = format!("http://{}", self.address);
-        let words = format!(
+        let raw_request = format!(
             "{request} HTTP/1.1\r\nhost: {}\r\norigin: {origin}\r\naccept: text/html\r\nconnection: close\r\ncookie: {}\r\n\
              content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{body}",
             self.address,
@@ -47,10 +47,10 @@ impl Browser {
             body.len()
         );
         let mut stream = TcpStream::connect(&self.address).await.unwrap();
-        stream.write_all(words.as_bytes()).await.unwrap();
-        let mut heard = String::new();
-        stream.read_to_string(&mut heard).await.unwrap();
-        let (head, text) = heard.split_once("\r\n\r\n").unwrap();
+        stream.write_all(raw_request.as_bytes()).await.unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        let (head, text) = response.split_once("\r\n\r\n").unwrap();
         for cookie in head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")) {
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             self.cookies.insert(name.to_owned(), value.to_owned());
@@ -64,14 +64,14 @@ impl Browser {
     }
 
     /// Looks at a page until it says this.
-    async fn until(&mut self, path: &str, words: &str) {
-        let looking = async {
-            while !self.open(path).await.text.contains(words) {
+    async fn wait_for_text(&mut self, path: &str, expected: &str) {
+        let polling = async {
+            while !self.open(path).await.text.contains(expected) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         };
-        let found = tokio::time::timeout(Duration::from_mins(1), looking).await;
-        assert!(found.is_ok(), "'{words}' never stands in {}", self.open(path).await.text);
+        let found = tokio::time::timeout(Duration::from_mins(1), polling).await;
+        assert!(found.is_ok(), "'{expected}' never stands in {}", self.open(path).await.text);
     }
 
     /// Sends a form with the token that stands on the nodes' page.
@@ -84,10 +84,10 @@ impl Browser {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console_does_what_its_user_may_do() {
-    let authority = Authority::create().unwrap();
+async fn console_enforces_user_permissions() {
+    let ca = CertificateAuthority::create().unwrap();
     let mut test_cluster =
-        TestCluster::started(Vec::new(), Some(&authority), &Limits::default(), |configs| {
+        TestCluster::start_uninitialised(Vec::new(), Some(&ca), &Limits::default(), |configs| {
             for config in configs {
                 let mut address = config.client_address;
                 address.set_port(address.port() + 1_000);
@@ -102,26 +102,26 @@ async fn the_console_does_what_its_user_may_do() {
     });
     test_cluster.client.init(entries.collect(), 1).await.unwrap();
     test_cluster.open(&[BANK, customer(1)]).await;
-    let [sun, clerk, operator] = ["sun", "clerk-1", "op"].map(|name| client(&test_cluster, &authority, name));
+    let [sun, teller, operator] = ["sun", "clerk-1", "op"].map(|name| client(&test_cluster, &ca, name));
     for (name, role) in [
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
         ("clerk-1", Role::Teller),
         ("op", Role::Operator),
     ] {
-        ask(&sun, grant(name, role, Scope::default())).await.unwrap();
+        access_request(&sun, grant(name, role, Scope::default())).await.unwrap();
     }
-    ask(&sun, Request::Close).await.unwrap();
-    let is_closed = async {
-        while test_cluster.nodes.iter().flatten().any(|node| node.office().status().access != "closed") {
+    access_request(&sun, Request::Close).await.unwrap();
+    let enforced = async {
+        while test_cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), is_closed).await.expect("every node hears of it");
+    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node hears of it");
 
     // The operator sees that all is well, and hands the leadership over.
-    let mut operator = Browser::of(&operator).await;
-    operator.until("/console/", "All is well").await;
+    let mut operator = Browser::log_in(&operator).await;
+    operator.wait_for_text("/console/", "All is well").await;
     let leader = test_cluster.leader_of(1).unwrap();
     let node = test_cluster.configs[leader].node;
     let drained = operator.post("/console/nodes/drain", &format!("node={node}")).await;
@@ -130,28 +130,28 @@ async fn the_console_does_what_its_user_may_do() {
     assert!(
         operator.open("/console/nodes").await.text.contains(&format!("Node {node} leads nothing any more"))
     );
-    operator.until("/console/events?kind=order", "is to lead (by person/op)").await;
+    operator.wait_for_text("/console/events?kind=order", "is to lead (by person/op)").await;
 
     // A clerk is not offered that, and refused all the same.
-    let mut clerk = Browser::of(&clerk).await;
-    let nodes = clerk.open("/console/nodes").await.text;
+    let mut teller = Browser::log_in(&teller).await;
+    let nodes = teller.open("/console/nodes").await.text;
     assert!(nodes.contains("person/clerk-1") && !nodes.contains("/console/nodes/drain"), "{nodes}");
-    let refused = clerk.post("/console/nodes/transfer", "group=1&to=1").await;
-    assert!(refused.status == 403 && refused.text.contains("lacks the role operator"), "{}", refused.text);
-    assert_eq!(clerk.open("/console/events").await.status, 403);
+    let rejected = teller.post("/console/nodes/transfer", "group=1&to=1").await;
+    assert!(rejected.status == 403 && rejected.text.contains("lacks the role operator"), "{}", rejected.text);
+    assert_eq!(teller.open("/console/events").await.status, 403);
 
     // Every node knows a login that another one made, and tells the calls of all.
-    let officer = Browser::of(&sun).await;
+    let officer = Browser::log_in(&sun).await;
     for config in &test_cluster.configs {
         let address = config.clients.console_address.unwrap().to_string();
-        let mut elsewhere = Browser { address, cookies: officer.cookies.clone() };
-        elsewhere.until("/console/audit?who=clerk-1", "lacks the role operator").await;
+        let mut other_browser = Browser { address, cookies: officer.cookies.clone() };
+        other_browser.wait_for_text("/console/audit?who=clerk-1", "lacks the role operator").await;
     }
 
     // Nobody else gets in, and a lost node is told first.
-    let mut stranger = Browser { address: clerk.address.clone(), cookies: BTreeMap::new() };
-    assert!(stranger.open("/console/nodes").await.head.contains("location: /console/login"));
-    assert!(stranger.open("/").await.head.contains("location: /console/"));
+    let mut anonymous = Browser { address: teller.address.clone(), cookies: BTreeMap::new() };
+    assert!(anonymous.open("/console/nodes").await.head.contains("location: /console/login"));
+    assert!(anonymous.open("/").await.head.contains("location: /console/"));
     let address = operator.address.clone();
     let other = test_cluster
         .configs
@@ -160,5 +160,5 @@ async fn the_console_does_what_its_user_may_do() {
         .unwrap();
     let lost = test_cluster.configs[other].node;
     test_cluster.kill(other);
-    operator.until("/console/", &format!("node {lost} does not answer")).await;
+    operator.wait_for_text("/console/", &format!("node {lost} does not answer")).await;
 }

@@ -16,11 +16,11 @@ const LAYERS: [&str; 5] = ["server", "gateway", "node", "directory", "shard"];
 type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
 
 /// All crates in a folder and its folders, by their paths from the workspace.
-fn crates(workspace: &Path, folder: &Path, found: &mut Vec<String>) -> io::Result<()> {
-    if folder != workspace && folder.join("Cargo.toml").is_file() && folder.join("src").is_dir() {
-        found.push(folder.strip_prefix(workspace).unwrap().display().to_string());
+fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Result<()> {
+    if directory != workspace && directory.join("Cargo.toml").is_file() && directory.join("src").is_dir() {
+        found.push(directory.strip_prefix(workspace).unwrap().display().to_string());
     }
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && !name.starts_with('.') && !["src", "target", "tests"].contains(&&*name) {
@@ -31,8 +31,8 @@ fn crates(workspace: &Path, folder: &Path, found: &mut Vec<String>) -> io::Resul
 }
 
 /// All Rust files in a folder and its folders, but those of tests.
-fn files(folder: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         if path.file_stem().is_some_and(|name| name == "tests" || name == "testing") {
             continue;
@@ -47,31 +47,31 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
 }
 
 /// A file without comments and without the tests at its end.
-fn code(text: &str) -> String {
+fn strip_comments_and_tests(text: &str) -> String {
     let text = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
 /// The name that a text begins with.
-fn word(text: &str) -> &str {
+fn leading_identifier(text: &str) -> &str {
     let end = text.find(|character: char| !character.is_alphanumeric() && character != '_');
     &text[..end.unwrap_or(text.len())]
 }
 
 /// What stands between the braces that a text begins behind, in its parts.
 fn parts(text: &str) -> Vec<&str> {
-    let (mut depth, mut begin, mut parts) = (0_u32, 0, Vec::new());
-    for (place, character) in text.char_indices() {
+    let (mut depth, mut start, mut parts) = (0_u32, 0, Vec::new());
+    for (index, character) in text.char_indices() {
         match character {
             '{' => depth += 1,
             '}' if depth == 0 => {
-                parts.push(text[begin..place].trim());
+                parts.push(text[start..index].trim());
                 return parts;
             }
             '}' => depth -= 1,
             ',' if depth == 0 => {
-                parts.push(text[begin..place].trim());
-                begin = place + 1;
+                parts.push(text[start..index].trim());
+                start = index + 1;
             }
             _ => {}
         }
@@ -80,12 +80,12 @@ fn parts(text: &str) -> Vec<&str> {
 }
 
 /// The first names behind each `crate::`.
-fn named(code: &str) -> Vec<&str> {
-    let behind = code.split("crate::").skip(1);
-    behind
+fn imported_names(source: &str) -> Vec<&str> {
+    let suffixes = source.split("crate::").skip(1);
+    suffixes
         .flat_map(|rest| match rest.strip_prefix('{') {
-            Some(group) => parts(group).into_iter().map(word).collect(),
-            None => vec![word(rest)],
+            Some(group) => parts(group).into_iter().map(leading_identifier).collect(),
+            None => vec![leading_identifier(rest)],
         })
         .collect()
 }
@@ -98,7 +98,7 @@ fn reexported(root: &str) -> BTreeMap<&str, &str> {
             let leaves = statement.split(['{', '}', ',']).map(str::trim);
             let leaves =
                 leaves.filter_map(|leaf| leaf.rsplit([':', ' ']).next().filter(|leaf| !leaf.is_empty()));
-            leaves.map(move |leaf| (leaf, word(statement)))
+            leaves.map(move |leaf| (leaf, leading_identifier(statement)))
         })
         .collect()
 }
@@ -109,7 +109,7 @@ fn imports(source: &Path) -> io::Result<Imports> {
     files(source, &mut found)?;
     let root = ["lib.rs", "main.rs"].map(|name| source.join(name)).into_iter().find(|root| root.is_file());
     let root = root.map_or_else(|| Ok(String::new()), fs::read_to_string)?;
-    let root = code(&root);
+    let root = strip_comments_and_tests(&root);
     let reexported = reexported(&root);
     let module = |file: &Path| {
         let first = file.strip_prefix(source).ok()?.iter().next()?.to_str()?;
@@ -118,16 +118,16 @@ fn imports(source: &Path) -> io::Result<Imports> {
     let modules: BTreeSet<String> = found.iter().filter_map(|file| module(file)).collect();
     let mut imports = Imports::new();
     for file in &found {
-        let Some(own) = module(file).filter(|own| own != "lib" && own != "main" && own != "bin") else {
+        let Some(importer) = module(file).filter(|importer| importer != "lib" && importer != "main" && importer != "bin") else {
             continue;
         };
-        for name in named(&code(&fs::read_to_string(file)?)) {
+        for name in imported_names(&strip_comments_and_tests(&fs::read_to_string(file)?)) {
             let name =
                 if modules.contains(name) { name } else { reexported.get(name).copied().unwrap_or(name) };
             // Old names alone, which stand where they stood.
-            if name != own && name != "released" && modules.contains(name) {
+            if name != importer && name != "released" && modules.contains(name) {
                 imports
-                    .entry(own.clone())
+                    .entry(importer.clone())
                     .or_default()
                     .entry(name.to_owned())
                     .or_insert_with(|| file.clone());
@@ -138,17 +138,17 @@ fn imports(source: &Path) -> io::Result<Imports> {
 }
 
 /// The shortest way over imports from one module to another, or back to itself.
-fn way(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
-    let mut ways = VecDeque::from([vec![from.to_owned()]]);
+fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
+    let mut paths = VecDeque::from([vec![from.to_owned()]]);
     let mut seen = BTreeSet::new();
-    while let Some(way) = ways.pop_front() {
-        for next in way.last().and_then(|last| imports.get(last)).into_iter().flat_map(BTreeMap::keys) {
-            let longer: Vec<String> = way.iter().chain([next]).cloned().collect();
+    while let Some(path) = paths.pop_front() {
+        for next in path.last().and_then(|last| imports.get(last)).into_iter().flat_map(BTreeMap::keys) {
+            let longer: Vec<String> = path.iter().chain([next]).cloned().collect();
             if next == to {
                 return Some(longer);
             }
             if seen.insert(next) {
-                ways.push_back(longer);
+                paths.push_back(longer);
             }
         }
     }
@@ -156,54 +156,54 @@ fn way(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
 }
 
 /// A circle of a crate, if it has one, in words.
-fn circle(source: &str, imports: &Imports) -> Option<String> {
-    let circle = imports.keys().find_map(|module| way(imports, module, module))?;
-    let files = circle.windows(2).map(|pair| imports[&pair[0]][&pair[1]].display().to_string());
+fn cycle(source: &str, imports: &Imports) -> Option<String> {
+    let cycle = imports.keys().find_map(|module| path(imports, module, module))?;
+    let files = cycle.windows(2).map(|pair| imports[&pair[0]][&pair[1]].display().to_string());
     let files = files.collect::<Vec<_>>().join(", ");
-    Some(format!("{source}: modules import each other, {}: {files}", circle.join(" -> ")))
+    Some(format!("{source}: modules import each other, {}: {files}", cycle.join(" -> ")))
 }
 
 /// Every import that points up in a node's layers, in words.
-fn upwards(imports: &Imports) -> Vec<String> {
-    let mut wrong = Vec::new();
-    for (place, layer) in LAYERS.iter().enumerate() {
+fn layer_violations(imports: &Imports) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (index, layer) in LAYERS.iter().enumerate() {
         for (above, file) in imports.get(*layer).into_iter().flatten() {
-            if LAYERS[..place].contains(&above.as_str()) {
-                wrong.push(format!("{}: {layer} lies below {above} and must not import it", file.display()));
+            if LAYERS[..index].contains(&above.as_str()) {
+                violations.push(format!("{}: {layer} lies below {above} and must not import it", file.display()));
             }
         }
     }
-    wrong
+    violations
 }
 
 #[test]
-fn imports_point_one_way() {
+fn imports_are_acyclic_and_layered() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let (mut names, mut wrong) = (Vec::new(), Vec::new());
+    let (mut names, mut violations) = (Vec::new(), Vec::new());
     crates(workspace, workspace, &mut names).unwrap();
     for name in &names {
         let imports = imports(&workspace.join(name).join("src")).unwrap();
-        wrong.extend(circle(name, &imports));
+        violations.extend(cycle(name, &imports));
         if name == "cluster" {
             assert!(imports.contains_key("gateway"), "the layers are found");
-            wrong.extend(upwards(&imports));
+            violations.extend(layer_violations(&imports));
         }
     }
     assert!(names.len() > 30, "{names:?}");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
 #[test]
-fn an_import_is_found_however_it_is_written() {
+fn all_import_syntaxes_are_detected() {
     let text = "use crate::a::B;\nuse crate::{c::{D, e}, F};\n// crate::g\nfn h() { crate::i::j() }\n\n#[cfg(test)]\nmod tests {\n use crate::k; }";
-    assert_eq!(named(&code(text)), ["a", "c", "F", "i"]);
+    assert_eq!(imported_names(&strip_comments_and_tests(text)), ["a", "c", "F", "i"]);
     let root = "pub use a::{B, c::D as E};\nuse f::G;";
     assert_eq!(reexported(root), [("B", "a"), ("E", "a"), ("G", "f")].into());
     let file = PathBuf::from("a.rs");
-    let one = |from: &str, to: &str| (from.to_owned(), BTreeMap::from([(to.to_owned(), file.clone())]));
-    let imports = Imports::from([one("a", "b"), one("b", "c"), one("c", "b"), one("gateway", "server")]);
-    assert_eq!(way(&imports, "a", "a"), None);
-    assert_eq!(way(&imports, "b", "b"), Some(vec!["b".to_owned(), "c".to_owned(), "b".to_owned()]));
-    assert!(circle("x", &imports).unwrap().contains("b -> c -> b"));
-    assert_eq!(upwards(&imports), ["a.rs: gateway lies below server and must not import it"]);
+    let edge = |from: &str, to: &str| (from.to_owned(), BTreeMap::from([(to.to_owned(), file.clone())]));
+    let imports = Imports::from([edge("a", "b"), edge("b", "c"), edge("c", "b"), edge("gateway", "server")]);
+    assert_eq!(path(&imports, "a", "a"), None);
+    assert_eq!(path(&imports, "b", "b"), Some(vec!["b".to_owned(), "c".to_owned(), "b".to_owned()]));
+    assert!(cycle("x", &imports).unwrap().contains("b -> c -> b"));
+    assert_eq!(layer_violations(&imports), ["a.rs: gateway lies below server and must not import it"]);
 }

@@ -10,15 +10,15 @@ use fen_book::{
     AccountFilter, CreateTransferStatus as Status, QueryFilter, Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::Limits;
-use fen_ledger::TurnoverAsked;
+use fen_ledger::TurnoverQuery;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use test_cluster::{BANK, PRODUCT, TestCluster, ask, customer, keep_paying, pay, post};
+use test_cluster::{BANK, PRODUCT, TestCluster, execute_status, customer, pay_until_stopped, pay, post};
 
 const CUSTOMERS: u64 = 16;
 
 /// Everybody has a thousand in one account, and a loan paid out to another one.
-async fn funded(test_cluster: &TestCluster) {
+async fn fund_customers(test_cluster: &TestCluster) {
     let savings = |number| fen_book::AccountId::new(customer(number).get() + 1);
     let customers: Vec<_> = (1..=CUSTOMERS).flat_map(|number| [customer(number), savings(number)]).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
@@ -28,7 +28,7 @@ async fn funded(test_cluster: &TestCluster) {
             Status::Created
         );
     }
-    assert_eq!(ask(&test_cluster.client, PRODUCT).await, "created");
+    assert_eq!(execute_status(&test_cluster.client, PRODUCT).await, "created");
     for number in 1..=CUSTOMERS {
         let loan = format!(
             r#"{{"op":"disburse","id":"{}","loan_id":"{}","product_id":"7","account_id":"{}","amount":"5000",
@@ -37,7 +37,7 @@ async fn funded(test_cluster: &TestCluster) {
             900 + number,
             savings(number)
         );
-        assert_eq!(ask(&test_cluster.client, &loan).await, "created");
+        assert_eq!(execute_status(&test_cluster.client, &loan).await, "created");
     }
 }
 
@@ -53,8 +53,8 @@ async fn history(client: &Client, number: u64) -> Vec<u128> {
 }
 
 /// Kills one node after the other until the cluster says that nothing is left to be done.
-async fn carried_out(test_cluster: &mut TestCluster) {
-    let born = async {
+async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
+    let split_finished = async {
         for round in 0.. {
             if round < 4 {
                 test_cluster.kill(round % 3);
@@ -65,14 +65,14 @@ async fn carried_out(test_cluster: &mut TestCluster) {
             }
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), born).await.expect("the shard is born");
+    tokio::time::timeout(Duration::from_mins(1), split_finished).await.expect("the shard is born");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_of_a_shards_customers_move_while_everybody_pays() {
+async fn shard_split_moves_half_the_customers_under_load() {
     let limits = Limits { replay_mb: 1, ..Limits::default() };
-    let mut test_cluster = TestCluster::found_with(1, None, &limits).await;
-    funded(&test_cluster).await;
+    let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
+    fund_customers(&test_cluster).await;
     let client = test_cluster.client.clone();
     let reserved: Vec<Transfer> = (1..CUSTOMERS)
         .map(|number| Transfer {
@@ -90,22 +90,22 @@ async fn half_of_a_shards_customers_move_while_everybody_pays() {
             Transfer { flags, ..pay(300 + u128::from(number), customer(number), next, 1) }
         })
         .collect();
-    let in_a_ring = client.create_transfers(&ring).await.unwrap();
-    assert!(in_a_ring.iter().all(|outcome| outcome.status == Status::Created), "{in_a_ring:?}");
+    let ring_outcomes = client.create_transfers(&ring).await.unwrap();
+    assert!(ring_outcomes.iter().all(|outcome| outcome.status == Status::Created), "{ring_outcomes:?}");
     let mut before = BTreeMap::new();
     for number in 1..=CUSTOMERS {
         before.insert(number, history(&client, number).await);
     }
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let paying: Vec<_> = (1..=2)
-        .map(|number| tokio::spawn(keep_paying(client.clone(), (number, CUSTOMERS), stopped.clone())))
+    let payers: Vec<_> = (1..=2)
+        .map(|number| tokio::spawn(pay_until_stopped(client.clone(), (number, CUSTOMERS), stopped.clone())))
         .collect();
     client.add_shard(2, vec![2, 3, 1], 0).await.unwrap();
-    carried_out(&mut test_cluster).await;
+    await_split_with_crashes(&mut test_cluster).await;
     stop.send(true).unwrap();
-    let mut done = Vec::new();
-    for client in paying {
-        done.extend(client.await.unwrap());
+    let mut acknowledged = Vec::new();
+    for client in payers {
+        acknowledged.extend(client.await.unwrap());
     }
     let status = client.status().await.unwrap();
     let slots = status.groups.iter().map(|group| (group.group, group.slots)).collect::<BTreeMap<_, _>>();
@@ -116,31 +116,31 @@ async fn half_of_a_shards_customers_move_while_everybody_pays() {
         assert_eq!(outcome.status, Status::Exists);
     }
     // So does a chain that no shard could do any more.
-    let again = client.create_transfers(&ring).await.unwrap();
-    assert_eq!((again[0].timestamp, again[0].status), (in_a_ring[0].timestamp, Status::Exists));
-    assert!(again[1..].iter().all(|outcome| outcome.status == Status::LinkedEventFailed), "{again:?}");
-    done.extend(ring.iter().map(|event| (*event, Status::Created)));
+    let retried = client.create_transfers(&ring).await.unwrap();
+    assert_eq!((retried[0].timestamp, retried[0].status), (ring_outcomes[0].timestamp, Status::Exists));
+    assert!(retried[1..].iter().all(|outcome| outcome.status == Status::LinkedEventFailed), "{retried:?}");
+    acknowledged.extend(ring.iter().map(|event| (*event, Status::Created)));
     for (event, number) in reserved.iter().zip(0_u128..) {
         let posts = number.is_multiple_of(2);
         let flags =
             if posts { TransferFlags::POST_PENDING_TRANSFER } else { TransferFlags::VOID_PENDING_TRANSFER };
-        let end = Transfer {
+        let resolution = Transfer {
             id: TransferId::new(200 + number),
             pending_id: event.id,
             flags,
             ..Transfer::default()
         };
-        let end = Transfer { amount: if posts { event.amount } else { end.amount }, ..end };
-        assert_eq!(post(&client, end).await, Status::Created);
-        assert_eq!(post(&client, end).await, Status::Exists);
+        let resolution = Transfer { amount: if posts { event.amount } else { resolution.amount }, ..resolution };
+        assert_eq!(post(&client, resolution).await, Status::Created);
+        assert_eq!(post(&client, resolution).await, Status::Exists);
         if posts {
-            done.push((*event, Status::Created));
+            acknowledged.push((*event, Status::Created));
         }
     }
-    test_cluster.check_payments(CUSTOMERS, &done).await;
-    for (number, known) in &before {
+    test_cluster.check_payments(CUSTOMERS, &acknowledged).await;
+    for (number, earlier) in &before {
         let now = history(&client, *number).await;
-        assert_eq!(now[..known.len()], known[..], "the statement of customer {number} goes on");
+        assert_eq!(now[..earlier.len()], earlier[..], "the statement of customer {number} goes on");
     }
 
     // The bank as a whole is told once.
@@ -154,8 +154,8 @@ async fn half_of_a_shards_customers_move_while_everybody_pays() {
         assert_eq!(totals.debits_posted, totals.credits_posted);
         assert_eq!(totals.debits_pending, totals.credits_pending);
     }
-    let of_bank = TurnoverAsked { account_id: Some(BANK), ..TurnoverAsked::default() };
-    let turnover = client.turnover(&of_bank).await.unwrap();
+    let bank_request = TurnoverQuery { account_id: Some(BANK), ..TurnoverQuery::default() };
+    let turnover = client.turnover(&bank_request).await.unwrap();
     assert_eq!(turnover.lines.iter().map(|line| line.posted_count).sum::<u64>(), CUSTOMERS);
 
     // Loans went with their borrowers.
@@ -165,12 +165,12 @@ async fn half_of_a_shards_customers_move_while_everybody_pays() {
             800 + number,
             900 + number
         );
-        assert_eq!(ask(&client, &repay).await, "created");
+        assert_eq!(execute_status(&client, &repay).await, "created");
     }
-    assert_eq!(ask(&client, r#"{"op":"day_end","through":"2026-02-06"}"#).await, "created");
+    assert_eq!(execute_status(&client, r#"{"op":"day_end","through":"2026-02-06"}"#).await, "created");
     let portfolio = client.portfolio().await.unwrap();
     assert_eq!(portfolio.products[0].open.loans, CUSTOMERS);
     let verified = client.verify(&|_| {}).await.unwrap();
-    let faults = verified.members.iter().flat_map(|member| &member.faults).chain(&verified.faults);
-    assert_eq!(faults.collect::<Vec<_>>(), Vec::<&String>::new());
+    let errors = verified.members.iter().flat_map(|member| &member.faults).chain(&verified.faults);
+    assert_eq!(errors.collect::<Vec<_>>(), Vec::<&String>::new());
 }

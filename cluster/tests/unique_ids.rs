@@ -1,6 +1,6 @@
 //! Customers of several shards ask for one id of a loan, a receivable or a decision at the same moment: one of them gets it.
 
-use crate::test_cluster::{PRODUCT, TestCluster, ask, customer};
+use crate::test_cluster::{PRODUCT, TestCluster, execute_status, customer};
 use fen_api::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -10,9 +10,9 @@ const CUSTOMERS: u64 = 9;
 const ROUNDS: u64 = 12;
 
 async fn bank() -> TestCluster {
-    let test_cluster = TestCluster::found(3, None).await;
+    let test_cluster = TestCluster::bootstrap(3, None).await;
     test_cluster.open(&(1..=CUSTOMERS + 1).map(customer).collect::<Vec<_>>()).await;
-    assert_eq!(ask(&test_cluster.client, PRODUCT).await, "created");
+    assert_eq!(execute_status(&test_cluster.client, PRODUCT).await, "created");
     test_cluster
 }
 
@@ -25,41 +25,41 @@ fn disbursement(loan: u64, borrower: u64) -> String {
 }
 
 /// All customers ask at once; what each of them hears.
-fn race(client: &Client, order: impl Fn(u64) -> String) -> impl Future<Output = Vec<String>> {
-    let asking = (1..=CUSTOMERS).map(order).map(|order| {
+fn race(client: &Client, command: impl Fn(u64) -> String) -> impl Future<Output = Vec<String>> {
+    let requests = (1..=CUSTOMERS).map(command).map(|command| {
         let client = client.clone();
-        tokio::spawn(async move { ask(&client, &order).await })
+        tokio::spawn(async move { execute_status(&client, &command).await })
     });
-    join_all(asking).map(|heard| heard.into_iter().map(Result::unwrap).collect())
+    join_all(requests).map(|statuses| statuses.into_iter().map(Result::unwrap).collect())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_borrower_is_paid_under_a_loans_id_also_while_leaders_are_killed() {
+async fn loan_id_is_unique_despite_leader_crashes() {
     let mut test_cluster = bank().await;
     for loan in 1..=ROUNDS {
         let client = test_cluster.client.clone();
-        let asking = race(&client, |borrower| disbursement(loan, borrower));
+        let requests = race(&client, |borrower| disbursement(loan, borrower));
         if loan % 4 == 0 {
             let index = usize::try_from(loan % 3).unwrap();
             test_cluster.kill(index);
             test_cluster.start(index).await;
         }
-        let heard = asking.await;
-        let paid = heard.iter().filter(|status| matches!(status.as_str(), "created" | "exists"));
-        assert_eq!(paid.count(), 1, "{heard:?}");
+        let statuses = requests.await;
+        let paid = statuses.iter().filter(|status| matches!(status.as_str(), "created" | "exists"));
+        assert_eq!(paid.count(), 1, "{statuses:?}");
     }
-    let mut paid_out = 0;
+    let mut disbursed = 0;
     for borrower in 1..=CUSTOMERS {
-        paid_out += test_cluster.balance(customer(borrower)).await;
+        disbursed += test_cluster.balance(customer(borrower)).await;
     }
-    assert_eq!(paid_out, u128::from(ROUNDS) * 5_000);
+    assert_eq!(disbursed, u128::from(ROUNDS) * 5_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_debtor_owes_under_a_receivables_id() {
+async fn receivable_id_is_unique_across_shards() {
     let test_cluster = bank().await;
     // The first loan gives all shards their business date.
-    assert_eq!(ask(&test_cluster.client, &disbursement(1, 1)).await, "created");
+    assert_eq!(execute_status(&test_cluster.client, &disbursement(1, 1)).await, "created");
     for id in 1..=ROUNDS {
         let confirmation = |debtor| {
             format!(
@@ -68,17 +68,17 @@ async fn one_debtor_owes_under_a_receivables_id() {
                 customer(CUSTOMERS + 1)
             )
         };
-        let heard = race(&test_cluster.client, confirmation).await;
-        assert_eq!(heard.iter().filter(|status| *status == "created").count(), 1, "{heard:?}");
+        let statuses = race(&test_cluster.client, confirmation).await;
+        assert_eq!(statuses.iter().filter(|status| *status == "created").count(), 1, "{statuses:?}");
         assert!(
-            heard.iter().all(|status| status == "created" || status.starts_with("exists_with")),
-            "{heard:?}"
+            statuses.iter().all(|status| status == "created" || status.starts_with("exists_with")),
+            "{statuses:?}"
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_decision_is_recorded_under_an_id() {
+async fn decision_id_is_unique_across_shards() {
     let test_cluster = bank().await;
     let hash = "5a".repeat(32);
     for id in 1..=ROUNDS {
@@ -89,8 +89,8 @@ async fn one_decision_is_recorded_under_an_id() {
                 customer(applicant)
             )
         };
-        let heard = race(&test_cluster.client, decision).await;
-        let refused = heard.iter().filter(|status| *status == "exists_with_different_decision");
-        assert!(refused.count() == heard.len() - 1 && heard.contains(&"created".to_owned()), "{heard:?}");
+        let statuses = race(&test_cluster.client, decision).await;
+        let rejected = statuses.iter().filter(|status| *status == "exists_with_different_decision");
+        assert!(rejected.count() == statuses.len() - 1 && statuses.contains(&"created".to_owned()), "{statuses:?}");
     }
 }

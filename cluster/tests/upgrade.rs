@@ -17,7 +17,7 @@ use test_cluster::{BANK, TestCluster, customer, pay, post};
 const CUSTOMERS: u64 = 8;
 
 /// Pays between customers, most of them of different shards, until told to stop; how often.
-async fn pay_on(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU64>) {
+async fn send_payments(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU64>) {
     while !stop.load(Ordering::Relaxed) {
         let number = paid.load(Ordering::Relaxed);
         let (debit, credit) = (customer(number % CUSTOMERS + 1), customer((number + 1) % CUSTOMERS + 1));
@@ -27,21 +27,21 @@ async fn pay_on(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU64>) {
     }
 }
 
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
-        while !is_so().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{what}"));
+    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{message}"));
 }
 
-async fn is_sound(client: &Client) {
-    until("the books agree", async || {
+async fn assert_verifies(client: &Client) {
+    wait_until("the books agree", async || {
         let reply = client.verify(&|_loans| {}).await.unwrap();
-        let own = reply.members.iter().flat_map(|member| &member.faults);
-        reply.faults.iter().chain(own).all(|fault| {
-            assert!(!fault.contains("different books"), "{fault}");
+        let replica_errors = reply.members.iter().flat_map(|member| &member.faults);
+        reply.faults.iter().chain(replica_errors).all(|error| {
+            assert!(!error.contains("different books"), "{error}");
             false
         })
     })
@@ -49,12 +49,12 @@ async fn is_sound(client: &Client) {
 }
 
 /// An old release does not go on with this data, and says why: at once, or when it has read its log.
-async fn is_refused(config: &Config) {
-    until("the old release says why it ends", async || {
+async fn assert_old_release_fails(config: &Config) {
+    wait_until("the old release says why it ends", async || {
         // The node before it may not have let go of everything yet.
         let Ok(environment) = Environment::machine(config) else { return false };
         let reason = match Node::start_in(environment, config.clone()).await {
-            Err(fault) => fault.to_string(),
+            Err(error) => error.to_string(),
             Ok(node) => node.failed().await,
         };
         reason.contains("install the newer release")
@@ -63,49 +63,49 @@ async fn is_refused(config: &Config) {
 }
 
 /// A backup keeps the version: an old release does not begin with it, the next one does.
-async fn restored_behaves_as_it_did(test_cluster: &TestCluster) {
-    let folder = tempfile::tempdir().unwrap();
-    backup::take(&test_cluster.client, &folder.path().join("backup"), false, &|_progress| {}).await.unwrap();
+async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
+    let directory = tempfile::tempdir().unwrap();
+    backup::take(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {}).await.unwrap();
     let config = Config {
         cluster: "feed".to_owned(),
-        data: folder.path().join("data"),
+        data: directory.path().join("data"),
         peer_address: "127.0.0.1:0".parse().unwrap(),
         client_address: "127.0.0.1:0".parse().unwrap(),
         ..test_cluster.configs[0].clone()
     };
     let configs = [config.clone()];
-    backup::restore(&folder.path().join("backup"), None, &configs, None, &|_progress| {}).unwrap();
-    is_refused(&config).await;
-    let mut begun = None;
-    until("the next release begins with it", async || {
+    backup::restore(&directory.path().join("backup"), None, &configs, None, &|_progress| {}).unwrap();
+    assert_old_release_fails(&config).await;
+    let mut started = None;
+    wait_until("the next release begins with it", async || {
         let Ok(environment) = Environment::machine(&config) else { return false };
         let environment = Environment { release: Release::NEXT, ..environment };
-        begun = Node::start_in(environment, config.clone()).await.ok();
-        begun.is_some()
+        started = Node::start_in(environment, config.clone()).await.ok();
+        started.is_some()
     })
     .await;
-    let node = begun.unwrap();
+    let node = started.unwrap();
     let client =
         Client::new(&[node.client_address().unwrap().to_string()], ClientOptions::default()).unwrap();
-    is_sound(&client).await;
+    assert_verifies(&client).await;
     assert_eq!(client.status().await.unwrap().behaviour, u32::from(Release::NEXT.behaviour));
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_takes_its_first_order_by_the_newest_rules() {
-    let test_cluster = TestCluster::found(4, None).await;
+async fn new_cluster_starts_on_the_newest_behaviour() {
+    let test_cluster = TestCluster::bootstrap(4, None).await;
     // The node that was asked to found it knows; others may hear a moment later.
-    let directories = test_cluster.nodes.iter().flatten().map(|node| node.office().router.directory());
+    let directories = test_cluster.nodes.iter().flatten().map(|node| node.context().router.directory());
     let oldest =
         directories.filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour).min());
-    assert_eq!(oldest.max(), Some(Release::THIS.behaviour));
+    assert_eq!(oldest.max(), Some(Release::CURRENT.behaviour));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_is_renewed_node_by_node_and_then_behaves_anew() {
+async fn rolling_upgrade_activates_new_behaviour() {
     let limits = Limits { replay_mb: 1, ..Limits::default() };
-    let mut test_cluster = TestCluster::found_with(2, None, &limits).await;
+    let mut test_cluster = TestCluster::bootstrap_with(2, None, &limits).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
     for (number, customer) in (1..).zip(&customers) {
@@ -115,59 +115,59 @@ async fn a_cluster_is_renewed_node_by_node_and_then_behaves_anew() {
         );
     }
     let (stop, paid) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-    let paying = tokio::spawn(pay_on(test_cluster.client.clone(), stop.clone(), paid.clone()));
+    let payer = tokio::spawn(send_payments(test_cluster.client.clone(), stop.clone(), paid.clone()));
     let next = Release::NEXT.behaviour;
     for index in 0..3 {
         test_cluster.stop(index).await;
         test_cluster.releases[index] = Release::NEXT;
         test_cluster.start(index).await;
-        let goal = paid.load(Ordering::Relaxed) + 20;
-        until("payments go on", async || paid.load(Ordering::Relaxed) >= goal).await;
+        let target = paid.load(Ordering::Relaxed) + 20;
+        wait_until("payments go on", async || paid.load(Ordering::Relaxed) >= target).await;
         if index < 2 {
-            until("it is said who is behind", async || {
-                let refused = test_cluster.client.upgrade(None).await.unwrap_err().to_string();
-                assert!(!refused.contains("node 1 ("), "it has been renewed: {refused}");
-                refused.contains("node 3 (release")
+            wait_until("it is said who is behind", async || {
+                let rejected = test_cluster.client.upgrade(None).await.unwrap_err().to_string();
+                assert!(!rejected.contains("node 1 ("), "it has been renewed: {rejected}");
+                rejected.contains("node 3 (release")
             })
             .await;
         }
     }
-    assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::THIS.behaviour));
+    assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::CURRENT.behaviour));
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
     assert!(unknown.contains("not known everywhere"), "{unknown}");
-    until("all nodes know it", async || test_cluster.client.upgrade(None).await.is_ok()).await;
-    until("the shards follow", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
+    wait_until("all nodes know it", async || test_cluster.client.upgrade(None).await.is_ok()).await;
+    wait_until("the shards follow", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
         .await;
-    let goal = paid.load(Ordering::Relaxed) + 20;
-    until("payments go on", async || paid.load(Ordering::Relaxed) >= goal).await;
+    let target = paid.load(Ordering::Relaxed) + 20;
+    wait_until("payments go on", async || paid.load(Ordering::Relaxed) >= target).await;
     stop.store(true, Ordering::Relaxed);
-    paying.await.unwrap();
+    payer.await.unwrap();
 
     // The members behave alike, from the same entry on: one digest, which tells the version. So do those of a shard that is
     // born of a copy, and of a cluster that is founded on a backup.
-    is_sound(&test_cluster.client).await;
+    assert_verifies(&test_cluster.client).await;
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(next));
     test_cluster.client.add_shard(3, vec![2, 3, 1], 0).await.unwrap();
-    until("a shard is born", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
+    wait_until("a shard is born", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
         .await;
-    is_sound(&test_cluster.client).await;
-    restored_behaves_as_it_did(&test_cluster).await;
+    assert_verifies(&test_cluster.client).await;
+    assert_restore_preserves_version(&test_cluster).await;
 
     // Back to the old release: it says why it does not go on, at once or when it hears of the version.
     test_cluster.stop(0).await;
-    is_refused(&test_cluster.configs[0]).await;
+    assert_old_release_fails(&test_cluster.configs[0]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_have_only_just_started_take_terms_of_the_rules_in_force() {
-    let mut test_cluster = TestCluster::found(1, None).await;
+async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
+    let mut test_cluster = TestCluster::bootstrap(1, None).await;
     test_cluster.open(&[BANK, customer(1)]).await;
-    let ask = async |client: &Client, json: &str| {
+    let execute_status = async |client: &Client, json: &str| {
         let reply: serde_json::Value = serde_json::from_str(&client.execute(json).await.unwrap()).unwrap();
         reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
     };
     let product = r#"{"op":"put_product","id":"7","ledger":156,"annual_rate":"12","periods":5,"period":{"unit":"month","every":1}}"#;
-    assert_eq!(ask(&test_cluster.client, product).await, "created");
+    assert_eq!(execute_status(&test_cluster.client, product).await, "created");
     for index in 0..3 {
         test_cluster.stop(index).await;
     }
@@ -180,23 +180,23 @@ async fn nodes_that_have_only_just_started_take_terms_of_the_rules_in_force() {
         "day_count":"30e/360"}}"#,
         customer(1)
     );
-    assert_eq!(ask(&test_cluster.client, &loan).await, "created");
+    assert_eq!(execute_status(&test_cluster.client, &loan).await, "created");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn released_nodes_and_new_ones_answer_each_others_questions() {
-    let mut test_cluster = TestCluster::found(2, None).await;
+async fn mixed_release_nodes_serve_each_others_queries() {
+    let mut test_cluster = TestCluster::bootstrap(2, None).await;
     test_cluster.open(&[BANK, customer(1), customer(2)]).await;
     assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
     assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
     test_cluster.stop(0).await;
-    test_cluster.releases[0] = Release { protocol: 3, ..Release::THIS };
+    test_cluster.releases[0] = Release { protocol: 3, ..Release::CURRENT };
     test_cluster.start(0).await;
     // Each node asks all members of both shards, and their leaders.
     for config in &test_cluster.configs {
         let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
         let client = Client::new(&[config.client_address.to_string()], options).unwrap();
-        is_sound(&client).await;
+        assert_verifies(&client).await;
         let accounts = client.lookup_accounts(&[BANK, customer(1), customer(2)]).await.unwrap();
         let paid: Vec<u128> = accounts.iter().flatten().map(|account| account.debits_posted.get()).collect();
         assert_eq!(paid, [700, 200, 0]);

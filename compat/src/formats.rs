@@ -22,27 +22,27 @@ pub fn hash(parts: &[&[u8]]) -> String {
 ///
 /// # Panics
 /// Where they differ.
-pub fn hold(kind: &str, parts: &[&[u8]]) {
+pub fn assert_unchanged(kind: &str, parts: &[&[u8]]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("formats.txt");
     let mut file = File::options().read(true).append(true).open(&path).expect("the list can be opened");
     file.lock().expect("tests add to it one after the other");
     let mut text = String::new();
     file.read_to_string(&mut text).expect("the list can be read");
-    let now = hash(parts);
+    let current = hash(parts);
     let released = text
         .lines()
         .filter(|line| !line.starts_with('#'))
         .find_map(|line| line.rsplit_once(' ').filter(|(known, _)| *known == kind));
     match released {
         Some((_, released)) => assert_eq!(
-            released, now,
+            released, current,
             "{kind}: its bytes are others than a released version wrote. Give this kind of file the next number where it is written, \
              read the old one on, and keep both in the table of docs/storage.md"
         ),
         // What no release has written may still change.
         None if std::env::var_os("FEN_KEEP").is_some() => {
             file.seek(std::io::SeekFrom::End(0)).expect("the list has an end");
-            writeln!(file, "{kind} {now}").expect("the list can be written");
+            writeln!(file, "{kind} {current}").expect("the list can be written");
         }
         None => {}
     }

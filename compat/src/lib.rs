@@ -18,13 +18,13 @@ pub fn workspace() -> PathBuf {
 /// The folders of the releases that are kept.
 pub fn releases() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the folder that this lies in");
-    let folders = entries.map(|entry| entry.expect("an entry").path());
-    let mut releases: Vec<PathBuf> = folders.filter(|path| path.join("words.txt").is_file()).collect();
+    let directories = entries.map(|entry| entry.expect("an entry").path());
+    let mut releases: Vec<PathBuf> = directories.filter(|path| path.join("words.txt").is_file()).collect();
     releases.sort();
     releases
 }
 
 /// What was kept and is not there any more.
-pub fn gone<'a>(kept: &'a str, now: &std::collections::BTreeSet<String>) -> Vec<&'a str> {
-    kept.lines().filter(|line| !line.starts_with('#') && !line.is_empty() && !now.contains(*line)).collect()
+pub fn missing_entries<'a>(recorded: &'a str, current: &std::collections::BTreeSet<String>) -> Vec<&'a str> {
+    recorded.lines().filter(|line| !line.starts_with('#') && !line.is_empty() && !current.contains(*line)).collect()
 }

@@ -1,8 +1,8 @@
 //! `cargo xtask keep`: prints the words of the sources under a folder, for a release's list.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = std::env::args_os().nth(1).map_or_else(fen_kept::workspace, Into::into);
-    let words: Vec<String> = fen_kept::words(&folder)?.into_iter().collect();
-    println!("{}", words.join("\n"));
+    let directory = std::env::args_os().nth(1).map_or_else(fen_kept::workspace, Into::into);
+    let names: Vec<String> = fen_kept::words(&directory)?.into_iter().collect();
+    println!("{}", names.join("\n"));
     Ok(())
 }

@@ -12,26 +12,26 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Folders whose words nobody outside sees.
-const OWN: &[&str] =
+const INTERNAL_DIRECTORIES: &[&str] =
     &["benches", "fuzz", "generate", "compat", "model", "script", "sim", "target", "tests", "xtask"];
 
 /// All words of the sources under a folder.
 ///
 /// # Errors
 /// Where a file cannot be read, or is no Rust.
-pub fn words(folder: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
+pub fn words(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
     let mut words = BTreeSet::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(&folder)? {
+    let mut directories = vec![directory.to_owned()];
+    while let Some(directory) = directories.pop() {
+        for entry in std::fs::read_dir(&directory)? {
             let path = entry?.path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-            if path.is_dir() && !name.starts_with('.') && !OWN.contains(&name) {
-                folders.push(path);
-            } else if path.extension().is_some_and(|end| end == "rs") && !name.contains(".generated.") {
+            if path.is_dir() && !name.starts_with('.') && !INTERNAL_DIRECTORIES.contains(&name) {
+                directories.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") && !name.contains(".generated.") {
                 let text = std::fs::read_to_string(&path)?;
                 let tokens: TokenStream =
-                    text.parse().map_err(|fault| format!("{}: {fault}", path.display()))?;
+                    text.parse().map_err(|error| format!("{}: {error}", path.display()))?;
                 collect(tokens, false, &mut words);
             }
         }
@@ -39,40 +39,40 @@ pub fn words(folder: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Erro
     Ok(words)
 }
 
-fn is_word(text: &str) -> bool {
-    let is_of =
-        |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-./{}".contains(letter);
+fn is_external_name(text: &str) -> bool {
+    let is_allowed =
+        |character: char| character.is_ascii_lowercase() || character.is_ascii_digit() || "_-./{}".contains(character);
     text.len() > 1
         && text.starts_with(|first: char| first.is_ascii_lowercase() || first == '/')
         && text.ends_with(|last: char| last.is_ascii_alphanumeric() || last == '}')
-        && text.chars().all(is_of)
+        && text.chars().all(is_allowed)
 }
 
 /// A literal may be a word, or JSON that is being written, which quotes them.
-fn of_literal(literal: &str, words: &mut BTreeSet<String>) {
+fn collect_from_literal(literal: &str, words: &mut BTreeSet<String>) {
     let Some(text) =
         literal.split_once('"').and_then(|(_, text)| text.rsplit_once('"')).map(|(text, _)| text)
     else {
         return;
     };
     let text = text.replace("\\\"", "\"");
-    let found = text.split('"').filter(|part| is_word(part));
+    let found = text.split('"').filter(|part| is_external_name(part));
     words.extend(found.map(str::to_owned));
 }
 
 fn snake_case(name: &str) -> String {
     let mut snake = String::new();
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !snake.is_empty() {
+    for character in name.chars() {
+        if character.is_ascii_uppercase() && !snake.is_empty() {
             snake.push('_');
         }
-        snake.push(letter.to_ascii_lowercase());
+        snake.push(character.to_ascii_lowercase());
     }
     snake
 }
 
 /// The names of fields or variants: they stand before `:`, `,`, `=`, a group, or the end, and behind attributes.
-fn of_body(body: TokenStream, words: &mut BTreeSet<String>) {
+fn collect_from_body(body: TokenStream, words: &mut BTreeSet<String>) {
     let mut is_at_name = true;
     // Angles hold the commas of a type's parameters.
     let mut depth = 0_i32;
@@ -94,14 +94,14 @@ fn of_body(body: TokenStream, words: &mut BTreeSet<String>) {
 }
 
 /// Every type within `answers! { ... }` is one that serde reads and writes.
-fn collect(tokens: TokenStream, is_answers: bool, words: &mut BTreeSet<String>) {
+fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<String>) {
     // Whether an attribute since the last item derives serde's traits, and whether a body that it speaks of follows.
-    let (mut is_serde, mut is_type, mut before) = (is_answers, false, String::new());
+    let (mut is_serde, mut is_type, mut previous_ident) = (in_response_macro, false, String::new());
     for token in tokens {
         match token {
-            TokenTree::Literal(literal) => of_literal(&literal.to_string(), words),
+            TokenTree::Literal(literal) => collect_from_literal(&literal.to_string(), words),
             TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,
-            TokenTree::Punct(punct) if punct.as_char() == ';' => (is_serde, is_type) = (is_answers, false),
+            TokenTree::Punct(punct) if punct.as_char() == ';' => (is_serde, is_type) = (in_response_macro, false),
             TokenTree::Group(group) => {
                 let text = group.stream().to_string();
                 if group.delimiter() == Delimiter::Bracket && text.starts_with("derive") {
@@ -109,13 +109,13 @@ fn collect(tokens: TokenStream, is_answers: bool, words: &mut BTreeSet<String>) 
                 }
                 if group.delimiter() == Delimiter::Brace {
                     if is_serde && is_type {
-                        of_body(group.stream(), words);
+                        collect_from_body(group.stream(), words);
                     }
-                    (is_serde, is_type) = (is_answers, false);
+                    (is_serde, is_type) = (in_response_macro, false);
                 }
-                collect(group.stream(), before == "answers", words);
+                collect(group.stream(), previous_ident == "answers", words);
             }
-            TokenTree::Ident(name) => before = name.to_string(),
+            TokenTree::Ident(name) => previous_ident = name.to_string(),
             TokenTree::Punct(_) => {}
         }
     }

@@ -8,28 +8,28 @@
 use fen_book::Behaviour;
 use fen_book::image::IMAGE_VERSION;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::shard::CHECKPOINT_VERSION;
 use fen_ledger::{Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, Options};
-use fen_ledger::{Stamp, Transfer, TransferFlags, TransferId};
+use fen_ledger::{Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::disk::{Disk, MemoryDisk};
-use fen_store::wal::{FoundFrame, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{RecoveredFrame, SegmentNumber, Wal, WalOptions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Always the same moment: stamps rise by themselves.
-struct Still;
+struct FixedClock;
 
-impl Clock for Still {
-    fn now(&self) -> Stamp {
-        Stamp::new(1_780_000_000_000_000_000)
+impl Clock for FixedClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::new(1_780_000_000_000_000_000)
     }
 }
 
 /// How long a machine may take for a segment and a checkpoint.
-const PATIENCE: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(2);
 /// One more than a segment holds.
 const TRANSFERS: u128 = 65_537;
 const CNY: LedgerCode = LedgerCode::new(156);
@@ -49,14 +49,14 @@ fn transfer(number: u128) -> Transfer {
     }
 }
 
-fn lend(ledger: &Ledger) {
+fn create_loan(ledger: &Ledger) {
     let percent = |text| fen_terms::Percent::parse(text).unwrap();
-    let terms = StatedTerms {
+    let terms = SpecifiedTerms {
         rate: Some(fen_terms::Rate::daily(percent("0.05"))),
         periods: Some(5),
         period: Some(fen_terms::Period { unit: fen_terms::PeriodUnit::Month, every: 1 }),
         amortisation: Some(fen_terms::Amortisation::EqualPrincipal),
-        ..StatedTerms::default()
+        ..SpecifiedTerms::default()
     };
     let product = Product { id: 7, ledger: CNY, terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
@@ -67,21 +67,21 @@ fn lend(ledger: &Ledger) {
         amount: Amount::new(100_000),
         ..Opening::default()
     };
-    let act = LoanAct::Disburse(Box::new(opening));
-    let order = LoanOrder { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act };
+    let operation = LoanAction::Disburse(Box::new(opening));
+    let order = LoanOrder { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act: operation };
     ledger.loans(&LoanCommand::Orders(vec![order])).unwrap();
     ledger.loans(&LoanCommand::DayEnd { through: day("2026-02-20"), loans_max: 0 }).unwrap();
 }
 
 /// Waits until a folder has a file.
-fn wait_for(disk: &dyn Disk, folder: &str, is_it: impl Fn(&str) -> bool) -> PathBuf {
-    let since = Instant::now();
+fn wait_for(disk: &dyn Disk, directory: &str, predicate: impl Fn(&str) -> bool) -> PathBuf {
+    let started_at = Instant::now();
     loop {
-        let names = disk.list(Path::new(folder)).unwrap_or_default();
-        if let Some(name) = names.iter().find(|name| is_it(name)) {
-            return Path::new(folder).join(name);
+        let names = disk.list(Path::new(directory)).unwrap_or_default();
+        if let Some(name) = names.iter().find(|name| predicate(name)) {
+            return Path::new(directory).join(name);
         }
-        assert!(since.elapsed() < PATIENCE, "{folder} has only {names:?}");
+        assert!(started_at.elapsed() < TIMEOUT, "{directory} has only {names:?}");
         std::thread::yield_now();
     }
 }
@@ -102,58 +102,58 @@ fn number(bytes: &[u8]) -> u32 {
 }
 
 /// The entries of the ledger's log, written once more: which of them shared a write was a matter of moments.
-fn log_of(disk: &Arc<dyn Disk>) -> Vec<u8> {
-    let (folder, options) = (Path::new("log"), WalOptions::new(IDENTITY));
-    let anew: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let nothing = &mut |_, _: FoundFrame<'_>| Ok(());
-    let (mut wal, _) = Wal::open(Arc::clone(&anew), folder, &options, SegmentNumber::FIRST, nothing).unwrap();
-    let mut copy = |_, found: FoundFrame<'_>| {
+fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
+    let (directory, options) = (Path::new("log"), WalOptions::new(IDENTITY));
+    let scratch_disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let ignore_frame = &mut |_, _: RecoveredFrame<'_>| Ok(());
+    let (mut wal, _) = Wal::open(Arc::clone(&scratch_disk), directory, &options, SegmentNumber::FIRST, ignore_frame).unwrap();
+    let mut copy = |_, found: RecoveredFrame<'_>| {
         match found {
-            FoundFrame::Entry(entry) => wal.append(&entry).unwrap(),
-            FoundFrame::Control(control) => wal.append_control(&control).unwrap(),
+            RecoveredFrame::Entry(entry) => wal.append(&entry).unwrap(),
+            RecoveredFrame::Control(control) => wal.append_control(&control).unwrap(),
         };
-        wal.commit().map_err(|fault| fault.to_string())
+        wal.commit().map_err(|error| error.to_string())
     };
-    Wal::open(Arc::clone(disk), folder, &options, SegmentNumber::FIRST, &mut copy).unwrap();
+    Wal::open(Arc::clone(disk), directory, &options, SegmentNumber::FIRST, &mut copy).unwrap();
     drop(wal);
-    bytes(&*anew, &wait_for(&*anew, "log", |name| name.ends_with("1.wal")))
+    bytes(&*scratch_disk, &wait_for(&*scratch_disk, "log", |name| name.ends_with("1.wal")))
 }
 
 /// Each kind with its number, and its bytes.
-fn written() -> Vec<(String, Vec<u8>)> {
+fn written_formats() -> Vec<(String, Vec<u8>)> {
     let memory = MemoryDisk::new();
     let disk: Arc<dyn Disk> = Arc::new(memory);
-    let folder = format!("fen ledger, format {}\nidentity {IDENTITY:016x}\n", fen_ledger::DATA_FORMAT);
+    let format_file = format!("fen ledger, format {}\nidentity {IDENTITY:016x}\n", fen_ledger::DATA_FORMAT);
     let file = disk.create(Path::new("FORMAT")).unwrap();
-    file.write_at(folder.as_bytes(), 0).unwrap();
+    file.write_at(format_file.as_bytes(), 0).unwrap();
     file.sync().unwrap();
     disk.sync_dir(Path::new("")).unwrap();
 
-    let ledger = Ledger::open_on(&disk, Arc::new(Still), &Options::default()).unwrap();
+    let ledger = Ledger::open_on(&disk, Arc::new(FixedClock), &Options::default()).unwrap();
     let account =
         |id| Account { id: AccountId::new(id), ledger: CNY, code: Code::new(1), ..Account::default() };
     ledger.create_accounts(&(1..=9).map(account).collect::<Vec<_>>()).unwrap();
-    lend(&ledger);
+    create_loan(&ledger);
     for first in (0..TRANSFERS).step_by(8_000) {
         let transfers: Vec<Transfer> = (first..TRANSFERS.min(first + 8_000)).map(transfer).collect();
         ledger.create_transfers(&transfers).unwrap();
     }
-    let segment = bytes(&*disk, &wait_for(&*disk, "journal", |name| is_a(name, "seg")));
-    let run = bytes(&*disk, &wait_for(&*disk, "journal", |name| is_a(name, "run")));
+    let segment = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "seg")));
+    let run = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "run")));
     drop(ledger);
     // What a checkpoint has of a segment's records depends on when the book lets them go: opened anew, it has.
-    let at_once = Options { checkpoint_bytes: 1, ..Options::default() };
-    let ledger = Ledger::open_on(&disk, Arc::new(Still), &at_once).unwrap();
+    let eager_checkpoint = Options { checkpoint_bytes: 1, ..Options::default() };
+    let ledger = Ledger::open_on(&disk, Arc::new(FixedClock), &eager_checkpoint).unwrap();
     ledger.create_transfers(&[transfer(TRANSFERS)]).unwrap();
     let manifest = bytes(&*disk, &wait_for(&*disk, "checkpoint", |name| name.starts_with("MANIFEST-")));
     let pages = bytes(&*disk, Path::new("checkpoint/pages"));
     drop(ledger);
-    let log = log_of(&disk);
+    let log = normalised_log(&disk);
 
     // A version of the rules comes into force by an entry of the log, and stands in checkpoints.
-    let rules = Behaviour::NEWEST;
-    let log_number = format!("log {}.{}.{rules}", fen_ledger::DATA_FORMAT, number(&log));
-    let checkpoint = format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{rules}", number(&manifest));
+    let behaviour = Behaviour::NEWEST;
+    let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, number(&log));
+    let checkpoint = format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", number(&manifest));
     vec![
         (log_number, log),
         (checkpoint, [manifest, pages].concat()),
@@ -162,13 +162,13 @@ fn written() -> Vec<(String, Vec<u8>)> {
     ]
 }
 
-fn is_a(name: &str, ending: &str) -> bool {
-    Path::new(name).extension().is_some_and(|found| found == ending)
+fn has_extension(name: &str, extension: &str) -> bool {
+    Path::new(name).extension().is_some_and(|found| found == extension)
 }
 
 #[test]
-fn no_kind_of_file_changes_its_bytes_under_the_same_number() {
-    for (kind, bytes) in written() {
-        fen_kept::formats::hold(&kind, &[&bytes]);
+fn file_formats_are_stable_within_a_version() {
+    for (kind, bytes) in written_formats() {
+        fen_kept::formats::assert_unchanged(&kind, &[&bytes]);
     }
 }

@@ -43,4 +43,4 @@ include!("../0.2.0/items.rs");
 include!("../0.3.0/items.rs");
 
 #[test]
-fn all_of_them_compile() {}
+fn released_items_compile() {}

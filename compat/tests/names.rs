@@ -34,19 +34,19 @@ const VAGUE: &[&str] = &[
 ];
 
 /// Folders that hold no code of a crate's own.
-const APART: &[&str] = &["benches", "examples", "generate", "target", "testing", "tests"];
+const EXCLUDED_DIRECTORIES: &[&str] = &["benches", "examples", "generate", "target", "testing", "tests"];
 
 /// All Rust files below a folder, each with the folder of its crate.
-fn sources(folder: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
-    let package = if folder.join("Cargo.toml").is_file() { folder } else { package };
-    for entry in std::fs::read_dir(folder).expect("a folder of the workspace") {
+fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
+    let package = if directory.join("Cargo.toml").is_file() { directory } else { package };
+    for entry in std::fs::read_dir(directory).expect("a folder of the workspace") {
         let path = entry.expect("an entry").path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         if path.is_dir() {
-            if !name.starts_with('.') && !APART.contains(&name) {
+            if !name.starts_with('.') && !EXCLUDED_DIRECTORIES.contains(&name) {
                 sources(&path, package, found);
             }
-        } else if path.extension().is_some_and(|ending| ending == "rs")
+        } else if path.extension().is_some_and(|extension| extension == "rs")
             && !name.contains(".generated.")
             && !["tests.rs", "released.rs"].contains(&name)
         {
@@ -56,17 +56,17 @@ fn sources(folder: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
 }
 
 /// The type that a line declares. One that is indented behind `type` belongs to a trait.
-fn declared(line: &str) -> Option<&str> {
-    let words = line.trim_start();
-    let words = match words.strip_prefix("pub") {
+fn declared_type(line: &str) -> Option<&str> {
+    let declaration = line.trim_start();
+    let declaration = match declaration.strip_prefix("pub") {
         Some(rest) if rest.starts_with('(') => rest.split_once(") ")?.1,
         Some(rest) => rest.strip_prefix(' ')?,
-        None => words,
+        None => declaration,
     };
-    let (kind, rest) = words.split_once(' ')?;
+    let (kind, rest) = declaration.split_once(' ')?;
     let is_type =
         matches!(kind, "struct" | "enum" | "trait" | "union") || kind == "type" && !line.starts_with(' ');
-    let end = rest.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(rest.len());
+    let end = rest.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(rest.len());
     (is_type && rest.starts_with(|first: char| first.is_ascii_uppercase())).then(|| &rest[..end])
 }
 
@@ -74,13 +74,13 @@ fn declared(line: &str) -> Option<&str> {
 fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
     let workspace = workspace();
     let (mut files, mut types) = (Vec::new(), BTreeMap::<String, BTreeSet<PathBuf>>::new());
-    for folder in ["ledger", "cluster", "loadgen", "ops", "xtask"] {
-        sources(&workspace.join(folder), &workspace, &mut files);
+    for directory in ["ledger", "cluster", "loadgen", "ops", "xtask"] {
+        sources(&workspace.join(directory), &workspace, &mut files);
     }
     for (file, package) in files {
         let text = std::fs::read_to_string(&file).expect("a source that can be read");
         let code = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        for name in code.lines().filter_map(declared) {
+        for name in code.lines().filter_map(declared_type) {
             types.entry(name.to_owned()).or_default().insert(package.clone());
         }
     }
@@ -88,15 +88,15 @@ fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
 }
 
 #[test]
-fn no_type_name_stands_in_more_than_two_crates() {
+fn no_type_name_is_declared_in_more_than_two_crates() {
     let types = types();
     assert!(types.len() > 1_000, "the sources are found");
-    let crowded: Vec<_> = types.iter().filter(|(_, packages)| packages.len() > CRATES_MAX).collect();
-    assert!(crowded.is_empty(), "say what each of them holds: {crowded:#?}");
+    let overused: Vec<_> = types.iter().filter(|(_, packages)| packages.len() > CRATES_MAX).collect();
+    assert!(overused.is_empty(), "say what each of them holds: {overused:#?}");
 }
 
 #[test]
-fn no_type_has_a_name_that_says_nothing() {
+fn no_type_has_a_vague_name() {
     let types = types();
     let vague: Vec<_> = VAGUE.iter().filter_map(|name| types.get_key_value(*name)).collect();
     assert!(vague.is_empty(), "name it after what it holds: {vague:#?}");

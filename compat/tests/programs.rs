@@ -8,13 +8,13 @@ mod release_0_1_0;
 mod release_0_2_0;
 
 #[test]
-fn a_program_of_release_0_1_0_runs() {
+fn release_0_1_0_program_runs() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     release_0_1_0::run(directory.path()).expect("it runs to its end");
 }
 
 #[test]
-fn a_program_of_release_0_2_0_runs() {
+fn release_0_2_0_program_runs() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     release_0_2_0::run(directory.path()).expect("it runs to its end");
 }

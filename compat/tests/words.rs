@@ -1,24 +1,24 @@
 //! No word by which a program knows Fen is gone: see `fen_kept::words`, and `openapi.json` for REST.
 
-use fen_kept::{gone, releases, words, workspace};
+use fen_kept::{missing_entries, releases, words, workspace};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-fn text(path: &Path) -> String {
-    std::fs::read_to_string(path).unwrap_or_else(|fault| panic!("{}: {fault}", path.display()))
+fn read_text(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 #[test]
-fn no_word_of_a_release_is_gone() {
-    let now = words(&workspace()).expect("sources that can be read");
+fn no_released_name_is_removed() {
+    let current = words(&workspace()).expect("sources that can be read");
     for release in releases() {
         let file = release.join("words.txt");
-        let kept = text(&file);
-        let gone = gone(&kept, &now);
+        let released = read_text(&file);
+        let removed = missing_entries(&released, &current);
         assert!(
-            gone.is_empty(),
-            "programs may know these words of a released version, and nothing in the sources has them now: {gone:?}\n\
+            removed.is_empty(),
+            "programs may know these words of a released version, and nothing in the sources has them now: {removed:?}\n\
              Keep the old name beside the new one. If no program outside could ever see it, take the line out of {}",
             file.display()
         );
@@ -26,16 +26,16 @@ fn no_word_of_a_release_is_gone() {
 }
 
 /// What a description says for people only.
-const FOR_PEOPLE: &[&str] =
+const DOCUMENTATION_KEYS: &[&str] =
     &["description", "summary", "example", "examples", "title", "version", "required"];
 
 /// Two descriptions. What they refer to may stand under another name, or in its place.
-struct Compared<'a> {
+struct Comparison<'a> {
     old: &'a Value,
     new: &'a Value,
     /// References of both that are being looked at, or were.
     seen: BTreeSet<(String, String)>,
-    found: Vec<String>,
+    missing_paths: Vec<String>,
 }
 
 fn reference(value: &Value) -> Option<&str> {
@@ -43,54 +43,54 @@ fn reference(value: &Value) -> Option<&str> {
 }
 
 /// What a part of a description refers to, or itself.
-fn referred<'a>(whole: &'a Value, part: &'a Value) -> &'a Value {
-    reference(part).and_then(|path| whole.pointer(path.strip_prefix('#')?)).unwrap_or(part)
+fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
+    reference(part).and_then(|path| document.pointer(path.strip_prefix('#')?)).unwrap_or(part)
 }
 
 /// Each place of the old description that the new one has not.
-fn missing(old: &Value, new: &Value, at: &str, compared: &mut Compared<'_>) {
+fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Comparison<'_>) {
     if [old, new].iter().any(|part| reference(part).is_some()) {
-        let pair = [old, new].map(|part| reference(part).unwrap_or(at).to_owned());
-        if compared.seen.insert(pair.into()) {
-            missing(referred(compared.old, old), referred(compared.new, new), at, compared);
+        let pair = [old, new].map(|part| reference(part).unwrap_or(location).to_owned());
+        if comparison.seen.insert(pair.into()) {
+            collect_missing(resolve(comparison.old, old), resolve(comparison.new, new), location, comparison);
         }
         return;
     }
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
-            for (key, old) in old.iter().filter(|(key, _)| !FOR_PEOPLE.contains(&key.as_str())) {
+            for (key, old) in old.iter().filter(|(key, _)| !DOCUMENTATION_KEYS.contains(&key.as_str())) {
                 match new.get(key) {
-                    Some(new) => missing(old, new, &format!("{at}/{key}"), compared),
-                    None => compared.found.push(format!("{at}/{key}")),
+                    Some(new) => collect_missing(old, new, &format!("{location}/{key}"), comparison),
+                    None => comparison.missing_paths.push(format!("{location}/{key}")),
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
             // Values of an enum, references to parameters: their order means nothing.
-            let has = |old: &Value| {
+            let is_present = |old: &Value| {
                 new.iter().any(|new| {
-                    let mut apart = Compared { seen: compared.seen.clone(), found: Vec::new(), ..*compared };
-                    missing(old, new, at, &mut apart);
-                    apart.found.is_empty()
+                    let mut trial = Comparison { seen: comparison.seen.clone(), missing_paths: Vec::new(), ..*comparison };
+                    collect_missing(old, new, location, &mut trial);
+                    trial.missing_paths.is_empty()
                 })
             };
-            let gone: Vec<String> =
-                old.iter().filter(|old| !has(old)).map(|old| format!("{at}: {old}")).collect();
-            compared.found.extend(gone);
+            let removed: Vec<String> =
+                old.iter().filter(|old| !is_present(old)).map(|old| format!("{location}: {old}")).collect();
+            comparison.missing_paths.extend(removed);
         }
-        (old, new) if old != new => compared.found.push(format!("{at} was {old}")),
+        (old, new) if old != new => comparison.missing_paths.push(format!("{location} was {old}")),
         _same => {}
     }
 }
 
 #[test]
-fn no_route_parameter_or_field_of_rest_is_gone() {
-    let parse = |path: &Path| serde_json::from_str::<Value>(&text(path)).expect("JSON");
-    let now = parse(&workspace().join("cluster/api/openapi.json"));
+fn no_rest_route_parameter_or_field_is_removed() {
+    let parse = |path: &Path| serde_json::from_str::<Value>(&read_text(path)).expect("JSON");
+    let current = parse(&workspace().join("cluster/api/openapi.json"));
     for release in releases() {
         let old = parse(&release.join("openapi.json"));
-        let mut compared = Compared { old: &old, new: &now, seen: BTreeSet::new(), found: Vec::new() };
-        missing(&old, &now, "", &mut compared);
-        assert!(compared.found.is_empty(), "gone since {}: {:#?}", release.display(), compared.found);
+        let mut comparison = Comparison { old: &old, new: &current, seen: BTreeSet::new(), missing_paths: Vec::new() };
+        collect_missing(&old, &current, "", &mut comparison);
+        assert!(comparison.missing_paths.is_empty(), "gone since {}: {:#?}", release.display(), comparison.missing_paths);
     }
 }

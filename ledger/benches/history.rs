@@ -12,7 +12,7 @@
 
 use fen_ledger::search::Bounds;
 use fen_ledger::{
-    Account, AccountId, Amount, Body, Code, Direction, Ledger, LedgerCode, Options, Period, StatementAsked,
+    Account, AccountId, Amount, Body, Code, Direction, Ledger, LedgerCode, Options, Period, StatementQuery,
     Ticket, Transfer, TransferId, TransferSearch,
 };
 use rustix::fs::{Advice, fadvise};
@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 const BATCH: usize = 8_189;
 /// Entries of a page.
 const PAGE: u32 = 8_189;
-const UNDER_WAY: usize = 8;
+const IN_FLIGHT: usize = 8;
 const ACCOUNTS: u64 = 10_000;
 const HOT: AccountId = AccountId::new(1);
 /// Is in the first ten transfers only.
@@ -32,9 +32,9 @@ const QUIET: AccountId = AccountId::new(2);
 /// Is in a page's number of transfers, evenly spread.
 const SPREAD: AccountId = AccountId::new(3);
 
-struct Draws(u64);
+struct Rng(u64);
 
-impl Draws {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -42,26 +42,26 @@ impl Draws {
         mixed ^ (mixed >> 31)
     }
 
-    fn wide(&mut self) -> u128 {
+    fn next_u128(&mut self) -> u128 {
         u128::from(self.next()) << 64 | u128::from(self.next())
     }
 }
 
-fn transfer(number: u64, asked: &Asked) -> Transfer {
-    let mut draws = Draws(number.wrapping_mul(0x1234_5678_9abc_def1));
-    let is_spread = number.is_multiple_of((asked.transfers / u64::from(PAGE)).max(2));
+fn transfer(number: u64, config: &BenchConfig) -> Transfer {
+    let mut rng = Rng(number.wrapping_mul(0x1234_5678_9abc_def1));
+    let is_spread = number.is_multiple_of((config.transfers / u64::from(PAGE)).max(2));
     let debit = match number {
         0..10 => QUIET,
         _ if is_spread => SPREAD,
-        _ => AccountId::new(u128::from(4 + draws.next() % (ACCOUNTS - 3))),
+        _ => AccountId::new(u128::from(4 + rng.next() % (ACCOUNTS - 3))),
     };
-    let id = if asked.has_random_id { draws.wide() } else { u128::from(number) + 1 };
+    let id = if config.has_random_id { rng.next_u128() } else { u128::from(number) + 1 };
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
         credit_account_id: HOT,
-        amount: Amount::new(u128::from(1 + draws.next() % 1_000)),
-        user_data_128: Draws(number).wide(),
+        amount: Amount::new(u128::from(1 + rng.next() % 1_000)),
+        user_data_128: Rng(number).next_u128(),
         ledger: LedgerCode::new(156),
         code: Code::new(10),
         ..Transfer::default()
@@ -93,34 +93,34 @@ fn written() -> u64 {
 }
 
 /// A ratio with one decimal.
-fn per(amount: u64, of: u64) -> String {
-    let tenths = amount * 10 / of.max(1);
+fn ratio(amount: u64, divisor: u64) -> String {
+    let tenths = amount * 10 / divisor.max(1);
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
 /// What a run came to, for the table at its end.
 struct Run {
-    taken: Duration,
+    elapsed: Duration,
     /// Bytes, all files but the log.
     at_rest: u64,
     written: u64,
     /// Each question's name, what it took, and its aim.
-    asked: Vec<[String; 3]>,
+    queries: Vec<[String; 3]>,
 }
 
-struct Asked {
+struct BenchConfig {
     transfers: u64,
     has_random_id: bool,
     secondary_indexes: bool,
 }
 
-fn open(place: &Path, secondary_indexes: bool) -> Ledger {
+fn open(dir: &Path, secondary_indexes: bool) -> Ledger {
     let options = Options { secondary_indexes, ..Options::default() };
-    Ledger::open_with(place, &options).expect("the directory is free")
+    Ledger::open_with(dir, &options).expect("the directory is free")
 }
 
 /// Posts everything; answers how long it took.
-fn ingest(ledger: &Ledger, asked: &Asked) -> Duration {
+fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
     let account = |id: u64| Account {
         id: AccountId::new(u128::from(id)),
         ledger: LedgerCode::new(156),
@@ -131,36 +131,36 @@ fn ingest(ledger: &Ledger, asked: &Asked) -> Duration {
     for batch in accounts.chunks(BATCH) {
         ledger.create_accounts(batch).expect("opened");
     }
-    let numbers: Vec<u64> = (0..asked.transfers).collect();
+    let numbers: Vec<u64> = (0..config.transfers).collect();
     let batches: Vec<Vec<Transfer>> = numbers
         .chunks(BATCH)
-        .map(|batch| batch.iter().map(|number| transfer(*number, asked)).collect())
+        .map(|batch| batch.iter().map(|number| transfer(*number, config)).collect())
         .collect();
-    let begin = Instant::now();
-    let mut under_way: VecDeque<Ticket> = VecDeque::new();
+    let start = Instant::now();
+    let mut in_flight: VecDeque<Ticket> = VecDeque::new();
     for batch in batches {
-        if under_way.len() == UNDER_WAY
-            && let Some(first) = under_way.pop_front()
+        if in_flight.len() == IN_FLIGHT
+            && let Some(first) = in_flight.pop_front()
         {
             first.wait().expect("answered");
         }
-        under_way.push_back(ledger.submit(Body::Transfers(batch)).expect("taken"));
+        in_flight.push_back(ledger.submit(Body::Transfers(batch)).expect("taken"));
     }
-    for ticket in under_way {
+    for ticket in in_flight {
         ticket.wait().expect("answered");
     }
-    begin.elapsed()
+    start.elapsed()
 }
 
-fn percentiles(mut taken: Vec<Duration>) -> String {
-    taken.sort_unstable();
-    let at = |hundredth: usize| taken[(taken.len() - 1) * hundredth / 100].as_micros();
-    format!("p50 {}, p99 {} us of {}", at(50), at(99), taken.len())
+fn percentiles(mut samples: Vec<Duration>) -> String {
+    samples.sort_unstable();
+    let at = |percentile: usize| samples[(samples.len() - 1) * percentile / 100].as_micros();
+    format!("p50 {}, p99 {} us of {}", at(50), at(99), samples.len())
 }
 
-fn median(mut taken: Vec<Duration>) -> Duration {
-    taken.sort_unstable();
-    taken[taken.len() / 2]
+fn median(mut samples: Vec<Duration>) -> Duration {
+    samples.sort_unstable();
+    samples[samples.len() / 2]
 }
 
 fn drop_caches(directory: &Path) {
@@ -174,106 +174,106 @@ fn drop_caches(directory: &Path) {
 
 fn timed<T>(times: usize, mut before: impl FnMut(), mut work: impl FnMut(usize) -> T) -> Vec<Duration> {
     (0..times)
-        .map(|time| {
+        .map(|iteration| {
             before();
-            let begin = Instant::now();
-            std::hint::black_box(work(time));
-            begin.elapsed()
+            let start = Instant::now();
+            std::hint::black_box(work(iteration));
+            start.elapsed()
         })
         .collect()
 }
 
-fn questions(place: &Path, asked: &Asked) -> Vec<[String; 3]> {
+fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     let mut table: Vec<[String; 3]> = Vec::new();
-    let mut tell = |name: &str, took: String, aim: &str| table.push([name.to_owned(), took, aim.to_owned()]);
-    let ledger = open(place, true);
-    for (name, account_id, limit, aim) in [
+    let mut record = |name: &str, took: String, target: &str| table.push([name.to_owned(), took, target.to_owned()]);
+    let ledger = open(dir, true);
+    for (name, account_id, limit, target) in [
         ("last 10 of the hot account", HOT, 10, ""),
         ("last 10 of an account that has 10, all of them the oldest", QUIET, 10, ""),
         ("last 8,189 of the hot account", HOT, PAGE, "10,000 us"),
         ("last 8,189 of an account, spread over all of history", SPREAD, PAGE, "10,000 us"),
     ] {
         let (period, direction) = (Period::All, Direction::NewestFirst);
-        let statement = StatementAsked { account_id, period, direction, after: None, limit };
+        let statement = StatementQuery { account_id, period, direction, after: None, limit };
         let page = timed(101, || (), |_| ledger.statement(&statement).expect("a page"));
-        tell(name, percentiles(page), aim);
+        record(name, percentiles(page), target);
     }
-    let mut draws = Draws(5);
-    let drawn: Vec<Transfer> = (0..400).map(|_| transfer(draws.next() % asked.transfers, asked)).collect();
-    let found = timed(drawn.len(), || (), |at| ledger.lookup_transfers(&[drawn[at].id]).expect("found"));
-    tell("one transfer by id, warm", percentiles(found), "");
+    let mut rng = Rng(5);
+    let sample: Vec<Transfer> = (0..400).map(|_| transfer(rng.next() % config.transfers, config)).collect();
+    let found = timed(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"));
+    record("one transfer by id, warm", percentiles(found), "");
     let found = timed(
-        drawn.len(),
-        || drop_caches(place),
-        |at| ledger.lookup_transfers(&[drawn[at].id]).expect("found"),
+        sample.len(),
+        || drop_caches(dir),
+        |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"),
     );
-    tell("one transfer by id, cold", percentiles(found), "p99 1,000 us");
+    record("one transfer by id, cold", percentiles(found), "p99 1,000 us");
     let by_reference = |at: usize| {
         let search = TransferSearch {
-            user_data_128: Bounds::only(drawn[at].user_data_128),
+            user_data_128: Bounds::only(sample[at].user_data_128),
             limit: 10,
             ..TransferSearch::default()
         };
         let found = ledger.search_transfers(&search).expect("found");
         assert_eq!(found.transfers.len(), 1, "each reference is one transfer's");
     };
-    tell("one transfer by reference, warm", percentiles(timed(drawn.len(), || (), by_reference)), "");
-    let begin = Instant::now();
+    record("one transfer by reference, warm", percentiles(timed(sample.len(), || (), by_reference)), "");
+    let start = Instant::now();
     let audit = ledger.audit().expect("audited");
     assert!(audit.faults.is_empty(), "{:?}", audit.faults);
-    let took = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
-    tell("adding everything up again", format!("{} M transfers/s", per(asked.transfers, took)), "5 M/s");
+    let took = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
+    record("adding everything up again", format!("{} M transfers/s", ratio(config.transfers, took)), "5 M/s");
     table
 }
 
-fn run(asked: &Asked, asks: bool) -> Run {
-    let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory for the bench");
+fn run(config: &BenchConfig, runs_queries: bool) -> Run {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory for the bench");
     let before = written();
-    let ledger = open(place.path(), asked.secondary_indexes);
-    let taken = ingest(&ledger, asked);
-    let begin = Instant::now();
-    let sealed = asked.transfers / 65_536 * 65_536;
-    while asked.secondary_indexes && ledger.indexed().is_some_and(|[records, _]| records < sealed) {
+    let ledger = open(dir.path(), config.secondary_indexes);
+    let elapsed = ingest(&ledger, config);
+    let start = Instant::now();
+    let sealed = config.transfers / 65_536 * 65_536;
+    while config.secondary_indexes && ledger.indexed().is_some_and(|[records, _]| records < sealed) {
         std::thread::sleep(Duration::from_millis(5));
     }
-    let behind = begin.elapsed();
+    let index_lag = start.elapsed();
     drop(ledger);
-    let written = written() - before;
-    let bytes_of = |name: &str| bytes_in(&place.path().join(name));
-    let part = |name: &str| per(bytes_of(name), asked.transfers);
+    let bytes_written = written() - before;
+    let bytes_of = |name: &str| bytes_in(&dir.path().join(name));
+    let part = |name: &str| ratio(bytes_of(name), config.transfers);
     println!(
         "indexes {}: {} k transfers/s, index {} ms behind; bytes a transfer written {}; at rest: journal {}, \
          secondary indexes {}, log {}, checkpoints {}",
-        if asked.secondary_indexes { "on " } else { "off" },
-        u128::from(asked.transfers) / taken.as_millis().max(1),
-        behind.as_millis(),
-        per(written, asked.transfers),
+        if config.secondary_indexes { "on " } else { "off" },
+        u128::from(config.transfers) / elapsed.as_millis().max(1),
+        index_lag.as_millis(),
+        ratio(bytes_written, config.transfers),
         part("journal"),
         part("lookup"),
         part("log"),
         part("checkpoint"),
     );
     let at_rest = bytes_of("journal") + bytes_of("lookup");
-    let asked = if asks { questions(place.path(), asked) } else { Vec::new() };
-    Run { taken, at_rest, written, asked }
+    let config = if runs_queries { run_queries(dir.path(), config) } else { Vec::new() };
+    Run { elapsed, at_rest, written: bytes_written, queries: config }
 }
 
 /// Each figure beside its aim.
 fn table(transfers: u64, without: &[Run], with: &[Run]) {
-    let taken = |runs: &[Run]| median(runs.iter().map(|run| run.taken).collect());
-    let (without, slower) = (taken(without), taken(with));
+    let median_elapsed = |runs: &[Run]| median(runs.iter().map(|run| run.elapsed).collect());
+    let (without, slower) = (median_elapsed(without), median_elapsed(with));
     let Some(last) = with.last() else { return };
     let percent = 100.0 * (slower.as_secs_f64() / without.as_secs_f64() - 1.0);
     let mut rows = vec![
         ["what".to_owned(), "measured".to_owned(), "aim".to_owned()],
         [
             "journal and all indexes on disk, bytes a transfer".to_owned(),
-            per(last.at_rest, transfers),
+            ratio(last.at_rest, transfers),
             "64".to_owned(),
         ],
         [
             "written, times the record of 128 bytes, log and checkpoints included".to_owned(),
-            per(last.written, transfers * 128),
+            ratio(last.written, transfers * 128),
             "3".to_owned(),
         ],
         [
@@ -282,11 +282,11 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
             "5 %".to_owned(),
         ],
     ];
-    rows.extend(last.asked.iter().cloned());
+    rows.extend(last.queries.iter().cloned());
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let [first, second, third] = [width(0), width(1), width(2)];
-    for [what, measured, aim] in rows {
-        println!("| {what:first$} | {measured:>second$} | {aim:>third$} |");
+    for [metric, measured, target] in rows {
+        println!("| {metric:first$} | {measured:>second$} | {target:>third$} |");
     }
 }
 
@@ -294,18 +294,18 @@ fn main() {
     if cfg!(debug_assertions) {
         return println!("benches run in release");
     }
-    let words: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with('-')).collect();
-    let number = |at: usize, none: u64| words.get(at).and_then(|word| word.parse().ok()).unwrap_or(none);
+    let args: Vec<String> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
+    let number = |at: usize, default: u64| args.get(at).and_then(|arg| arg.parse().ok()).unwrap_or(default);
     let (transfers, runs) = (number(0, 2_000_000), number(1, 3));
-    let has_random_id = words.iter().any(|word| word == "random");
+    let has_random_id = args.iter().any(|arg| arg == "random");
     println!(
         "{transfers} transfers, {} ids, {runs} runs each",
         if has_random_id { "random" } else { "rising" }
     );
     let (mut without, mut with) = (Vec::new(), Vec::new());
     for round in 0..runs {
-        without.push(run(&Asked { transfers, has_random_id, secondary_indexes: false }, false));
-        with.push(run(&Asked { transfers, has_random_id, secondary_indexes: true }, round + 1 == runs));
+        without.push(run(&BenchConfig { transfers, has_random_id, secondary_indexes: false }, false));
+        with.push(run(&BenchConfig { transfers, has_random_id, secondary_indexes: true }, round + 1 == runs));
     }
     table(transfers, &without, &with);
 }

@@ -3,8 +3,8 @@
 //! `cargo run -p fen-ledger --example lender -- ./books` keeps its books in that folder.
 
 use fen_ledger::lending::{
-    Amortisation, Day, LoanAct, LoanCommand, LoanOrder, LoanReply, Opening, Percent, Period, PeriodUnit,
-    Product, ProductStatus, Rate, StatedTerms,
+    Amortisation, Day, LoanAction, LoanCommand, LoanOrder, LoanReply, Opening, Percent, Period, PeriodUnit,
+    Product, ProductStatus, Rate, SpecifiedTerms,
 };
 use fen_ledger::{
     Account, AccountFlags, AccountId, AllCreated, Amount, BusinessDate, Code, Ledger, LedgerCode,
@@ -20,8 +20,8 @@ fn day(text: &str) -> Result<BusinessDate, String> {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let folder = std::env::args().nth(1).unwrap_or_else(|| "loans".to_owned());
-    let ledger = Ledger::open(&folder)?;
+    let directory = std::env::args().nth(1).unwrap_or_else(|| "loans".to_owned());
+    let ledger = Ledger::open(&directory)?;
     let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
     let anna = Account { id: ANNA, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
     ledger.create_accounts(&[anna])?.all_created()?;
@@ -30,22 +30,22 @@ fn main() -> Result<(), Box<dyn Error>> {
     let product = Product {
         id: 101,
         ledger: CNY,
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualPrincipal),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         ..Product::default()
     };
-    let told = ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
-    if let LoanReply::Product(outcome) = told
+    let reply = ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
+    if let LoanReply::Product(outcome) = reply
         && !matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists)
     {
         return Err(outcome.status.help().into());
     }
 
     let rate = Percent::parse("0.05").ok_or("a rate in per cent")?;
-    let terms = StatedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..StatedTerms::default() };
+    let terms = SpecifiedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..SpecifiedTerms::default() };
     let opening = Opening {
         product_id: 101,
         account_id: ANNA,
@@ -54,8 +54,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         ..Opening::default()
     };
     let order =
-        |id, on: &str, act| day(on).map(|effective_on| LoanOrder { id, loan_id: 5, effective_on, act });
-    let events = vec![order(1, "2026-03-02", LoanAct::Disburse(Box::new(opening)))?];
+        |id, on: &str, action| day(on).map(|effective_on| LoanOrder { id, loan_id: 5, effective_on, act: action });
+    let events = vec![order(1, "2026-03-02", LoanAction::Disburse(Box::new(opening)))?];
     if let LoanReply::Orders(outcomes) = ledger.loans(&LoanCommand::Orders(events))? {
         outcomes.all_created()?;
     }
@@ -67,7 +67,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             break;
         }
     }
-    let repay = LoanAct::Repay { account_id: ANNA, amount: Amount::new(215_000), in_advance: None };
+    let repay = LoanAction::Repay { account_id: ANNA, amount: Amount::new(215_000), in_advance: None };
     if let LoanReply::Orders(outcomes) =
         ledger.loans(&LoanCommand::Orders(vec![order(2, "2026-04-02", repay)?]))?
     {

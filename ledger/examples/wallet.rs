@@ -30,12 +30,12 @@ fn pay(id: u128, from: AccountId, to: AccountId, fen: u128) -> Transfer {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let folder = std::env::args().nth(1).unwrap_or_else(|| "books".to_owned());
-    let ledger = Ledger::open(&folder)?;
+    let directory = std::env::args().nth(1).unwrap_or_else(|| "books".to_owned());
+    let ledger = Ledger::open(&directory)?;
 
     // The bank's cash may go below zero, people's accounts may not.
-    let people = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS | AccountFlags::HISTORY;
-    let accounts = [account(CASH, AccountFlags::NONE), account(ANNA, people), account(SHOP, people)];
+    let customer_flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS | AccountFlags::HISTORY;
+    let accounts = [account(CASH, AccountFlags::NONE), account(ANNA, customer_flags), account(SHOP, customer_flags)];
     ledger.create_accounts(&accounts)?.all_created()?;
 
     // The id is the key: sent again after a lost connection, the same payment answers `exists`.
@@ -57,10 +57,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     ledger.create_transfers(&[reserve, settle])?.all_created()?;
 
     // More than there is: refused, and told by name.
-    let refused = ledger.create_transfers(&[pay(7004, ANNA, SHOP, 100_000)])?.all_created();
+    let rejected = ledger.create_transfers(&[pay(7004, ANNA, SHOP, 100_000)])?.all_created();
     println!(
         "1,000.00 from Anna: {}",
-        refused.map_or_else(|refused| refused.to_string(), |_| "paid".to_owned())
+        rejected.map_or_else(|rejected| rejected.to_string(), |_| "paid".to_owned())
     );
 
     for (name, found) in ["cash", "Anna", "shop"].iter().zip(ledger.lookup_accounts(&[CASH, ANNA, SHOP])?) {

@@ -31,11 +31,11 @@
 //! **Invariants.** The log names who asks where that is somebody else than before, and history tells it behind the same seal as the
 //! transfers. What was written before there were names is told as `None`: it was not recorded.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
 use crate::{Body, Ledger, Ticket};
-use fen_book::callers::{CallersTold, NAME_MAX, caller_before};
-use fen_book::{AccountFlags, AccountId, Book, RecordNumber, Stamp, TransferId};
+use fen_book::callers::{RecordedCallers, NAME_MAX, caller_before};
+use fen_book::{AccountFlags, AccountId, Book, RecordNumber, Timestamp, TransferId};
 use fen_store::journal::Journal;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -56,10 +56,10 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Unreadable`], where the name is empty, too long, or has a line break or another control character.
-    pub fn actor(&self, name: &str) -> Answer<Actor<'_>> {
+    pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
         if name.is_empty() || name.len() > NAME_MAX || name.chars().any(char::is_control) {
             let reason = format!("an actor's name has 1 to {NAME_MAX} bytes in one line");
-            return Err(Fault::Unreadable(Arc::from(reason)));
+            return Err(LedgerError::Unreadable(Arc::from(reason)));
         }
         Ok(Actor { ledger: self, name: Arc::from(name) })
     }
@@ -84,7 +84,7 @@ impl Actor<'_> {
     ///
     /// # Errors
     /// As there.
-    pub fn submit(&self, body: Body) -> Answer<Ticket> {
+    pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.ledger.submit_for(Some(&self.name), body)
     }
 
@@ -92,7 +92,7 @@ impl Actor<'_> {
     ///
     /// # Errors
     /// As there.
-    pub fn try_submit(&self, body: Body) -> Answer<Result<Ticket, Body>> {
+    pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
         self.ledger.try_submit_for(Some(&self.name), body)
     }
 }
@@ -101,56 +101,56 @@ impl Actor<'_> {
 enum CallerLookup {
     /// There is none, or it was not recorded who asked.
     Unknown,
-    Told(String),
+    Found(String),
     /// By the records before this one, of which the book has none that tells.
     Sealed(RecordNumber),
     /// The transfer is sealed, too.
-    Further,
+    InJournal,
 }
 
-fn told(told: &CallersTold, number: RecordNumber) -> Option<CallerLookup> {
-    match told.since {
+fn caller_records(caller_records: &RecordedCallers, number: RecordNumber) -> Option<CallerLookup> {
+    match caller_records.since {
         Some(since) if number < since => Some(CallerLookup::Unknown),
-        Some(_) if number >= told.told_at => Some(CallerLookup::Told(told.name.clone())),
+        Some(_) if number >= caller_records.told_at => Some(CallerLookup::Found(caller_records.name.clone())),
         Some(_) => None,
         None => Some(CallerLookup::Unknown),
     }
 }
 
 /// Who was named last before a record of the tail, and before a stamp.
-fn named_before(book: &Book, callers: &CallersTold, number: RecordNumber, stamp: Stamp) -> CallerLookup {
+fn caller_before_record(book: &Book, callers: &RecordedCallers, number: RecordNumber, timestamp: Timestamp) -> CallerLookup {
     let tail_start = book.tail_start();
-    match book.tail_caller_named(number, stamp) {
-        Some(name) => CallerLookup::Told(name),
+    match book.tail_caller_named(number, timestamp) {
+        Some(name) => CallerLookup::Found(name),
         // Nobody had been named by then.
-        None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Told(String::new()),
+        None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Found(String::new()),
         None => CallerLookup::Sealed(tail_start.min(number)),
     }
 }
 
 /// Who asked for the record of the tail with this number, or for what stands right before it.
-fn near(book: &Book, callers: &CallersTold, number: RecordNumber) -> CallerLookup {
-    told(callers, number).unwrap_or_else(|| named_before(book, callers, number, Stamp::MAX))
+fn tail_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
+    caller_records(callers, number).unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
 }
 
 /// The same of a sealed record.
-fn far(journal: &Journal, callers: &CallersTold, number: RecordNumber) -> Answer<Option<String>> {
-    match told(callers, number) {
-        Some(CallerLookup::Told(name)) => Ok(Some(name)),
+fn sealed_caller(journal: &Journal, callers: &RecordedCallers, number: RecordNumber) -> LedgerResult<Option<String>> {
+    match caller_records(callers, number) {
+        Some(CallerLookup::Found(name)) => Ok(Some(name)),
         Some(_) => Ok(None),
-        None => sealed(journal, callers, number, Stamp::MAX),
+        None => search_sealed(journal, callers, number, Timestamp::MAX),
     }
 }
 
 /// Who opened an account, as far as the book tells. It is no record: who was named last before its stamp has opened it, and records behind
 /// it may bear an earlier stamp.
-fn opener(book: &Book, callers: &CallersTold, stamp: Stamp) -> CallerLookup {
+fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> CallerLookup {
     let (Some(since), tail_start) = (callers.since, book.tail_start()) else { return CallerLookup::Unknown };
-    let is_all = tail_start == RecordNumber::default();
-    match book.tail_number_at_stamp(stamp).or_else(|| is_all.then_some(tail_start)) {
-        None => CallerLookup::Further,
+    let tail_is_complete = tail_start == RecordNumber::default();
+    match book.tail_number_at_stamp(timestamp).or_else(|| tail_is_complete.then_some(tail_start)) {
+        None => CallerLookup::InJournal,
         Some(number) if number < since => CallerLookup::Unknown,
-        Some(number) => named_before(book, callers, number.min(callers.told_at), stamp),
+        Some(number) => caller_before_record(book, callers, number.min(callers.told_at), timestamp),
     }
 }
 
@@ -158,32 +158,32 @@ fn opener(book: &Book, callers: &CallersTold, stamp: Stamp) -> CallerLookup {
 ///
 /// # Errors
 /// As there.
-pub fn opened_by(past: &impl Past, ids: &[AccountId]) -> Answer<Vec<Option<String>>> {
-    let asked = ids.to_vec();
-    let (found, callers) = past.look(move |book| {
+pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
+    let requested_ids = ids.to_vec();
+    let (found, callers) = history.look(move |book| {
         let callers = book.callers_told().clone();
         let look_up = |id: &AccountId| {
             let account =
                 book.account(*id).filter(|account| !account.flags.contains(AccountFlags::IMPORTED))?;
             Some((account.timestamp, opener(book, &callers, account.timestamp)))
         };
-        (asked.iter().map(look_up).collect::<Vec<_>>(), callers.clone())
+        (requested_ids.iter().map(look_up).collect::<Vec<_>>(), callers.clone())
     })?;
-    let answer = |found| match (found, past.journal()) {
-        (Some((_, CallerLookup::Told(name))), _) => Ok(Some(name)),
-        (Some((stamp, CallerLookup::Sealed(number))), Some(journal)) => {
-            sealed(journal, &callers, number, stamp)
+    let resolve = |found| match (found, history.journal()) {
+        (Some((_, CallerLookup::Found(name))), _) => Ok(Some(name)),
+        (Some((timestamp, CallerLookup::Sealed(number))), Some(journal)) => {
+            search_sealed(journal, &callers, number, timestamp)
         }
-        (Some((stamp, CallerLookup::Further)), Some(journal)) => {
-            let number = journal.number_at_stamp(stamp).map_err(damaged)?;
+        (Some((timestamp, CallerLookup::InJournal)), Some(journal)) => {
+            let number = journal.number_at_timestamp(timestamp).map_err(corrupt_history)?;
             if callers.since.is_none_or(|since| number < since) {
                 return Ok(None);
             }
-            sealed(journal, &callers, number.min(callers.told_at), stamp)
+            search_sealed(journal, &callers, number.min(callers.told_at), timestamp)
         }
         (None | Some(_), _) => Ok(None),
     };
-    found.into_iter().map(answer).collect()
+    found.into_iter().map(resolve).collect()
 }
 
 /// Who asked for transfers, in the order of the ids: empty where nobody was named; `None` where it was not recorded, or there is no
@@ -191,57 +191,61 @@ pub fn opened_by(past: &impl Past, ids: &[AccountId]) -> Answer<Vec<Option<Strin
 ///
 /// # Errors
 /// [`Fault::Stopped`], [`Fault::Damaged`].
-pub fn asked_by(past: &impl Past, ids: &[TransferId]) -> Answer<Vec<Option<String>>> {
-    let asked = ids.to_vec();
-    let (near, callers, tail_start) = past.look(move |book| {
+pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+    let requested_ids = ids.to_vec();
+    let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.callers_told().clone();
         let look_up = |id: &TransferId| {
-            let Some(record) = book.tail().find(*id) else { return CallerLookup::Further };
+            let Some(record) = book.tail().find(*id) else { return CallerLookup::InJournal };
             let number = book.tail_number_at_stamp(record.timestamp).unwrap_or_else(|| book.tail_start());
-            near(book, &callers, number)
+            tail_caller(book, &callers, number)
         };
-        (asked.iter().map(look_up).collect::<Vec<_>>(), callers.clone(), book.tail_start())
+        (requested_ids.iter().map(look_up).collect::<Vec<_>>(), callers.clone(), book.tail_start())
     })?;
-    let journal = past.journal();
-    let mut answers = Vec::with_capacity(ids.len());
-    for (id, near) in ids.iter().zip(near) {
-        answers.push(match (near, journal) {
-            (CallerLookup::Told(name), _) => Some(name),
+    let journal = history.journal();
+    let mut names = Vec::with_capacity(ids.len());
+    for (id, lookups) in ids.iter().zip(lookups) {
+        names.push(match (lookups, journal) {
+            (CallerLookup::Found(name), _) => Some(name),
             (CallerLookup::Unknown, _) | (_, None) => None,
-            (CallerLookup::Sealed(number), Some(journal)) => sealed(journal, &callers, number, Stamp::MAX)?,
-            (CallerLookup::Further, Some(journal)) => {
-                let found = journal.find_transfers_before(tail_start, &[*id]).map_err(damaged)?;
+            (CallerLookup::Sealed(number), Some(journal)) => search_sealed(journal, &callers, number, Timestamp::MAX)?,
+            (CallerLookup::InJournal, Some(journal)) => {
+                let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corrupt_history)?;
                 match found.first().map(|(_, found)| found.number) {
                     None => None,
-                    Some(number) => far(journal, &callers, number)?,
+                    Some(number) => sealed_caller(journal, &callers, number)?,
                 }
             }
         });
     }
-    Ok(answers)
+    Ok(names)
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
-fn damaged(fault: fen_store::journal::JournalFault) -> Fault {
-    Fault::Damaged(words(&fault))
+fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
+    LedgerError::Damaged(error_message(&error))
 }
 
 /// By the sealed records before a number, of callers who were named before a stamp. Where there is no name since callers are told, nobody was
 /// named.
-fn sealed(
+fn search_sealed(
     journal: &Journal,
-    callers: &CallersTold,
+    callers: &RecordedCallers,
     number: RecordNumber,
-    stamp: Stamp,
-) -> Answer<Option<String>> {
+    timestamp: Timestamp,
+) -> LedgerResult<Option<String>> {
     let Some(since) = callers.since else { return Ok(None) };
-    let mut fault = None;
+    let mut error = None;
     let records = journal.records(since).below(number).rev();
-    let readable = records.map_while(|found| found.map_err(|broken| fault = Some(broken)).ok());
-    let name = caller_before(readable.map(|found| found.record), stamp);
-    match (name, fault) {
+    let readable = records.map_while(|found| found.map_err(|cause| error = Some(cause)).ok());
+    let name = caller_before(readable.map(|found| found.record), timestamp);
+    match (name, error) {
         (Some(name), _) => Ok(Some(name)),
         (None, None) => Ok(Some(String::new())),
-        (None, Some(fault)) => Err(damaged(fault)),
+        (None, Some(error)) => Err(corrupt_history(error)),
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{requested_by as asked_by};

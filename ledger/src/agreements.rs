@@ -23,10 +23,10 @@
 //! ```
 
 use crate::past::Past as _;
-use crate::{AccountId, Answer, Ledger};
+use crate::{AccountId, LedgerResult, Ledger};
 
 pub use fen_book::agreement::command::{
-    AGREEMENT_ORDERS_MAX, AgreementAct, AgreementCommand, AgreementOrder, Correction,
+    AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder, Correction,
 };
 pub use fen_book::agreement::lending::DecidedLoan;
 pub use fen_book::agreement::status::AgreementStatus;
@@ -34,11 +34,11 @@ pub use fen_book::customer::{Customer, CustomerRecord};
 pub use fen_book::deposit::product::{Charges, DepositProduct};
 pub use fen_book::deposit::sweep::Sweep;
 pub use fen_book::deposit::view::DepositView;
-pub use fen_book::purpose::register::{Held, Standing};
+pub use fen_book::purpose::register::{Held, AccountRestrictions};
 pub use fen_book::purpose::rule::SpendingRule;
-pub use fen_book::receivables::order::{LateTerms, Passing, ReceivableAct, ReceivableOrder};
+pub use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 pub use fen_book::receivables::status::ReceivableStatus;
-pub use fen_book::receivables::view::{HandoverView, Holding, ReceivableView};
+pub use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 pub use fen_deposits::{
     AnnualRate, DepositStatus, DepositTerms, Posting, PostingEvery, Term, Tier, TierRule, Withholding,
 };
@@ -47,7 +47,7 @@ pub use fen_deposits::{
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccountRules {
     /// What it may be spent on, what was spent under that rule, and what is held.
-    pub standing: Standing,
+    pub standing: AccountRestrictions,
     /// The record of the customer whose account it is.
     pub customer: Option<Customer>,
 }
@@ -57,7 +57,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn lookup_deposits(&self, accounts: &[AccountId]) -> Answer<Vec<Option<DepositView>>> {
+    pub fn lookup_deposits(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<DepositView>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| accounts.iter().map(|account| book.deposit(*account)).collect())
     }
@@ -67,12 +67,12 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn lookup_rules(&self, accounts: &[AccountId]) -> Answer<Vec<Option<AccountRules>>> {
+    pub fn lookup_rules(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<AccountRules>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| {
-            let agreed = accounts.iter().map(|account| book.agreed_on(*account));
-            agreed
-                .map(|agreed| agreed.map(|(standing, customer)| AccountRules { standing, customer }))
+            let entries = accounts.iter().map(|account| book.agreed_on(*account));
+            entries
+                .map(|entries| entries.map(|(standing, customer)| AccountRules { standing, customer }))
                 .collect()
         })
     }
@@ -81,7 +81,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn lookup_receivables(&self, ids: &[u128]) -> Answer<Vec<Option<ReceivableView>>> {
+    pub fn lookup_receivables(&self, ids: &[u128]) -> LedgerResult<Vec<Option<ReceivableView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.receivable(*id)).collect())
     }
@@ -90,7 +90,11 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn receivables_of(&self, account: AccountId) -> Answer<Vec<ReceivableView>> {
+    pub fn receivables_of(&self, account: AccountId) -> LedgerResult<Vec<ReceivableView>> {
         self.look(move |book| book.receivables_of(account))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{AgreementAction as AgreementAct, AccountRestrictions as Standing, ReceivableAction as ReceivableAct, AssignmentView as HandoverView};

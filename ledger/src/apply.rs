@@ -4,14 +4,14 @@
 //! (see [`recovery`](crate::recovery)). Its sender hears that it failed; all others wait for that long, and hear what they asked.
 
 use crate::checkpoint::CheckpointWork;
-use crate::fault::{Answer, Fault};
-use crate::log::{Logged, answer};
-use crate::note::Note;
+use crate::error::{LedgerResult, LedgerError};
+use crate::log::{Logged, send_reply};
+use crate::notification::Notification;
 use crate::recovery::{Rebuilt, Recoverer};
 use crate::shard::{CheckpointHeader, Shard};
-use crate::stop::told;
+use crate::stop::panic_message;
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, select};
-use fen_book::{Chunk, Stamp};
+use fen_book::{Chunk, Timestamp};
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::SegmentNumber;
 use std::any::Any;
@@ -25,26 +25,26 @@ use std::time::Duration;
 const PAGES_PER_STEP: usize = 32;
 
 /// How long the thread waits for work while pages are still to be copied.
-const CHECKPOINT_PATIENCE: Duration = Duration::from_micros(200);
+const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// How long the thread waits for the seal thread before it asks whether the disk is full.
-const SEAL_PATIENCE: Duration = Duration::from_millis(20);
+const SEAL_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// A ledger that is closed writes a checkpoint once one of so many parts of what makes it due was logged. Less is applied again sooner than the pages
 /// that it has changed are written.
-const CLOSING_PARTS: u64 = 8;
+const CLOSING_CHECKPOINT_DIVISOR: u64 = 8;
 
 /// Something that wants to read the shard between two commits.
-pub(crate) type Read = Box<dyn FnOnce(&Shard) + Send>;
+pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
 
 /// Everything that the apply thread owns.
 pub(crate) struct Apply {
     pub(crate) shard: Shard,
-    pub(crate) reads: Receiver<Read>,
-    pub(crate) notes: Receiver<Note>,
+    pub(crate) reads: Receiver<ReadRequest>,
+    pub(crate) notifications: Receiver<Notification>,
     pub(crate) to_seal: Sender<Arc<Chunk>>,
     /// Short while the seal thread waits for a full disk.
-    pub(crate) room: DiskSpace,
+    pub(crate) disk_space: DiskSpace,
     pub(crate) to_checkpoint: Sender<CheckpointWork>,
     /// When the next pending transfer lapses, for readers; the largest stamp where none will.
     pub(crate) next_expiry: Arc<AtomicU64>,
@@ -64,7 +64,7 @@ pub(crate) struct Progress {
     segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
     pages_are_pending: bool,
-    broken: Option<Fault>,
+    fatal_error: Option<LedgerError>,
     /// Full chunks that the seal thread could not take yet, as it waits for room. They are few: the log takes nothing in
     /// meanwhile.
     unsealed: VecDeque<Arc<Chunk>>,
@@ -77,7 +77,7 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// After a restart that has replayed so many bytes of commands, up to this segment.
-    pub(crate) fn after(replayed_bytes: u64, segment: SegmentNumber) -> Self {
+    pub(crate) fn after_replay(replayed_bytes: u64, segment: SegmentNumber) -> Self {
         Self { bytes_since_checkpoint: replayed_bytes, segment: Some(segment), ..Self::default() }
     }
 }
@@ -87,7 +87,7 @@ impl Apply {
     pub(crate) fn run(mut self, durable: &Receiver<Vec<Logged>>) {
         self.publish_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.work(durable))) {
-            self.go_on_without_the_command(panic);
+            self.recover_from_panic(panic);
         }
         self.close();
     }
@@ -95,11 +95,11 @@ impl Apply {
     /// Leaves little for the next opening to replay: the checkpoint under way is finished, and another one holds what came since.
     fn close(&mut self) {
         // A checkpoint stands on sealed history.
-        if self.progress.broken.is_some() || !self.progress.unsealed.is_empty() {
+        if self.progress.fatal_error.is_some() || !self.progress.unsealed.is_empty() {
             return;
         }
         self.copy_all_pages();
-        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / CLOSING_PARTS {
+        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / CLOSING_CHECKPOINT_DIVISOR {
             self.begin_checkpoint();
             self.copy_all_pages();
         }
@@ -115,7 +115,7 @@ impl Apply {
         self.apply_waiting();
         loop {
             // While a checkpoint runs, its pages are copied between commits, as fast as they are written.
-            let idle = if self.progress.pages_are_pending { CHECKPOINT_PATIENCE } else { Duration::MAX };
+            let idle = if self.progress.pages_are_pending { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
             if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
                 self.copy_pages();
             }
@@ -125,7 +125,7 @@ impl Apply {
                     Err(_) => return,
                 },
                 recv(self.reads) -> read => { self.serve(read.ok()); None }
-                recv(self.notes) -> note => { self.take_note(note.ok()); None }
+                recv(self.notifications) -> notification => { self.handle_notification(notification.ok()); None }
                 default(idle) => None,
             };
             if let Some(batch) = batch {
@@ -137,33 +137,33 @@ impl Apply {
     }
 
     fn serve_waiting(&mut self) {
-        while let Ok(note) = self.notes.try_recv() {
-            self.take_note(Some(note));
+        while let Ok(notification) = self.notifications.try_recv() {
+            self.handle_notification(Some(notification));
         }
         while let Ok(read) = self.reads.try_recv() {
             self.serve(Some(read));
         }
     }
 
-    fn serve(&mut self, read: Option<Read>) {
+    fn serve(&mut self, read: Option<ReadRequest>) {
         if let Some(read) = read {
             read(&self.shard);
         }
     }
 
-    fn take_note(&mut self, note: Option<Note>) {
-        match note {
-            Some(Note::ChunkSealed(number)) => {
+    fn handle_notification(&mut self, notification: Option<Notification>) {
+        match notification {
+            Some(Notification::ChunkSealed(number)) => {
                 self.progress.sealing -= 1;
                 self.shard.chunk_is_sealed(number);
                 self.seal();
             }
-            Some(Note::CheckpointDone) => {
+            Some(Notification::CheckpointDone) => {
                 self.progress.checkpoint_is_running = false;
                 // Much may have been logged meanwhile, and nothing may come for a long time.
                 self.begin_checkpoint_if_due();
             }
-            Some(Note::Broken(fault)) => self.progress.broken = Some(fault),
+            Some(Notification::StorageFailed(error)) => self.progress.fatal_error = Some(error),
             None => {}
         }
     }
@@ -172,19 +172,19 @@ impl Apply {
         while let Some(logged) = self.progress.waiting.pop_front() {
             self.progress.segment = Some(logged.segment);
             let logged = self.progress.applying.insert(logged);
-            let result = if let Some(fault) = &self.progress.broken {
-                Err(fault.clone())
+            let result = if let Some(error) = &self.progress.fatal_error {
+                Err(error.clone())
             } else {
                 let command = logged.submission.body.command();
                 self.progress.bytes_since_checkpoint += command.encode().1.len() as u64;
-                self.shard.apply(logged.index, &command, logged.stamp)
+                self.shard.apply(logged.index, &command, logged.timestamp)
             };
             self.progress.bytes_since_checkpoint += self.shard.take_day_end_bytes();
-            if let Err(fault) = &result {
-                self.progress.broken = Some(fault.clone());
+            if let Err(error) = &result {
+                self.progress.fatal_error = Some(error.clone());
             }
             if let Some(logged) = self.progress.applying.take() {
-                answer(logged.submission.reply, result);
+                send_reply(logged.submission.reply, result);
             }
             self.progress.unsealed.extend(self.shard.take_full_chunks());
             self.seal();
@@ -196,11 +196,11 @@ impl Apply {
     /// Hands full chunks to the seal thread, at its pace. Where that waits for a full disk, commands and questions go on.
     fn seal(&mut self) {
         while let Some(chunk) = self.progress.unsealed.pop_front() {
-            match self.to_seal.send_timeout(chunk, SEAL_PATIENCE) {
+            match self.to_seal.send_timeout(chunk, SEAL_TIMEOUT) {
                 Ok(()) => self.progress.sealing += 1,
                 Err(SendTimeoutError::Timeout(chunk)) => {
                     self.progress.unsealed.push_front(chunk);
-                    if self.room.is_short() {
+                    if self.disk_space.has_waiters() {
                         return;
                     }
                 }
@@ -210,56 +210,56 @@ impl Apply {
     }
 
     /// After something failed an assertion. Where that was no command, or the books cannot go on without it, the ledger stops.
-    fn go_on_without_the_command(&mut self, panic: Box<dyn Any + Send>) {
+    fn recover_from_panic(&mut self, panic: Box<dyn Any + Send>) {
         let Some(failed) = self.progress.applying.take() else { resume_unwind(panic) };
-        tracing::error!("entry {} of the log failed: {}", failed.index, told(&*panic));
-        let rebuilt = self.end_checkpoint().and_then(|()| self.recoverer.rebuild(failed.index));
+        tracing::error!("entry {} of the log failed: {}", failed.index, panic_message(&*panic));
+        let rebuilt = self.drain_background_work().and_then(|()| self.recoverer.rebuild(failed.index));
         let Rebuilt { shard, reply, replayed_bytes, unsealed } = match rebuilt {
             Ok(rebuilt) => rebuilt,
-            Err(fault) => {
-                answer(failed.submission.reply, Err(fault.clone()));
-                resume_unwind(Box::new(fault.to_string()))
+            Err(error) => {
+                send_reply(failed.submission.reply, Err(error.clone()));
+                resume_unwind(Box::new(error.to_string()))
             }
         };
         self.shard = shard;
         self.progress.unsealed = unsealed.into();
         self.progress.bytes_since_checkpoint = replayed_bytes;
-        answer(failed.submission.reply, reply);
+        send_reply(failed.submission.reply, reply);
         self.publish_expiry();
     }
 
     /// Waits until the threads behind this one have nothing of the shard any more. A checkpoint that lacks pages is given up.
-    fn end_checkpoint(&mut self) -> Answer<()> {
+    fn drain_background_work(&mut self) -> LedgerResult<()> {
         if std::mem::take(&mut self.progress.pages_are_pending) {
             // A checkpoint that begins ends the one before it, and this one has no pages.
             let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::<CheckpointHeader>::default()));
         }
         loop {
             self.seal();
-            let is_under_way = self.progress.checkpoint_is_running || self.progress.sealing > 0;
-            if !is_under_way && self.progress.unsealed.is_empty() {
+            let is_in_flight = self.progress.checkpoint_is_running || self.progress.sealing > 0;
+            if !is_in_flight && self.progress.unsealed.is_empty() {
                 return Ok(());
             }
-            match self.notes.recv_timeout(SEAL_PATIENCE) {
-                Ok(Note::ChunkSealed(_)) => self.progress.sealing -= 1,
-                Ok(Note::CheckpointDone) => self.progress.checkpoint_is_running = false,
-                Ok(Note::Broken(fault)) => return Err(fault),
-                Err(_nothing_yet) if self.room.is_closing() => {
-                    return Err(Fault::Stopped(Arc::from("it is being closed: open it again")));
+            match self.notifications.recv_timeout(SEAL_TIMEOUT) {
+                Ok(Notification::ChunkSealed(_)) => self.progress.sealing -= 1,
+                Ok(Notification::CheckpointDone) => self.progress.checkpoint_is_running = false,
+                Ok(Notification::StorageFailed(error)) => return Err(error),
+                Err(_timeout) if self.disk_space.is_closing() => {
+                    return Err(LedgerError::Stopped(Arc::from("it is being closed: open it again")));
                 }
-                Err(_nothing_yet) => {}
+                Err(_timeout) => {}
             }
         }
     }
 
     fn publish_expiry(&self) {
-        let next = self.shard.book().next_expiry().unwrap_or(Stamp::MAX);
+        let next = self.shard.book().next_expiry().unwrap_or(Timestamp::MAX);
         self.next_expiry.store(next.get(), Ordering::Release);
     }
 
     fn begin_checkpoint_if_due(&mut self) {
         let due = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
-        if due && !self.progress.checkpoint_is_running && self.progress.broken.is_none() {
+        if due && !self.progress.checkpoint_is_running && self.progress.fatal_error.is_none() {
             self.begin_checkpoint();
         }
     }

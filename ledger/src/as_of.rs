@@ -7,11 +7,11 @@
 //! **Invariants.** All accounts are told as of one stamp. While segments are read the book goes on; a chunk that was
 //! sealed meanwhile is read before the answer is made.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
 use crate::statement::{Bound, bound};
 use fen_book::accounts::shown;
-use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Stamp};
+use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
 use fen_store::journal::PastBalances;
 use fen_terms::Day;
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use std::sync::Arc;
 /// The accounts of a book as of a moment.
 pub struct AsOf<'a> {
     book: &'a Book,
-    standing: &'a PastBalances,
-    close: Stamp,
+    past_balances: &'a PastBalances,
+    close: Timestamp,
 }
 
 impl AsOf<'_> {
     /// The moment; the largest stamp for now.
-    pub fn close(&self) -> Stamp {
+    pub fn close(&self) -> Timestamp {
         self.close
     }
 
@@ -35,33 +35,33 @@ impl AsOf<'_> {
         slots.filter_map(|slot| {
             let account = shown(self.book.accounts().get(slot));
             // What is on its way to another shard was not booked.
-            let then = self.standing.of(slot).copied();
-            let then = then.unwrap_or_else(|| self.book.recorded_balances(slot));
-            let told = Account {
-                debits_pending: then.debits_pending,
-                debits_posted: then.debits_posted,
-                credits_pending: then.credits_pending,
-                credits_posted: then.credits_posted,
+            let as_of = self.past_balances.get(slot).copied();
+            let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));
+            let historical = Account {
+                debits_pending: as_of.debits_pending,
+                debits_posted: as_of.debits_posted,
+                credits_pending: as_of.credits_pending,
+                credits_posted: as_of.credits_posted,
                 ..account
             };
-            (account.timestamp <= self.close).then_some(told)
+            (account.timestamp <= self.close).then_some(historical)
         })
     }
 }
 
 /// The last stamp of a day; the largest for today and days to come.
-fn close_of(book: &Book, date: BusinessDate) -> Stamp {
+fn close_of(book: &Book, date: BusinessDate) -> Timestamp {
     let day = Day::from_number(date.get()).unwrap_or(Day::MAX);
-    book.loans().days().close_of(day, book.clock()).unwrap_or(Stamp::MAX)
+    book.loans().days().close_of(day, book.clock()).unwrap_or(Timestamp::MAX)
 }
 
-fn behind(close: Stamp) -> Stamp {
-    Stamp::new(close.get().saturating_add(1))
+fn next_timestamp(close: Timestamp) -> Timestamp {
+    Timestamp::new(close.get().saturating_add(1))
 }
 
 /// How a look at the book ended.
-enum Look<T> {
-    Answer(T),
+enum ReadAttempt<T> {
+    Done(T),
     /// Chunks up to this one were sealed meanwhile.
     Sealed(u32),
 }
@@ -75,44 +75,44 @@ fn segment_of(number: RecordNumber) -> u32 {
 /// # Errors
 /// [`Fault::Stopped`]; [`Fault::Damaged`], where a segment from then on cannot be read.
 pub fn look_as_of<T: Send + 'static>(
-    past: &impl Past,
+    history: &impl Past,
     date: BusinessDate,
-    look: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
-) -> Answer<T> {
-    let damaged = |fault| Fault::Damaged(words(&fault));
-    let (close, bound, mut sealed, accounts) = past.look(move |book| {
+    reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
+) -> LedgerResult<T> {
+    let corrupt = |error| LedgerError::Damaged(error_message(&error));
+    let (close, bound, mut sealed, accounts) = history.look(move |book| {
         let close = close_of(book, date);
-        (close, bound(book, behind(close)), segment_of(book.tail_start()), book.accounts().len())
+        (close, bound(book, next_timestamp(close)), segment_of(book.tail_start()), book.accounts().len())
     })?;
     let tail_start = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
-    let number = match (bound, past.journal()) {
+    let number = match (bound, history.journal()) {
         (Bound::Number(number), _) => number,
-        (Bound::Stamp(stamp), Some(journal)) => {
-            journal.number_at_stamp(stamp).map_err(damaged)?.min(tail_start)
+        (Bound::Timestamp(timestamp), Some(journal)) => {
+            journal.number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
         }
-        (Bound::Stamp(_), None) => RecordNumber::ZERO,
+        (Bound::Timestamp(_), None) => RecordNumber::ZERO,
     };
-    let look = Arc::new(look);
-    let (mut standing, mut from) = (PastBalances::default(), number);
+    let reader = Arc::new(reader);
+    let (mut past_balances, mut from) = (PastBalances::default(), number);
     loop {
-        if let Some(journal) = past.journal() {
-            journal.standing_before(from, sealed, accounts, &mut standing).map_err(damaged)?;
+        if let Some(journal) = history.journal() {
+            journal.collect_balances_before(from, sealed, accounts, &mut past_balances).map_err(corrupt)?;
         }
-        let (held, look) = (standing.clone(), Arc::clone(&look));
-        let answer = past.look(move |book| {
+        let (snapshot, reader) = (past_balances.clone(), Arc::clone(&reader));
+        let result = history.look(move |book| {
             let now = segment_of(book.tail_start());
             if now > sealed {
-                return Look::Sealed(now);
+                return ReadAttempt::Sealed(now);
             }
-            let mut standing = held;
-            book.tail_standing(number, |slot, balances| standing.note(slot, balances));
-            Look::Answer(look(&AsOf { book, standing: &standing, close }))
+            let mut past_balances = snapshot;
+            book.tail_standing(number, |slot, balances| past_balances.insert_if_absent(slot, balances));
+            ReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
         })?;
-        match answer {
-            Look::Answer(answer) => return Ok(answer),
-            Look::Sealed(now) => {
-                let behind = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
-                (from, sealed) = (number.max(behind), now);
+        match result {
+            ReadAttempt::Done(result) => return Ok(result),
+            ReadAttempt::Sealed(now) => {
+                let sealed_end = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
+                (from, sealed) = (number.max(sealed_end), now);
             }
         }
     }
@@ -122,6 +122,6 @@ pub fn look_as_of<T: Send + 'static>(
 ///
 /// # Errors
 /// As [`look_as_of`].
-pub fn accounts_as_of(past: &impl Past, date: BusinessDate) -> Answer<Vec<Account>> {
-    look_as_of(past, date, |then| then.accounts().collect())
+pub fn accounts_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<Account>> {
+    look_as_of(history, date, |as_of| as_of.accounts().collect())
 }

@@ -6,12 +6,12 @@
 
 mod sealed;
 
-pub use sealed::{AuditPlace, SealedAudit};
+pub use sealed::{AuditPosition, SealedAudit};
 
-use crate::Answer;
+use crate::LedgerResult;
 use crate::shard::Shard;
 use crate::totals::LedgerTotals;
-use fen_book::non_money::{Applied, NonMoneyReader, Piece};
+use fen_book::non_money::{Applied, NonMoneyReader, ReadStep};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Balances, Book, CHUNK_RECORDS, RecordNumber,
     Transfer, TransferFlags, TransferId,
@@ -44,12 +44,12 @@ pub struct Audit {
 pub const LIVES: u32 = 1_000;
 
 /// Which of up to [`LIVES`] loans, from the one at `first` on, are not what their events come to.
-pub(crate) fn of_lives(book: &Book, first: u32) -> Vec<String> {
+pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
     book.loans().audit_lives(book.accounts(), first, LIVES)
 }
 
 /// Audits a book that has all of its journal; not yet the lives of its loans.
-pub(crate) fn of_book(book: &Book) -> Audit {
+pub(crate) fn audit_book(book: &Book) -> Audit {
     Recount::default().tail(book)
 }
 
@@ -62,24 +62,24 @@ struct Recount {
     /// Chunks that could not be read whole.
     lost: BTreeSet<u32>,
     /// Accounts that a record moved by what only a lost one tells.
-    unsure: BTreeSet<AccountSlot>,
+    uncertain: BTreeSet<AccountSlot>,
     balances: Vec<Balances>,
     open: BTreeMap<TransferId, Amount>,
     audit: Audit,
-    last_transfer_stamp: u64,
+    last_transfer_timestamp: u64,
     non_money_records: NonMoneyReader,
     /// What non-money records tell of limits.
     limits: BTreeMap<AccountId, Amount>,
 }
 
-const FAULTS_MAX: usize = 1_000;
+const ERRORS_MAX: usize = 1_000;
 
 fn chunk_of(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
 }
 
 /// Balances in words, in minor units.
-fn figures(balances: &Balances) -> String {
+fn format_balances(balances: &Balances) -> String {
     let Balances { debits_posted, credits_posted, debits_pending, credits_pending } = balances;
     let reserved = if debits_pending.is_zero() && credits_pending.is_zero() {
         String::new()
@@ -90,7 +90,7 @@ fn figures(balances: &Balances) -> String {
 }
 
 /// What accounts have reserved, debits and credits, for payments on their way to other shards, of which the journal has nothing yet.
-fn sent(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
+fn in_flight_reservations(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
     let mut sums: BTreeMap<AccountSlot, [Amount; 2]> = BTreeMap::new();
     for pending in book.pendings().unrecorded() {
         for (side, slot) in [pending.debit, pending.credit].into_iter().enumerate() {
@@ -103,65 +103,65 @@ fn sent(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
 
 impl Audit {
     /// Adds what was found wrong, up to a thousand.
-    fn fault(&mut self, words: String) {
-        if self.faults.len() < FAULTS_MAX && !self.faults.contains(&words) {
-            self.faults.push(words);
+    fn record_error(&mut self, message: String) {
+        if self.faults.len() < ERRORS_MAX && !self.faults.contains(&message) {
+            self.faults.push(message);
         }
     }
 
     /// Has all loans looked at, piece by piece.
-    pub(crate) fn lives(mut self, mut piece: impl FnMut(u32) -> Answer<Vec<String>>) -> Answer<Self> {
+    pub(crate) fn check_loans(mut self, mut check_batch: impl FnMut(u32) -> LedgerResult<Vec<String>>) -> LedgerResult<Self> {
         let loans = u32::try_from(self.loans).unwrap_or(u32::MAX);
         for first in (0..loans).step_by(LIVES as usize) {
-            piece(first)?.into_iter().for_each(|words| self.fault(words));
+            check_batch(first)?.into_iter().for_each(|message| self.record_error(message));
         }
         Ok(self)
     }
 }
 
 impl Recount {
-    fn fault(&mut self, words: String) {
-        self.audit.fault(words);
+    fn record_error(&mut self, message: String) {
+        self.audit.record_error(message);
     }
 
     /// Notes the chunks of records that could not be read.
-    fn lose(&mut self, from: RecordNumber, to: RecordNumber) {
+    fn mark_lost(&mut self, from: RecordNumber, to: RecordNumber) {
         if from < to {
             self.lost.extend(chunk_of(from)..=chunk_of(RecordNumber::new(to.get() - 1)));
         }
     }
 
     /// Before a record, when `next` was expected: behind a lost one, takes up what the accounts of a chunk had before it.
-    fn come_to(&mut self, next: RecordNumber, number: RecordNumber, journal: &Journal) {
-        let begins = number.get().is_multiple_of(CHUNK_RECORDS as u64);
-        if next == number && !begins {
+    fn advance_to(&mut self, next: RecordNumber, number: RecordNumber, journal: &Journal) {
+        let starts_chunk = number.get().is_multiple_of(CHUNK_RECORDS as u64);
+        if next == number && !starts_chunk {
             return;
         }
         let is_new =
-            begins || next.is_zero() || chunk_of(RecordNumber::new(next.get() - 1)) < chunk_of(number);
-        self.lose(next, number);
+            starts_chunk || next.is_zero() || chunk_of(RecordNumber::new(next.get() - 1)) < chunk_of(number);
+        self.mark_lost(next, number);
         if is_new && !self.lost.is_empty() {
             let openings = journal.segment(chunk_of(number));
-            let told = openings
-                .and_then(|segment| segment.openings(&mut |slot, opening| self.take_up(slot, opening)));
-            if let Err(fault) = told {
-                self.fault(fault.to_string());
+            let loaded = openings
+                .and_then(|segment| segment.openings(&mut |slot, opening| self.resume_from(slot, opening)));
+            if let Err(record_error) = loaded {
+                self.record_error(record_error.to_string());
             }
         }
     }
 
-    fn take_up(&mut self, slot: AccountSlot, opening: Balances) {
-        self.unsure.remove(&slot);
-        *self.of(slot) = opening;
+    fn resume_from(&mut self, slot: AccountSlot, opening: Balances) {
+        self.uncertain.remove(&slot);
+        *self.balances_mut(slot) = opening;
     }
 
     /// Whether all that moved an account since it was last known could be read.
-    fn is_counted(&self, slot: AccountSlot, account: &Account) -> bool {
+    fn is_verifiable(&self, slot: AccountSlot, account: &Account) -> bool {
         let newest = account.reserved.checked_sub(1);
-        !self.unsure.contains(&slot) && newest.is_none_or(|newest| !self.lost.contains(&newest))
+        !self.uncertain.contains(&slot) && newest.is_none_or(|newest| !self.lost.contains(&newest))
     }
 
-    fn of(&mut self, slot: AccountSlot) -> &mut Balances {
+    fn balances_mut(&mut self, slot: AccountSlot) -> &mut Balances {
         let index = usize::try_from(slot.get()).unwrap_or(usize::MAX);
         if self.balances.len() <= index {
             self.balances.resize(index + 1, Balances::default());
@@ -173,20 +173,20 @@ impl Recount {
     fn tail(&mut self, book: &Book) -> Audit {
         for chunk in book.tail().chunks() {
             if !self.lost.is_empty() {
-                chunk.touches.iter().for_each(|touch| self.take_up(touch.slot, touch.opening));
+                chunk.touches.iter().for_each(|touch| self.resume_from(touch.slot, touch.opening));
             }
             for record in &chunk.records {
                 self.record(record, |id| book.accounts().any_slot_of(id));
             }
         }
-        for words in book
+        for message in book
             .loans()
             .audit_sums(book.accounts())
             .into_iter()
             .chain(book.batches().audit())
             .chain(book.receivables().faults())
         {
-            self.fault(words);
+            self.record_error(message);
         }
         self.audit.loans = u64::try_from(book.loans().len()).unwrap_or(u64::MAX);
         self.compare(book)
@@ -194,7 +194,7 @@ impl Recount {
 
     /// Takes the next part of a non-money record.
     fn non_money(&mut self, record: &Transfer) {
-        let Piece::Whole(non_money) = self.non_money_records.take(record) else { return };
+        let ReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
         match non_money.applied() {
             Ok(Applied::Limit(change)) => {
                 self.limits.insert(change.account_id, change.limit);
@@ -206,7 +206,7 @@ impl Recount {
                 | Applied::Caller(_)
                 | Applied::Grants(_),
             ) => {}
-            Err(words) => self.fault(format!("the non-money record of {}: {words}", non_money.stamp)),
+            Err(message) => self.record_error(format!("the non-money record of {}: {message}", non_money.stamp)),
         }
     }
 
@@ -223,27 +223,27 @@ impl Recount {
         let (Some(debit), Some(credit)) =
             (slot_of(record.debit_account_id), slot_of(record.credit_account_id))
         else {
-            self.fault(format!("transfer {} moves an account that is not in the book", record.id));
+            self.record_error(format!("transfer {} moves an account that is not in the book", record.id));
             return;
         };
         if record.flags.contains(TransferFlags::EXPIRY) {
             self.audit.expiries += 1;
         } else {
             self.audit.transfers += 1;
-            if record.timestamp.get() <= self.last_transfer_stamp {
-                self.fault(format!("transfer {} does not bear a later stamp than the one before", record.id));
+            if record.timestamp.get() <= self.last_transfer_timestamp {
+                self.record_error(format!("transfer {} does not bear a later stamp than the one before", record.id));
             }
-            self.last_transfer_stamp = record.timestamp.get();
+            self.last_transfer_timestamp = record.timestamp.get();
         }
-        if let Err(words) = self.add(record, [debit, credit]) {
-            self.fault(format!("transfer {} (pending {}): {words}", record.id, record.pending_id));
+        if let Err(message) = self.add(record, [debit, credit]) {
+            self.record_error(format!("transfer {} (pending {}): {message}", record.id, record.pending_id));
         }
     }
 
     fn add(&mut self, record: &Transfer, [debit, credit]: [AccountSlot; 2]) -> Result<(), &'static str> {
         const OVERFLOWS: &str = "a balance passes 128 bits";
         const UNKNOWN: &str = "it ends a reservation that is not open";
-        const SHORT: &str = "it releases more than is reserved";
+        const OVER_RELEASED: &str = "it releases more than is reserved";
         let plus = |balance: &mut Amount, amount: Amount| match balance.checked_add(amount) {
             Some(sum) => {
                 *balance = sum;
@@ -256,12 +256,12 @@ impl Recount {
                 *balance = rest;
                 Ok(())
             }
-            None => Err(SHORT),
+            None => Err(OVER_RELEASED),
         };
         if record.flags.contains(TransferFlags::PENDING) {
             self.open.insert(record.id, record.amount);
-            plus(&mut self.of(debit).debits_pending, record.amount)?;
-            return plus(&mut self.of(credit).credits_pending, record.amount);
+            plus(&mut self.balances_mut(debit).debits_pending, record.amount)?;
+            return plus(&mut self.balances_mut(credit).credits_pending, record.amount);
         }
         if !record.ended_id().is_zero() {
             let Some(reserved) = self.open.remove(&record.pending_id) else {
@@ -269,52 +269,52 @@ impl Recount {
                     return Err(UNKNOWN);
                 }
                 // How much was reserved is told by a record that is lost.
-                self.unsure.extend([debit, credit]);
+                self.uncertain.extend([debit, credit]);
                 return Ok(());
             };
-            minus(&mut self.of(debit).debits_pending, reserved)?;
-            minus(&mut self.of(credit).credits_pending, reserved)?;
+            minus(&mut self.balances_mut(debit).debits_pending, reserved)?;
+            minus(&mut self.balances_mut(credit).credits_pending, reserved)?;
             if !record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                 return Ok(());
             }
         }
-        plus(&mut self.of(debit).debits_posted, record.amount)?;
-        plus(&mut self.of(credit).credits_posted, record.amount)
+        plus(&mut self.balances_mut(debit).debits_posted, record.amount)?;
+        plus(&mut self.balances_mut(credit).credits_posted, record.amount)
     }
 
     /// Holds the book against what the journal adds up to.
     fn compare(&mut self, book: &Book) -> Audit {
-        let (none, mut uncounted) = (Balances::default(), 0_u64);
-        let sent = sent(book);
+        let (none, mut unverified) = (Balances::default(), 0_u64);
+        let in_flight_reservations = in_flight_reservations(book);
         for number in 0..book.accounts().len() {
             let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
             let account = book.accounts().get(slot);
-            let counted = *self.balances.get(number).unwrap_or(&none);
-            let [debits, credits] = sent.get(&slot).copied().unwrap_or_default();
-            let counted = Balances {
-                debits_pending: counted.debits_pending.saturating_add(debits),
-                credits_pending: counted.credits_pending.saturating_add(credits),
-                ..counted
+            let recomputed = *self.balances.get(number).unwrap_or(&none);
+            let [debits, credits] = in_flight_reservations.get(&slot).copied().unwrap_or_default();
+            let recomputed = Balances {
+                debits_pending: recomputed.debits_pending.saturating_add(debits),
+                credits_pending: recomputed.credits_pending.saturating_add(credits),
+                ..recomputed
             };
-            if !self.is_counted(slot, account) {
-                uncounted += 1;
-            } else if counted != account.balances() {
-                let words = format!(
+            if !self.is_verifiable(slot, account) {
+                unverified += 1;
+            } else if recomputed != account.balances() {
+                let message = format!(
                     "account {}: the book says {}, its entries add up to {}",
                     account.id,
-                    figures(&account.balances()),
-                    figures(&counted)
+                    format_balances(&account.balances()),
+                    format_balances(&recomputed)
                 );
-                self.fault(words);
+                self.record_error(message);
             }
-            let told = self.limits.get(&account.id).copied().unwrap_or_default();
-            if told != book.accounts().limit(slot) && self.lost.is_empty() {
-                let words = format!(
-                    "account {}: its limit is {}, history tells {told}",
+            let recorded_limit = self.limits.get(&account.id).copied().unwrap_or_default();
+            if recorded_limit != book.accounts().limit(slot) && self.lost.is_empty() {
+                let message = format!(
+                    "account {}: its limit is {}, history tells {recorded_limit}",
                     account.id,
                     book.accounts().limit(slot)
                 );
-                self.fault(words);
+                self.record_error(message);
             }
             self.check_limits(book, slot, account);
             self.add_to_ledger(account);
@@ -324,8 +324,8 @@ impl Recount {
         if self.lost.is_empty() {
             self.check_pendings(book);
         } else {
-            self.fault(format!(
-                "limits, open reservations and the balances of {uncounted} accounts rest on what cannot be read, and were not \
+            self.record_error(format!(
+                "limits, open reservations and the balances of {unverified} accounts rest on what cannot be read, and were not \
                  added up; all else was"
             ));
         }
@@ -344,12 +344,12 @@ impl Recount {
         if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
             && !within(debits, account.credits_posted)
         {
-            self.fault(format!("account {}: debits exceed credits", account.id));
+            self.record_error(format!("account {}: debits exceed credits", account.id));
         }
         if account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
             && !within(credits, account.debits_posted)
         {
-            self.fault(format!("account {}: credits exceed debits", account.id));
+            self.record_error(format!("account {}: credits exceed debits", account.id));
         }
     }
 
@@ -361,13 +361,13 @@ impl Recount {
         let open = std::mem::take(&mut self.open);
         let recorded = book.pendings().len() - book.pendings().unrecorded().count();
         if open.len() != recorded {
-            let words =
+            let message =
                 format!("{recorded} pending transfers are open in the book, {} in the journal", open.len());
-            self.fault(words);
+            self.record_error(message);
         }
         for id in open.keys() {
             if book.pendings().get(*id).is_none() {
-                self.fault(format!("pending transfer {id} is open in the journal, not in the book"));
+                self.record_error(format!("pending transfer {id} is open in the journal, not in the book"));
             }
         }
     }
@@ -376,18 +376,18 @@ impl Recount {
         let ledgers = self.audit.ledgers.clone();
         for (ledger, totals) in ledgers {
             if totals.debits_posted != totals.credits_posted {
-                let words = format!(
+                let message = format!(
                     "ledger {ledger}: debits {} differ from credits {}",
                     totals.debits_posted, totals.credits_posted
                 );
-                self.fault(words);
+                self.record_error(message);
             }
             if totals.debits_pending != totals.credits_pending {
-                let words = format!(
+                let message = format!(
                     "ledger {ledger}: reserved debits {} differ from reserved credits {}",
                     totals.debits_pending, totals.credits_pending
                 );
-                self.fault(words);
+                self.record_error(message);
             }
         }
     }
@@ -404,13 +404,13 @@ impl Shard {
 
     /// All of the audit at once.
     pub fn audit(&self) -> Audit {
-        let whole = self.audit_sums().lives(|first| Ok(self.audit_lives(first)));
-        whole.expect("a look at the books in hand does not fail")
+        let result = self.audit_sums().check_loans(|first| Ok(self.audit_lives(first)));
+        result.expect("a look at the books in hand does not fail")
     }
 
     /// Which of up to [`LIVES`] loans, from the one at `first` on, in the order in which they were made, are not
     /// what their events come to.
     pub fn audit_lives(&self, first: u32) -> Vec<String> {
-        of_lives(self.book(), first)
+        audit_loan_batch(self.book(), first)
     }
 }

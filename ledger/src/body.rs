@@ -1,6 +1,6 @@
 //! A command's events, owned, on their way from the caller through the log to the book.
 
-use crate::fault::{Answer, Fault};
+use crate::error::{LedgerResult, LedgerError};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::BatchOrder;
 use fen_book::callers::NAME_MAX;
@@ -59,17 +59,17 @@ impl Body {
 
     /// Whether it may enter the log. This is the one door to it: what passes here can be read and applied, now and by every
     /// later release.
-    pub(crate) fn check(&self) -> Answer<()> {
+    pub(crate) fn check(&self) -> LedgerResult<()> {
         let command = self.command();
         let (count, max) = (command.event_count(), command.event_count_max());
         if count > max {
-            return Err(Fault::TooManyEvents { count, max });
+            return Err(LedgerError::TooManyEvents { count, max });
         }
         let bytes = command.encode().1.len();
         if bytes > BODY_BYTES_MAX {
-            return Err(Fault::TooLarge { bytes, max: BODY_BYTES_MAX });
+            return Err(LedgerError::TooLarge { bytes, max: BODY_BYTES_MAX });
         }
-        let readable = match self {
+        let decoded = match self {
             Body::Loans(body) => LoanCommand::check(body),
             Body::Agreements(body) => AgreementCommand::decode(body).map(drop),
             Body::Batch(body) => BatchOrder::decode(body).map(drop),
@@ -90,6 +90,6 @@ impl Body {
             | Body::Caller(_)
             | Body::Pulse => Ok(()),
         };
-        readable.map_err(|what| Fault::Unreadable(Arc::from(what)))
+        decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason)))
     }
 }

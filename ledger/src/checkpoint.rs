@@ -1,13 +1,13 @@
 //! The checkpoint thread: writes the pages that the apply thread hands over, and puts them in force at the end. A
 //! shard of a cluster writes its own through [`write()`], with whatever it keeps beside the book.
 
-use crate::fault::{Fault, words};
-use crate::note::Note;
+use crate::error::{LedgerError, error_message};
+use crate::notification::Notification;
 use crate::shard::{CheckpointHeader, OTHER_TABLES};
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::snapshot::{Table, TablePage};
 use fen_store::background::write_with_pauses;
-use fen_store::checkpoint::{CheckpointFault, Draft, PageId, PageStore};
+use fen_store::checkpoint::{CheckpointError, Draft, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use std::collections::BTreeSet;
@@ -43,11 +43,11 @@ pub struct Checkpoint<'a> {
 pub fn draft(
     store: &mut PageStore,
     mut tables: impl Iterator<Item = u16>,
-) -> Result<Draft<'_>, CheckpointFault> {
+) -> Result<Draft<'_>, CheckpointError> {
     if tables.any(|table| table == Table::Behaviour.number()) {
         store.draft()
     } else {
-        store.draft_of_whole_pages()
+        store.uncompressed_draft()
     }
 }
 
@@ -62,19 +62,19 @@ pub fn write(
     checkpoint: &Checkpoint<'_>,
     work: &Receiver<CheckpointWork>,
     (journal, sealed): (&Journal, &Receiver<u32>),
-    room: &DiskSpace,
-) -> Result<bool, CheckpointFault> {
+    disk_space: &DiskSpace,
+) -> Result<bool, CheckpointError> {
     let is_replaced = |id: &PageId| {
         id.table >= OTHER_TABLES || Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table)
     };
-    let mut left_over: BTreeSet<PageId> =
+    let mut stale_pages: BTreeSet<PageId> =
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();
-    let is_full = |fault: &CheckpointFault| matches!(fault, CheckpointFault::Full { .. });
+    let is_full = |error: &CheckpointError| matches!(error, CheckpointError::Full { .. });
     let Ok(CheckpointWork::Pages(first)) = work.recv() else { return Ok(false) };
     let mut draft = draft(store, first.iter().map(|page| page.table.number()))?;
     let mut put = |id: PageId, bytes: &[u8]| {
-        left_over.remove(&id);
-        write_with_pauses(|| room.until_room(is_full, || draft.put(id, bytes)))
+        stale_pages.remove(&id);
+        write_with_pauses(|| disk_space.retry_while_full(is_full, || draft.put(id, bytes)))
     };
     for (id, bytes) in checkpoint.beside {
         let Some(done) = put(*id, bytes) else { return Ok(false) };
@@ -95,7 +95,7 @@ pub fn write(
         }
         next = work.recv();
     }
-    for id in left_over {
+    for id in stale_pages {
         draft.remove(id);
     }
     while journal.chunks() < checkpoint.chunk {
@@ -103,7 +103,7 @@ pub fn write(
             return Ok(false);
         }
     }
-    match room.until_room(is_full, || draft.finish(checkpoint.header)) {
+    match disk_space.retry_while_full(is_full, || draft.finish(checkpoint.header)) {
         Some(finished) => finished.map(|_| true),
         None => Ok(false),
     }
@@ -114,12 +114,12 @@ pub(crate) struct Checkpoints {
     pub(crate) store: PageStore,
     pub(crate) journal: Arc<Journal>,
     pub(crate) sealed: Receiver<u32>,
-    pub(crate) notes: Sender<Note>,
+    pub(crate) notifications: Sender<Notification>,
     pub(crate) release: Arc<AtomicU64>,
     /// Closed when the ledger is.
-    pub(crate) room: DiskSpace,
+    pub(crate) disk_space: DiskSpace,
     /// The chunk at which the checkpoint in force begins.
-    pub(crate) settled: Arc<AtomicU32>,
+    pub(crate) checkpointed_chunk: Arc<AtomicU32>,
     /// Where replay starts from the checkpoint in force.
     pub(crate) replay_from: u64,
 }
@@ -131,21 +131,21 @@ impl Checkpoints {
             let CheckpointWork::Begin(header) = next else { continue };
             let checkpoint = Checkpoint { header: header.as_bytes(), chunk: header.book.chunk, beside: &[] };
             let journal = (&*self.journal, &self.sealed);
-            match write(&mut self.store, &checkpoint, work, journal, &self.room) {
+            match write(&mut self.store, &checkpoint, work, journal, &self.disk_space) {
                 Ok(true) => {
                     // The log stays for the generation before as well: a damaged newest one can be repaired from it.
                     self.release.store(self.replay_from, Ordering::Release);
                     self.replay_from = header.replay_from;
-                    self.settled.store(header.book.chunk, Ordering::Release);
-                    let _gone = self.notes.send(Note::CheckpointDone);
+                    self.checkpointed_chunk.store(header.book.chunk, Ordering::Release);
+                    let _disconnected = self.notifications.send(Notification::CheckpointDone);
                 }
-                Ok(false) if self.room.is_closing() => return,
+                Ok(false) if self.disk_space.is_closing() => return,
                 // Its book was thrown away; the one in its place has all that changed since the checkpoint in force.
                 Ok(false) => {
-                    let _gone = self.notes.send(Note::CheckpointDone);
+                    let _disconnected = self.notifications.send(Notification::CheckpointDone);
                 }
-                Err(fault) => {
-                    let _gone = self.notes.send(Note::Broken(Fault::Stopped(words(&fault))));
+                Err(error) => {
+                    let _disconnected = self.notifications.send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                     return;
                 }
             }

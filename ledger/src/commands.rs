@@ -1,14 +1,14 @@
 //! The ledger's commands, each answered in its own kind: what [`Ledger::submit`] carries, typed. An [`Actor`] has the same, and an
 //! [`AsyncLedger`] has them to be awaited.
 
-use crate::{Actor, Answer, AsyncLedger, Body, Ledger};
+use crate::{Actor, LedgerResult, AsyncLedger, Body, Ledger};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::batches::{BatchOrder, BatchReply};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{
     Account, AccountOpening, ChainEnd, ChainOutcome, CreateAccountStatus, CreateTransferStatus, LimitChange,
-    OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Stamp, Transfer,
+    OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,
 };
 
 const WRONG_REPLY: &str = "a command is answered in its own kind";
@@ -17,18 +17,18 @@ const WRONG_REPLY: &str = "a command is answered in its own kind";
 type Prepared = Result<Body, Reply>;
 
 #[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have one form")]
-fn plain(body: Body, _now: impl Fn() -> Stamp) -> Prepared {
+fn plain(body: Body, _now: impl Fn() -> Timestamp) -> Prepared {
     Ok(body)
 }
 
-fn loans(command: &LoanCommand, now: impl Fn() -> Stamp) -> Prepared {
+fn loans(command: &LoanCommand, now: impl Fn() -> Timestamp) -> Prepared {
     match command.refusal() {
         Some(status) => Err(Reply::Loans(LoanReply::Product(Outcome { timestamp: now(), status }))),
         None => Ok(Body::Loans(command.encode())),
     }
 }
 
-fn agreements(command: &AgreementCommand, now: impl Fn() -> Stamp) -> Prepared {
+fn agreements(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> Prepared {
     match command.refusal() {
         Some(status) => Err(Reply::Agreements(vec![Outcome { timestamp: now(), status }])),
         None => Ok(Body::Agreements(command.encode())),
@@ -45,7 +45,7 @@ macro_rules! commands {
 
         impl AsyncLedger { $(
             $(#[$words])*
-            pub async fn $name(&self, $given: $events) -> Answer<$reply> {
+            pub async fn $name(&self, $given: $events) -> LedgerResult<$reply> {
                 let $now = || self.ledger().clock();
                 let reply = match $prepared {
                     Ok(body) => self.carry_out(body).await?,
@@ -62,7 +62,7 @@ macro_rules! commands {
     )*) => {
         impl $owner { $(
             $(#[$words])*
-            pub fn $name(&self, $given: $events) -> Answer<$reply> {
+            pub fn $name(&self, $given: $events) -> LedgerResult<$reply> {
                 let $now = || self.clock();
                 let reply = match $prepared {
                     Ok(body) => self.submit(body)?.wait()?,
@@ -144,5 +144,5 @@ commands! {
     ///
     /// # Errors
     /// As [`Ledger::create_accounts`].
-    batch(order: &BatchOrder, now) -> Batch(BatchReply) { plain(Body::Batch(order.encode()), now) }
+    batch(command: &BatchOrder, now) -> Batch(BatchReply) { plain(Body::Batch(command.encode()), now) }
 }

@@ -7,9 +7,9 @@
 //! **Invariants.** A page that begins at a cursor tells exactly the entries behind it, whatever was booked since.
 //! Tested in `ledger/tests/history`.
 
-use crate::fault::{Answer, Fault};
+use crate::error::{LedgerResult, LedgerError};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
-use fen_book::{AccountId, RecordNumber, Stamp, Transfer};
+use fen_book::{AccountId, RecordNumber, Timestamp, Transfer};
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl Direction {
         self == Self::NewestFirst
     }
 
-    const fn words(self) -> &'static str {
+    const fn description(self) -> &'static str {
         match self {
             Self::OldestFirst => "oldest first",
             Self::NewestFirst => "newest first",
@@ -44,50 +44,50 @@ pub struct Cursor {
     pub(crate) account_id: AccountId,
     pub(crate) direction: Direction,
     pub(crate) number: RecordNumber,
-    pub(crate) stamp: Stamp,
+    pub(crate) timestamp: Timestamp,
 }
 
 const VERSION: u8 = 1;
 const BODY_BYTES: usize = 34;
 const BYTES: usize = BODY_BYTES + 4;
 
-fn refused(words: &dyn fmt::Display) -> Fault {
-    Fault::Cursor(Arc::from(words.to_string()))
+fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
+    LedgerError::Cursor(Arc::from(reason.to_string()))
 }
 
 impl Cursor {
     /// Of the last entry told.
-    pub fn stamp(&self) -> Stamp {
-        self.stamp
+    pub fn stamp(&self) -> Timestamp {
+        self.timestamp
     }
 
     /// Whether it belongs to what is asked.
-    pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> Answer<()> {
+    pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> LedgerResult<()> {
         if self.account_id != account_id {
-            let words =
+            let reason =
                 format!("it is of account {}, and account {account_id} is asked for", self.account_id);
-            return Err(refused(&words));
+            return Err(cursor_error(&reason));
         }
         if self.direction != direction {
-            let (was, is) = (self.direction.words(), direction.words());
-            return Err(refused(&format!("it is of a statement {was}, and this one is {is}")));
+            let (cursor_order, query_order) = (self.direction.description(), direction.description());
+            return Err(cursor_error(&format!("it is of a statement {cursor_order}, and this one is {query_order}")));
         }
         Ok(())
     }
 
     /// Whether the record that stands in its place is the one it names.
-    pub(crate) fn check_record(&self, record: Option<&Transfer>) -> Answer<()> {
-        let is_it = |record: &&Transfer| {
+    pub(crate) fn check_record(&self, record: Option<&Transfer>) -> LedgerResult<()> {
+        let is_match = |record: &&Transfer| {
             let accounts = [record.debit_account_id, record.credit_account_id];
-            record.timestamp == self.stamp && accounts.contains(&self.account_id)
+            record.timestamp == self.timestamp && accounts.contains(&self.account_id)
         };
         let number = self.number;
-        match record.filter(is_it) {
+        match record.filter(is_match) {
             Some(_) => Ok(()),
-            None if record.is_some() => Err(refused(&format!(
+            None if record.is_some() => Err(cursor_error(&format!(
                 "it is from another ledger or shard: record {number} here is another one"
             ))),
-            None => Err(refused(&format!(
+            None => Err(cursor_error(&format!(
                 "it is from another ledger or shard: record {number}, where it stands, is not in this one"
             ))),
         }
@@ -99,7 +99,7 @@ impl Cursor {
         bytes[1] = u8::from(self.direction.is_reversed());
         bytes[2..18].copy_from_slice(&self.account_id.get().to_be_bytes());
         bytes[18..26].copy_from_slice(&self.number.get().to_be_bytes());
-        bytes[26..34].copy_from_slice(&self.stamp.get().to_be_bytes());
+        bytes[26..34].copy_from_slice(&self.timestamp.get().to_be_bytes());
         bytes
     }
 }
@@ -112,29 +112,29 @@ impl fmt::Display for Cursor {
 }
 
 impl FromStr for Cursor {
-    type Err = Fault;
+    type Err = LedgerError;
 
-    fn from_str(text: &str) -> Answer<Self> {
-        let not_one =
-            || refused(&"it is not a cursor of a statement: give the text of `next` as it was given");
-        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| not_one())?;
+    fn from_str(text: &str) -> LedgerResult<Self> {
+        let malformed =
+            || cursor_error(&"it is not a cursor of a statement: give the text of `next` as it was given");
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| malformed())?;
         if bytes.len() != BYTES {
-            return Err(not_one());
+            return Err(malformed());
         }
-        let (body, sum) = bytes.split_at(BODY_BYTES);
-        if crc32c::crc32c(body).to_be_bytes() != *sum {
-            return Err(refused(&"a digit of it was changed: give the text of `next` as it was given"));
+        let (body, checksum) = bytes.split_at(BODY_BYTES);
+        if crc32c::crc32c(body).to_be_bytes() != *checksum {
+            return Err(cursor_error(&"a digit of it was changed: give the text of `next` as it was given"));
         }
         if body[0] != VERSION || body[1] > 1 {
-            return Err(refused(&"it was given by a newer release: use that one"));
+            return Err(cursor_error(&"it was given by a newer release: use that one"));
         }
-        let eight = |at: usize| body[at..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+        let read_u64 = |offset: usize| body[offset..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
         let account = body[2..].first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
         Ok(Self {
             account_id: AccountId::new(account),
             direction: if body[1] == 1 { Direction::NewestFirst } else { Direction::OldestFirst },
-            number: RecordNumber::new(eight(18)),
-            stamp: Stamp::new(eight(26)),
+            number: RecordNumber::new(read_u64(18)),
+            timestamp: Timestamp::new(read_u64(26)),
         })
     }
 }
@@ -144,24 +144,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_comes_back_and_a_changed_one_does_not() {
+    fn cursor_round_trips_and_detects_changes() {
         let cursor = Cursor {
             account_id: AccountId::new(u128::MAX - 7),
             direction: Direction::NewestFirst,
             number: RecordNumber::new(1 << 40),
-            stamp: Stamp::new(1_700_000_000_000_000_001),
+            timestamp: Timestamp::new(1_700_000_000_000_000_001),
         };
         let text = cursor.to_string();
         assert_eq!(text.parse::<Cursor>().unwrap(), cursor);
-        for at in 0..text.len() {
+        for offset in 0..text.len() {
             let mut changed = text.clone().into_bytes();
-            changed[at] = if changed[at] == b'0' { b'1' } else { b'0' };
+            changed[offset] = if changed[offset] == b'0' { b'1' } else { b'0' };
             let changed = String::from_utf8(changed).unwrap();
-            assert!(matches!(changed.parse::<Cursor>(), Err(Fault::Cursor(_))), "digit {at}");
+            assert!(matches!(changed.parse::<Cursor>(), Err(LedgerError::Cursor(_))), "digit {offset}");
         }
         for text in ["", "zz", "00", "分分分分分分分分分分分分分分分分分分分分分分分分分1"]
         {
-            assert!(matches!(text.parse::<Cursor>(), Err(Fault::Cursor(_))), "{text}");
+            assert!(matches!(text.parse::<Cursor>(), Err(LedgerError::Cursor(_))), "{text}");
         }
     }
 }

@@ -20,8 +20,8 @@ const POSTINGS: [(u16, &str); 8] = [
 
 /// What the bank posted to a deposit; `None` for what somebody else asked for.
 pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
-    let is_the_banks = transfer.id.get() >> 64 == u128::from(u64::MAX);
-    let found = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get() && is_the_banks);
+    let is_bank_posting = transfer.id.get() >> 64 == u128::from(u64::MAX);
+    let found = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get() && is_bank_posting);
     found.map(|(_, name)| *name)
 }
 

@@ -6,22 +6,22 @@
 //!                 +------------- checkpoint thread <--- pages ----+
 //! ```
 
-use crate::apply::{Apply, Progress, Read};
+use crate::apply::{Apply, Progress, ReadRequest};
 use crate::body::Body;
 use crate::checkpoint::Checkpoints;
 use crate::clock::Clock;
-use crate::fault::{Answer, Fault};
+use crate::error::{LedgerResult, LedgerError};
 use crate::log::{Log, Submission};
-use crate::lookup::Feeder;
-use crate::note::Note;
-use crate::passed_over::{PassedOver, PassedOverList};
-use crate::recovery::{Recovered, Recovery, UnreadableEntry, checkpoint_header, recover};
+use crate::lookup::Indexer;
+use crate::notification::Notification;
+use crate::skipped::{SkippedCommand, SkippedList};
+use crate::recovery::{Recovered, Recovery, MalformedEntry, checkpoint_header, recover};
 use crate::seal::Sealer;
 use crate::shard::Shard;
-use crate::stop::{Stop, guarded, spawn};
-use crate::tidy::Tidier;
+use crate::stop::{StopReason, catch_panic, spawn};
+use crate::maintenance::MaintenanceWorker;
 use crossbeam_channel::{Sender, TrySendError, bounded, unbounded};
-use fen_book::{Reply, Stamp};
+use fen_book::{Reply, Timestamp};
 use fen_lookup::Lookup;
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
@@ -33,7 +33,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// How long opening waits for the secondary indexes that are there.
-const INDEX_PATIENCE: Duration = Duration::from_secs(1);
+const INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How a durable ledger runs.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ impl Default for Options {
 /// The running ledger.
 pub(crate) struct Durable {
     submissions: Option<Sender<Submission>>,
-    reads: Sender<Read>,
+    reads: Sender<ReadRequest>,
     threads: Vec<JoinHandle<()>>,
     next_expiry: Arc<AtomicU64>,
     clock: Arc<dyn Clock>,
@@ -65,14 +65,14 @@ pub(crate) struct Durable {
     identity: u64,
     recovery: Recovery,
     /// Of all threads that write beside the book, but for the seal thread.
-    room: DiskSpace,
+    disk_space: DiskSpace,
     /// Of the seal thread.
-    sealing: DiskSpace,
+    seal_disk_space: DiskSpace,
     /// Entries of the log that could not be read when it was opened.
-    unreadable: Vec<UnreadableEntry>,
+    unreadable: Vec<MalformedEntry>,
     /// Commands that failed an assertion.
-    passed_over: PassedOverList,
-    stop: Stop,
+    skipped: SkippedList,
+    stop: StopReason,
     /// Commands that were handed over.
     commands: AtomicU64,
 }
@@ -83,94 +83,94 @@ impl Durable {
         clock: Arc<dyn Clock>,
         options: &Options,
         lookup: Option<Lookup>,
-    ) -> Answer<Self> {
-        let Recovered { shard, store, wal, recovery, replayed_bytes, unreadable, recoverer } = recover(disk)?;
-        let (identity, passed_over) = (recoverer.identity, recoverer.passed_over.clone());
+    ) -> LedgerResult<Self> {
+        let Recovered { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } = recover(disk)?;
+        let (identity, skipped) = (recoverer.identity, recoverer.skipped.clone());
         let (submissions, submitted) = bounded::<Submission>(options.queue_commands_max);
-        let (reads, read_queue) = unbounded::<Read>();
-        let (notes, note_queue) = unbounded::<Note>();
+        let (reads, read_queue) = unbounded::<ReadRequest>();
+        let (notifications, notification_queue) = unbounded::<Notification>();
         let (durable, durable_queue) = bounded(2);
         let (to_seal, seal_queue) = bounded(1);
         let (to_checkpoint, checkpoint_queue) = bounded(8);
         let (sealed, sealed_queue) = bounded(1);
         let release = Arc::new(AtomicU64::new(0));
-        let (room, sealing, stop) = (DiskSpace::default(), DiskSpace::default(), Stop::default());
+        let (disk_space, seal_disk_space, stop) = (DiskSpace::default(), DiskSpace::default(), StopReason::default());
         let header = checkpoint_header(&store);
-        let settled = Arc::new(AtomicU32::new(header.book.chunk));
+        let checkpointed_chunk = Arc::new(AtomicU32::new(header.book.chunk));
         // Known before the first reader comes, and not only once the apply thread runs.
-        let next_expiry = shard.book().next_expiry().unwrap_or(Stamp::MAX);
+        let next_expiry = shard.book().next_expiry().unwrap_or(Timestamp::MAX);
         let next_expiry = Arc::new(AtomicU64::new(next_expiry.get()));
         let journal = Arc::clone(shard.journal());
         let log = Log {
             clock: Arc::clone(&clock),
             last_index: LogIndex::new(shard.applied().get()),
-            last_stamp: shard.book().clock(),
+            last_timestamp: shard.book().clock(),
             behaviour: shard.book().behaviour(),
-            asks: Some(shard.book().asks()).filter(|name| !name.is_empty()).map(Arc::from),
-            room: sealing.clone(),
+            current_caller: Some(shard.book().asks()).filter(|name| !name.is_empty()).map(Arc::from),
+            disk_space: seal_disk_space.clone(),
             release: Arc::clone(&release),
             durable,
             wal,
-            passed_over: passed_over.clone(),
+            skipped: skipped.clone(),
         };
-        let (untidy, untidy_queue) = bounded(1);
-        let tidier = Tidier {
+        let (cleanup, cleanup_queue) = bounded(1);
+        let cleaner = MaintenanceWorker {
             journal: Arc::clone(&journal),
             spares: log.wal.spares(),
-            notes: notes.clone(),
-            settled: Arc::clone(&settled),
+            notifications: notifications.clone(),
+            checkpoint_chunk: Arc::clone(&checkpointed_chunk),
         };
         let (indexable, indexable_queue) = bounded(1);
         let sealer = Sealer {
             journal: Arc::clone(&journal),
-            notes: notes.clone(),
+            notifications: notifications.clone(),
             sealed,
-            untidy,
-            indexable,
-            room: sealing.clone(),
+            wake_maintenance: cleanup,
+            wake_indexer: indexable,
+            disk_space: seal_disk_space.clone(),
         };
         let checkpoints = Checkpoints {
             replay_from: header.replay_from,
             store,
             journal: Arc::clone(&journal),
             sealed: sealed_queue,
-            notes,
+            notifications,
             release,
-            room: room.clone(),
-            settled,
+            disk_space: disk_space.clone(),
+            checkpointed_chunk,
         };
         let apply = Apply {
             shard,
             reads: read_queue,
-            notes: note_queue,
+            notifications: notification_queue,
             to_seal,
-            room: sealing.clone(),
+            disk_space: seal_disk_space.clone(),
             to_checkpoint,
             next_expiry: Arc::clone(&next_expiry),
             checkpoint_bytes: options.checkpoint_bytes,
-            progress: Progress::after(replayed_bytes, log.wal.segment()),
+            progress: Progress::after_replay(replayed_bytes, log.wal.segment()),
             recoverer,
         };
         let mut threads = vec![
             spawn("fen-log", &stop, move || log.run(&submitted))?,
             spawn("fen-apply", &stop, move || apply.run(&durable_queue))?,
             spawn("fen-seal", &stop, move || sealer.run(&seal_queue))?,
-            spawn("fen-tidy", &stop, move || tidier.run(&untidy_queue))?,
+            spawn("fen-tidy", &stop, move || cleaner.run(&cleanup_queue))?,
             spawn("fen-checkpoint", &stop, move || checkpoints.run(&checkpoint_queue))?,
         ];
         let lookup = lookup.map(Arc::new);
         if let Some(lookup) = &lookup {
-            let feeder = Feeder {
+            let feeder = Indexer {
                 journal: Arc::clone(&journal),
                 lookup: Arc::clone(lookup),
                 reads: reads.clone(),
-                room: room.clone(),
+                disk_space: disk_space.clone(),
                 stop: stop.clone(),
             };
             let (opened, ready) = bounded(1);
             threads.push(spawn("fen-lookup", &stop, move || feeder.run(&indexable_queue, &opened))?);
             // Who asks at once should not have to look at everything; a slow or broken index hinders nobody.
-            let _ready_or_later = ready.recv_timeout(INDEX_PATIENCE);
+            let _ready_or_later = ready.recv_timeout(INDEX_TIMEOUT);
         }
         let submissions = Some(submissions);
         Ok(Self {
@@ -183,10 +183,10 @@ impl Durable {
             lookup,
             identity,
             recovery,
-            room,
-            sealing,
+            disk_space,
+            seal_disk_space,
             unreadable,
-            passed_over,
+            skipped,
             stop,
             commands: AtomicU64::new(0),
         })
@@ -204,16 +204,16 @@ impl Durable {
         self.recovery
     }
 
-    pub(crate) fn unreadable(&self) -> &[UnreadableEntry] {
+    pub(crate) fn unreadable(&self) -> &[MalformedEntry] {
         &self.unreadable
     }
 
-    pub(crate) fn passed_over(&self) -> Vec<PassedOver> {
-        self.passed_over.all()
+    pub(crate) fn skipped(&self) -> Vec<SkippedCommand> {
+        self.skipped.all()
     }
 
     /// Says why it stopped, once it has.
-    pub(crate) fn stop(&self) -> &Stop {
+    pub(crate) fn stop(&self) -> &StopReason {
         &self.stop
     }
 
@@ -225,7 +225,7 @@ impl Durable {
         &self.journal
     }
 
-    pub(crate) fn clock(&self) -> Stamp {
+    pub(crate) fn clock(&self) -> Timestamp {
         self.clock.now()
     }
 
@@ -234,17 +234,17 @@ impl Durable {
         &self,
         body: Body,
         actor: Option<Arc<str>>,
-    ) -> Answer<Result<oneshot::Receiver<Answer<Reply>>, Body>> {
-        let (reply, answer) = oneshot::channel();
+    ) -> LedgerResult<Result<oneshot::Receiver<LedgerResult<Reply>>, Body>> {
+        let (reply, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("submissions are open until the ledger is dropped");
         match submissions.try_send(Submission { body, actor, reply }) {
             Ok(()) => {
                 self.commands.fetch_add(1, Ordering::Relaxed);
-                Ok(Ok(answer))
+                Ok(Ok(receiver))
             }
             Err(TrySendError::Full(submission)) => Ok(Err(submission.body)),
-            Err(TrySendError::Disconnected(_)) => Err(self.stop.fault()),
+            Err(TrySendError::Disconnected(_)) => Err(self.stop.error()),
         }
     }
 
@@ -253,34 +253,34 @@ impl Durable {
         &self,
         body: Body,
         actor: Option<Arc<str>>,
-    ) -> Answer<oneshot::Receiver<Answer<Reply>>> {
-        let (reply, answer) = oneshot::channel();
+    ) -> LedgerResult<oneshot::Receiver<LedgerResult<Reply>>> {
+        let (reply, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("submissions are open until the ledger is dropped");
-        submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.fault())?;
+        submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.error())?;
         self.commands.fetch_add(1, Ordering::Relaxed);
-        Ok(answer)
+        Ok(receiver)
     }
 
     /// Reads the shard between two commits, all that was answered before included. Money whose reservation has
     /// lapsed by the clock is released first.
     pub(crate) fn read<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Shard) -> T + Send + 'static,
-    ) -> Answer<T> {
+        reader: impl FnOnce(&Shard) -> T + Send + 'static,
+    ) -> LedgerResult<T> {
         if self.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
-            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.fault())? {
+            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.error())? {
                 // Reservations lapse when there is room again; questions are answered meanwhile.
-                Ok(_) | Err(Fault::DiskFull(_)) => {}
-                Err(fault) => return Err(fault),
+                Ok(_) | Err(LedgerError::DiskFull(_)) => {}
+                Err(error) => return Err(error),
             }
         }
-        let (reply, answer) = bounded(1);
-        let read: Read = Box::new(move |shard| {
-            let _gone = reply.send(guarded(|| look(shard)));
+        let (reply, receiver) = bounded(1);
+        let read: ReadRequest = Box::new(move |shard| {
+            let _disconnected = reply.send(catch_panic(|| reader(shard)));
         });
-        self.reads.send(read).map_err(|_| self.stop.fault())?;
-        answer.recv().map_err(|_| self.stop.fault())?
+        self.reads.send(read).map_err(|_| self.stop.error())?;
+        receiver.recv().map_err(|_| self.stop.error())?
     }
 }
 
@@ -288,8 +288,8 @@ impl Drop for Durable {
     /// Waits until what was submitted is durable, applied and answered, and until a checkpoint holds it where it is much.
     fn drop(&mut self) {
         self.submissions = None;
-        self.room.close();
-        self.sealing.close();
+        self.disk_space.close();
+        self.seal_disk_space.close();
         for thread in self.threads.drain(..) {
             let _panicked = thread.join();
         }

@@ -7,13 +7,13 @@
 //! balance, and pendings less what ended them to what is reserved. Tested in `ledger/tests/export.rs` and, through
 //! other tools, by `ops/export/check`.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
 use crate::proof::TailRecords;
-use crate::statement::{Period, stamps};
+use crate::statement::{Period, timestamps};
 use fen_book::loan::bank_days::BankDays;
 use fen_book::{
-    AccountId, Book, BusinessDate, LedgerCode, RecordNumber, Stamp, Transfer, TransferFlags, TransferId,
+    AccountId, Book, BusinessDate, LedgerCode, RecordNumber, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::journal::Journal;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// What is asked for; an empty list asks for all.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ExportAsked {
+pub struct ExportRequest {
     /// Which records, by stamp or by a business date.
     pub period: Period,
     /// In these ledgers.
@@ -92,11 +92,11 @@ pub struct ExportLine {
 ///
 /// # Errors
 /// [`Fault::Stopped`]. A damaged piece is a fault in its place.
-pub fn export<P: Past>(past: &P, asked: ExportAsked) -> Answer<Export<'_>> {
-    let period = asked.period;
-    let (begin, tail) = past.look(move |book| (Beginning::of(book, &period), TailRecords::of(book)))?;
-    let numbers = begin.first_record(past.journal())..begin.tail_start;
-    Ok(Export::new(past.journal(), begin, numbers, tail.into_records(), asked))
+pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
+    let period = request.period;
+    let (start, tail) = history.look(move |book| (ExportStart::of(book, &period), TailRecords::of(book)))?;
+    let numbers = start.first_record(history.journal())..start.tail_start;
+    Ok(Export::new(history.journal(), start, numbers, tail.into_records(), request))
 }
 
 /// The most lines on a page.
@@ -106,7 +106,7 @@ const RECORDS_PER_PAGE: u64 = 1 << 19;
 
 /// Which page of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct PageAsked {
+pub struct PageRequest {
     /// The first record that may be on it.
     pub from: RecordNumber,
     /// What the first page told: records from this one on are not told. `None` is what there is now.
@@ -132,127 +132,127 @@ pub struct ExportPage {
 ///
 /// # Errors
 /// [`Fault::Stopped`].
-pub fn page(past: &impl Past, asked: &ExportAsked, at: PageAsked) -> Answer<ExportPage> {
-    let period = asked.period;
-    let (begin, size) = past.look(move |book| (Beginning::of(book, &period), size_of(book)))?;
-    let below = at.below.unwrap_or(size).min(size);
-    let from = if at.from.is_zero() { begin.first_record(past.journal()) } else { at.from };
+pub fn page(history: &impl Past, request: &ExportRequest, page_request: PageRequest) -> LedgerResult<ExportPage> {
+    let period = request.period;
+    let (start, size) = history.look(move |book| (ExportStart::of(book, &period), record_count(book)))?;
+    let below = page_request.below.unwrap_or(size).min(size);
+    let from = if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
     let mut end = below.min(RecordNumber::new(from.get().saturating_add(RECORDS_PER_PAGE)));
     let mut tail = Vec::new();
-    if past.journal().is_some() && from < begin.tail_start {
-        end = end.min(begin.tail_start);
+    if history.journal().is_some() && from < start.tail_start {
+        end = end.min(start.tail_start);
     } else {
-        tail = past.look(move |book| tail_among(book, from..end))?;
+        tail = history.look(move |book| tail_records_in(book, from..end))?;
     }
-    let lines_max = usize::try_from(at.lines_max.min(LINES_MAX)).unwrap_or(usize::MAX);
-    let mut export = Export::new(past.journal(), begin, from..end, tail.into_iter(), asked.clone());
+    let lines_max = usize::try_from(page_request.lines_max.min(LINES_MAX)).unwrap_or(usize::MAX);
+    let mut export = Export::new(history.journal(), start, from..end, tail.into_iter(), request.clone());
     let mut page = ExportPage { below, ..ExportPage::default() };
     while page.lines.len() < lines_max {
         match export.next() {
             Some(Ok(line)) => page.lines.push(line),
-            Some(Err(fault)) => page.faults.push(words(&fault)),
+            Some(Err(error)) => page.faults.push(error_message(&error)),
             None => {
-                page.next = Some(end).filter(|end| *end < below && !export.is_over);
+                page.next = Some(end).filter(|end| *end < below && !export.is_finished);
                 return Ok(page);
             }
         }
     }
-    let behind = page.lines.last().map_or(from, |line| RecordNumber::new(line.number.get() + 1));
-    page.next = Some(behind).filter(|behind| *behind < below);
+    let after_last = page.lines.last().map_or(from, |line| RecordNumber::new(line.number.get() + 1));
+    page.next = Some(after_last).filter(|after_last| *after_last < below);
     Ok(page)
 }
 
-fn tail_among(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumber, Transfer)> {
+fn tail_records_in(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumber, Transfer)> {
     let mut found = Vec::new();
     for chunk in book.tail().chunks() {
         let first = chunk.first().get();
-        let place = |number: RecordNumber| {
-            let place = usize::try_from(number.get().saturating_sub(first)).unwrap_or(usize::MAX);
-            place.min(chunk.records.len())
+        let index_of = |number: RecordNumber| {
+            let index_of = usize::try_from(number.get().saturating_sub(first)).unwrap_or(usize::MAX);
+            index_of.min(chunk.records.len())
         };
-        let places = place(numbers.start)..place(numbers.end);
-        let numbered = (first..).skip(places.start).map(RecordNumber::new);
-        found.extend(numbered.zip(chunk.records.get(places).unwrap_or_default().iter().copied()));
+        let indices = index_of(numbers.start)..index_of(numbers.end);
+        let numbered = (first..).skip(indices.start).map(RecordNumber::new);
+        found.extend(numbered.zip(chunk.records.get(indices).unwrap_or_default().iter().copied()));
     }
     found
 }
 
 /// How many records there are.
-fn size_of(book: &Book) -> RecordNumber {
+fn record_count(book: &Book) -> RecordNumber {
     let open = book.tail().open_chunk();
     RecordNumber::new(open.first().get() + u64::try_from(open.records.len()).unwrap_or(u64::MAX))
 }
 
 /// What the book tells when an export begins.
-struct Beginning {
-    first: Stamp,
-    end: Option<Stamp>,
+struct ExportStart {
+    first: Timestamp,
+    end: Option<Timestamp>,
     days: BankDays,
-    said: BTreeMap<TransferId, BusinessDate>,
+    explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
     tail_start: RecordNumber,
 }
 
-impl Beginning {
+impl ExportStart {
     fn of(book: &Book, period: &Period) -> Self {
-        let (mut first, end) = stamps(period, book);
-        let said = book.said_value_dates(None);
+        let (mut first, end) = timestamps(period, book);
+        let explicit_value_dates = book.said_value_dates(None);
         // What counts later than it was booked may have been booked at any time before.
         if let Period::Valued { first: from, .. } = period
-            && said.values().any(|on| on >= from)
+            && explicit_value_dates.values().any(|on| on >= from)
         {
-            first = Stamp::ZERO;
+            first = Timestamp::ZERO;
         }
-        Self { first, end, days: book.loans().days().clone(), said, tail_start: book.tail_start() }
+        Self { first, end, days: book.loans().days().clone(), explicit_value_dates, tail_start: book.tail_start() }
     }
 
     /// Where the range begins; with the piece that tells it, where that is damaged.
     fn first_record(&self, journal: Option<&Journal>) -> RecordNumber {
-        journal.map_or(RecordNumber::ZERO, |journal| journal.numbers_at_stamp(self.first).start)
+        journal.map_or(RecordNumber::ZERO, |journal| journal.numbers_at_timestamp(self.first).start)
     }
 }
 
-type Sealed<'a> = Box<dyn Iterator<Item = Answer<(RecordNumber, Transfer)>> + 'a>;
+type RecordIter<'a> = Box<dyn Iterator<Item = LedgerResult<(RecordNumber, Transfer)>> + 'a>;
 
 /// See the module's words.
 pub struct Export<'a> {
-    asked: ExportAsked,
-    first: Stamp,
-    end: Option<Stamp>,
+    request: ExportRequest,
+    first: Timestamp,
+    end: Option<Timestamp>,
     days: BankDays,
     /// From which day a transfer counts, where that was said.
-    said: BTreeMap<TransferId, BusinessDate>,
-    records: Sealed<'a>,
+    explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
+    records: RecordIter<'a>,
     /// What lies behind is later than what is asked for.
-    is_over: bool,
+    is_finished: bool,
 }
 
 impl<'a> Export<'a> {
     /// `numbers` are those of the sealed records; those in memory follow them.
     fn new(
         journal: Option<&'a Journal>,
-        begin: Beginning,
+        start: ExportStart,
         numbers: Range<RecordNumber>,
         tail: impl Iterator<Item = (RecordNumber, Transfer)> + 'a,
-        asked: ExportAsked,
+        request: ExportRequest,
     ) -> Self {
-        let Beginning { first, end, days, said, tail_start } = begin;
+        let ExportStart { first, end, days, explicit_value_dates, tail_start } = start;
         let tail = tail.map(Ok);
-        let records: Sealed<'a> = match journal {
+        let records: RecordIter<'a> = match journal {
             None => Box::new(tail),
             Some(journal) => {
                 let sealed = journal.records(numbers.start).below(numbers.end.min(tail_start));
                 let sealed = sealed.map(|found| match found {
                     Ok(found) => Ok((found.number, found.record)),
-                    Err(fault) => Err(damaged(fault)),
+                    Err(error) => Err(corrupt_history(error)),
                 });
                 Box::new(sealed.chain(tail))
             }
         };
-        Self { asked, first, end, days, said, records, is_over: false }
+        Self { request, first, end, days, explicit_value_dates, records, is_finished: false }
     }
 
-    fn wants(&self, line: &ExportLine) -> bool {
-        let ExportAsked { period, ledgers, accounts } = &self.asked;
+    fn matches_filter(&self, line: &ExportLine) -> bool {
+        let ExportRequest { period, ledgers, accounts } = &self.request;
         let record = &line.record;
         let is_valued = match period {
             Period::Valued { first, last } => *first <= line.value_on && line.value_on <= *last,
@@ -269,31 +269,35 @@ impl<'a> Export<'a> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is handed over by map_err")]
-fn damaged(fault: fen_store::journal::JournalFault) -> Fault {
-    Fault::Damaged(words(&fault))
+fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
+    LedgerError::Damaged(error_message(&error))
 }
 
 impl Iterator for Export<'_> {
-    type Item = Answer<ExportLine>;
+    type Item = LedgerResult<ExportLine>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             let (number, record) = match self.records.next()? {
                 Ok(found) => found,
-                Err(fault) => return Some(Err(fault)),
+                Err(error) => return Some(Err(error)),
             };
             // Stamps never fall along the journal.
             if self.end.is_some_and(|end| record.timestamp >= end) {
-                self.is_over = true;
+                self.is_finished = true;
                 return None;
             }
             let booked_on = self.days.day_of(record.timestamp);
-            let said = self.said.get(&record.id).copied();
-            let value_on = said.unwrap_or_else(|| self.days.value_day_of(&record));
+            let explicit_value_dates = self.explicit_value_dates.get(&record.id).copied();
+            let value_on = explicit_value_dates.unwrap_or_else(|| self.days.value_day_of(&record));
             let line = ExportLine { number, record, booked_on, value_on };
-            if self.wants(&line) {
+            if self.matches_filter(&line) {
                 return Some(Ok(line));
             }
         }
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{ExportRequest as ExportAsked, PageRequest as PageAsked};

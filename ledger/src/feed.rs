@@ -18,13 +18,13 @@
 //! transfers, which bear the event's id, loan, act, day and amount; terms that a loan was given beyond its product's are
 //! with the loan. Tested in `ledger/tests/history`.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
 use fen_book::loan::control::product_bits;
 use fen_book::loan::product::ProductId;
-use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReader, NonMoneyRecord, Piece};
+use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReader, NonMoneyRecord, ReadStep};
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountSlot, Book, RecordNumber, Stamp, Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, AccountSlot, Book, RecordNumber, Timestamp, Transfer, TransferFlags,
 };
 use fen_store::journal::Journal;
 use std::fmt;
@@ -43,42 +43,42 @@ pub struct FeedPosition {
     records: u64,
     accounts: u64,
     /// Of what was told last, a record or an account.
-    stamp: Stamp,
+    timestamp: Timestamp,
 }
 
 impl FeedPosition {
     /// The beginning of history.
-    pub const BEGIN: Self = Self { records: 0, accounts: 0, stamp: Stamp::ZERO };
+    pub const BEGIN: Self = Self { records: 0, accounts: 0, timestamp: Timestamp::ZERO };
 
     /// Behind so many records, the last of which bears that stamp, and so many accounts.
-    pub const fn behind(records: u64, accounts: u64, stamp: Stamp) -> Self {
-        Self { records, accounts, stamp }
+    pub const fn behind(records: u64, accounts: u64, timestamp: Timestamp) -> Self {
+        Self { records, accounts, timestamp }
     }
 }
 
 impl fmt::Display for FeedPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.records, self.accounts, self.stamp)
+        write!(f, "{}.{}.{}", self.records, self.accounts, self.timestamp)
     }
 }
 
 impl FromStr for FeedPosition {
-    type Err = Fault;
+    type Err = LedgerError;
 
-    fn from_str(text: &str) -> Answer<Self> {
+    fn from_str(text: &str) -> LedgerResult<Self> {
         let mut parts = text.split('.').map(str::parse::<u64>);
         match (parts.next(), parts.next(), parts.next(), parts.next()) {
-            (Some(Ok(records)), Some(Ok(accounts)), Some(Ok(stamp)), None) => {
-                Ok(Self { records, accounts, stamp: Stamp::new(stamp) })
+            (Some(Ok(records)), Some(Ok(accounts)), Some(Ok(timestamp)), None) => {
+                Ok(Self { records, accounts, timestamp: Timestamp::new(timestamp) })
             }
-            _ => Err(refused(&"it is not a position of a feed: give the text as it was given")),
+            _ => Err(cursor_error(&"it is not a position of a feed: give the text as it was given")),
         }
     }
 }
 
 /// What is asked for. `None` is no test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct FeedAsked {
+pub struct FeedRequest {
     /// Where the last page ended.
     pub from: FeedPosition,
     /// At most so many changes; [`CHANGES_MAX`] at most, and where it is zero.
@@ -131,26 +131,26 @@ pub struct FeedPage {
     pub gaps: Vec<Gap>,
 }
 
-fn refused(words: &dyn fmt::Display) -> Fault {
-    Fault::Cursor(Arc::from(words.to_string()))
+fn cursor_error(message: &dyn fmt::Display) -> LedgerError {
+    LedgerError::Cursor(Arc::from(message.to_string()))
 }
 
-impl FeedAsked {
-    fn wants_account(&self, account: &Account) -> bool {
+impl FeedRequest {
+    fn matches_account(&self, account: &Account) -> bool {
         self.ledger.is_none_or(|ledger| ledger == account.ledger.get())
             && self.code.is_none_or(|code| code == account.code.get())
-            && self.product.is_none_or(|product| is_of(product, account.id))
+            && self.product.is_none_or(|product| is_control_account_of(product, account.id))
     }
 
-    fn wants(&self, record: &Transfer) -> bool {
+    fn matches(&self, record: &Transfer) -> bool {
         self.ledger.is_none_or(|ledger| ledger == record.ledger.get())
             && self.code.is_none_or(|code| code == record.code.get())
             && self.product.is_none_or(|product| {
-                is_of(product, record.debit_account_id) || is_of(product, record.credit_account_id)
+                is_control_account_of(product, record.debit_account_id) || is_control_account_of(product, record.credit_account_id)
             })
     }
 
-    fn wants_non_money(&self, non_money: &NonMoneyRecord) -> bool {
+    fn matches_non_money(&self, non_money: &NonMoneyRecord) -> bool {
         self.ledger.is_none_or(|ledger| ledger == non_money.ledger.get())
             && self.code.is_none_or(|code| code == non_money.code.get())
             && self.product.is_none_or(|product| product == non_money.product_id)
@@ -158,7 +158,7 @@ impl FeedAsked {
 }
 
 /// Whether an account is a control account of a product.
-fn is_of(product: ProductId, id: AccountId) -> bool {
+fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
     let lower = id.get() & u128::from(u64::MAX);
     id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits(product))
 }
@@ -179,16 +179,16 @@ struct TailPage {
     accounts: Vec<Account>,
     tail_start: u64,
     /// The stamp of the last record before the position, where it is still in memory.
-    last_booked: Option<Stamp>,
+    last_booked: Option<Timestamp>,
     /// The stamp of the last account before the position.
-    last_opened: Option<Stamp>,
+    last_opened: Option<Timestamp>,
     /// The records from the position, or from the first one of the tail on.
     tail: Vec<Transfer>,
     /// How many accounts and records there are.
     totals: [u64; 2],
 }
 
-fn at(index: usize) -> u64 {
+fn to_u64(index: usize) -> u64 {
     u64::try_from(index).unwrap_or(u64::MAX)
 }
 
@@ -197,9 +197,9 @@ fn last_before(position: &FeedPosition) -> Option<RecordNumber> {
     position.records.checked_sub(1).map(RecordNumber::new)
 }
 
-fn near(book: &Book, from: &FeedPosition) -> TailPage {
+fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
     let accounts_max = usize::try_from(CHANGES_MAX).unwrap_or(usize::MAX);
-    let total = at(book.accounts().len());
+    let total = to_u64(book.accounts().len());
     let slots = (from.accounts.min(total)..total).take(accounts_max);
     let opened = |slot: u64| {
         let account = book.accounts().get(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
@@ -217,12 +217,12 @@ fn near(book: &Book, from: &FeedPosition) -> TailPage {
     };
     let tail_start = book.tail_start().get();
     let begin = from.records.max(tail_start);
-    let behind = |chunk: &fen_book::Chunk| chunk.first().get() + at(chunk.records.len());
+    let chunk_end = |chunk: &fen_book::Chunk| chunk.first().get() + to_u64(chunk.records.len());
     let mut tail = Vec::new();
-    for chunk in book.tail().chunks().filter(|chunk| behind(chunk) > begin) {
+    for chunk in book.tail().chunks().filter(|chunk| chunk_end(chunk) > begin) {
         let skip = usize::try_from(begin.saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
-        let room = accounts_max.saturating_sub(tail.len());
-        tail.extend(chunk.records.iter().skip(skip).take(room).copied());
+        let capacity = accounts_max.saturating_sub(tail.len());
+        tail.extend(chunk.records.iter().skip(skip).take(capacity).copied());
     }
     TailPage {
         accounts: slots.map(opened).collect(),
@@ -239,28 +239,28 @@ fn near(book: &Book, from: &FeedPosition) -> TailPage {
 }
 
 /// A page being made.
-struct Page {
-    asked: FeedAsked,
+struct PageBuilder {
+    request: FeedRequest,
     accounts: std::vec::IntoIter<Account>,
-    last_opened: Stamp,
+    last_opened: Timestamp,
     /// Whether the accounts at hand are all there are.
-    accounts_are_all: bool,
-    told: FeedPage,
-    looked_at: u64,
+    has_all_accounts: bool,
+    output: FeedPage,
+    scanned: u64,
     non_money_records: NonMoneyReader,
     /// Where the non-money record begins that is being read.
     non_money_from: FeedPosition,
 }
 
-impl Page {
+impl PageBuilder {
     fn is_full(&self) -> bool {
-        let limit = if self.asked.limit == 0 { CHANGES_MAX } else { self.asked.limit.min(CHANGES_MAX) };
+        let limit = if self.request.limit == 0 { CHANGES_MAX } else { self.request.limit.min(CHANGES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        self.told.changes.len() >= limit || self.looked_at >= LOOKED_AT_MAX
+        self.output.changes.len() >= limit || self.scanned >= LOOKED_AT_MAX
     }
 
     /// Tells the accounts that were opened before a stamp. `false` where the page is full before they are told.
-    fn take_accounts(&mut self, before: Stamp) -> bool {
+    fn push_accounts(&mut self, before: Timestamp) -> bool {
         loop {
             match self.accounts.as_slice().first() {
                 Some(account) if account.timestamp < before => {
@@ -270,160 +270,160 @@ impl Page {
                     let account = *account;
                     self.accounts.next();
                     self.last_opened = account.timestamp;
-                    self.told.next.accounts += 1;
-                    self.told.next.stamp = account.timestamp;
-                    self.looked_at += 1;
-                    if self.asked.wants_account(&account) {
-                        self.told.changes.push((self.told.next, Change::Opened(account)));
+                    self.output.next.accounts += 1;
+                    self.output.next.timestamp = account.timestamp;
+                    self.scanned += 1;
+                    if self.request.matches_account(&account) {
+                        self.output.changes.push((self.output.next, Change::Opened(account)));
                     }
                 }
                 Some(_) => return true,
-                None => return self.accounts_are_all,
+                None => return self.has_all_accounts,
             }
         }
     }
 
     /// Tells a record. `false` where the page is full before it is told.
-    fn take(&mut self, number: u64, record: Transfer) -> bool {
+    fn push_record(&mut self, number: u64, record: Transfer) -> bool {
         if record.flags.contains(TransferFlags::NON_MONEY) {
-            return self.take_non_money(number, &record);
+            return self.push_non_money(number, &record);
         }
-        self.end_non_money();
-        if !self.take_accounts(record.timestamp) || self.is_full() {
+        self.abandon_non_money();
+        if !self.push_accounts(record.timestamp) || self.is_full() {
             return false;
         }
-        let next = &mut self.told.next;
-        (next.records, next.stamp) = (number + 1, record.timestamp);
-        self.looked_at += 1;
-        if self.asked.wants(&record) {
-            self.told.changes.push((*next, change(record)));
+        let next = &mut self.output.next;
+        (next.records, next.timestamp) = (number + 1, record.timestamp);
+        self.scanned += 1;
+        if self.request.matches(&record) {
+            self.output.changes.push((*next, change(record)));
         }
         true
     }
 
     /// Takes a part of a non-money record, and tells the record with its last one. `false` where the page is full before it begins.
-    fn take_non_money(&mut self, number: u64, record: &Transfer) -> bool {
+    fn push_non_money(&mut self, number: u64, record: &Transfer) -> bool {
         if !record.code.is_zero() {
-            self.end_non_money();
+            self.abandon_non_money();
             // It bears the stamp of the transfer before it; its own tells which accounts were open.
-            let behind = Stamp::new(record.user_data_64.saturating_add(1));
-            if !self.take_accounts(behind) || self.is_full() {
+            let after_command = Timestamp::new(record.user_data_64.saturating_add(1));
+            if !self.push_accounts(after_command) || self.is_full() {
                 return false;
             }
-            self.non_money_from = self.told.next;
+            self.non_money_from = self.output.next;
         }
-        let next = &mut self.told.next;
-        (next.records, next.stamp) = (number + 1, record.timestamp);
-        self.looked_at += 1;
+        let next = &mut self.output.next;
+        (next.records, next.timestamp) = (number + 1, record.timestamp);
+        self.scanned += 1;
         match self.non_money_records.take(record) {
-            Piece::Whole(non_money) if self.asked.wants_non_money(&non_money) => {
-                self.told.changes.push((self.told.next, Change::Applied(non_money)));
+            ReadStep::Whole(non_money) if self.request.matches_non_money(&non_money) => {
+                self.output.changes.push((self.output.next, Change::Applied(non_money)));
             }
-            Piece::Part | Piece::Whole(_) => {}
-            Piece::Stray => self.note_stray(number..number + 1),
+            ReadStep::Part | ReadStep::Whole(_) => {}
+            ReadStep::Stray => self.record_orphan_gap(number..number + 1),
         }
         true
     }
 
     /// What of a non-money record was read is told as missing where the rest of it is.
-    fn end_non_money(&mut self) {
+    fn abandon_non_money(&mut self) {
         if self.non_money_records.is_within() {
             self.non_money_records.lose();
-            self.note_stray(self.non_money_from.records..self.told.next.records);
+            self.record_orphan_gap(self.non_money_from.records..self.output.next.records);
         }
     }
 
     /// Notes parts of a non-money record that cannot be told, as the rest of it is missing.
-    fn note_stray(&mut self, missing: Range<u64>) {
+    fn record_orphan_gap(&mut self, missing: Range<u64>) {
         let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
-        match self.told.gaps.last_mut() {
+        match self.output.gaps.last_mut() {
             Some(gap) if gap.records.end == records.start => gap.records.end = records.end,
             Some(gap) if gap.records.start == records.end => gap.records.start = records.start,
             _ => {
                 let reason = Arc::from("the rest of what they tell is missing");
-                self.told.gaps.push(Gap { records, reason });
+                self.output.gaps.push(Gap { records, reason });
             }
         }
     }
 
     /// Tells what is sealed, up to the first record of the tail. `false` where the page is full before.
-    fn take_sealed(&mut self, journal: &Journal, below: u64) -> bool {
-        let mut expected = self.told.next.records;
+    fn push_sealed(&mut self, journal: &Journal, below: u64) -> bool {
+        let mut expected = self.output.next.records;
         let mut reason: Option<Arc<str>> = None;
         for found in journal.records(RecordNumber::new(expected)) {
             match found {
                 Ok(found) if found.number.get() >= below => break,
                 Ok(found) => {
-                    self.note_gap(expected..found.number.get(), reason.take());
-                    if !self.take(found.number.get(), found.record) {
+                    self.record_gap(expected..found.number.get(), reason.take());
+                    if !self.push_record(found.number.get(), found.record) {
                         return false;
                     }
                     expected = found.number.get() + 1;
                 }
-                Err(fault) => reason = reason.or_else(|| Some(words(&fault))),
+                Err(error) => reason = reason.or_else(|| Some(error_message(&error))),
             }
         }
         if expected < below {
-            self.note_gap(expected..below, reason);
+            self.record_gap(expected..below, reason);
             // The last record's stamp is not known.
-            (self.told.next.records, self.told.next.stamp) = (below, self.last_opened);
+            (self.output.next.records, self.output.next.timestamp) = (below, self.last_opened);
         }
         true
     }
 
-    fn note_gap(&mut self, missing: Range<u64>, reason: Option<Arc<str>>) {
+    fn record_gap(&mut self, missing: Range<u64>, reason: Option<Arc<str>>) {
         if let Some(reason) = reason.filter(|_| !missing.is_empty()) {
-            self.end_non_money();
+            self.abandon_non_money();
             let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
-            self.told.gaps.push(Gap { records, reason });
+            self.output.gaps.push(Gap { records, reason });
         }
     }
 }
 
 /// The page, from what the book told and what the journal has.
-fn finish(journal: Option<&Journal>, near: TailPage, asked: &FeedAsked) -> Answer<FeedPage> {
-    let [accounts, records] = near.totals;
-    let from = asked.from;
-    let elsewhere = |what: &str| Err(refused(&format!("it is from another ledger or shard: {what}")));
+fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest) -> LedgerResult<FeedPage> {
+    let [accounts, records] = tail_page.totals;
+    let from = request.from;
+    let foreign_position = |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
     if from.records > records || from.accounts > accounts {
-        return elsewhere("it counts more than has happened in this one");
+        return foreign_position("it counts more than has happened in this one");
     }
-    if !from.stamp.is_zero() && near.last_opened != Some(from.stamp) {
+    if !from.timestamp.is_zero() && tail_page.last_opened != Some(from.timestamp) {
         let last = last_before(&from);
         let sealed = || journal?.record(last?).ok().map(|record| record.timestamp);
-        let is_another = match near.last_booked.or_else(sealed) {
-            Some(stamp) => stamp != from.stamp,
+        let is_mismatch = match tail_page.last_booked.or_else(sealed) {
+            Some(timestamp) => timestamp != from.timestamp,
             // Where the piece is damaged that would tell, the position is taken at its word.
             None => last.is_none(),
         };
-        if is_another {
-            return elsewhere("what stands before it here is something else");
+        if is_mismatch {
+            return foreign_position("what stands before it here is something else");
         }
     }
-    let accounts_are_all = from.accounts + at(near.accounts.len()) == accounts;
-    let mut page = Page {
-        asked: *asked,
-        accounts: near.accounts.into_iter(),
-        last_opened: near.last_opened.unwrap_or_default(),
-        accounts_are_all,
-        told: FeedPage { next: from, ..FeedPage::default() },
-        looked_at: 0,
+    let has_all_accounts = from.accounts + to_u64(tail_page.accounts.len()) == accounts;
+    let mut page = PageBuilder {
+        request: *request,
+        accounts: tail_page.accounts.into_iter(),
+        last_opened: tail_page.last_opened.unwrap_or_default(),
+        has_all_accounts,
+        output: FeedPage { next: from, ..FeedPage::default() },
+        scanned: 0,
         non_money_records: NonMoneyReader::default(),
         non_money_from: from,
     };
-    let reached = match journal.filter(|_| from.records < near.tail_start) {
-        Some(journal) => page.take_sealed(journal, near.tail_start),
+    let reached = match journal.filter(|_| from.records < tail_page.tail_start) {
+        Some(journal) => page.push_sealed(journal, tail_page.tail_start),
         None => true,
     };
-    let begin = page.told.next.records;
-    let told = reached && (begin..).zip(near.tail).all(|(number, record)| page.take(number, record));
+    let begin = page.output.next.records;
+    let is_complete = reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
     if page.non_money_records.is_within() {
         // The book showed no more of it: the next page begins with it.
-        page.told.next = page.non_money_from;
+        page.output.next = page.non_money_from;
     }
-    let told = told && page.told.next.records == records && page.take_accounts(Stamp::MAX);
-    let mut page = page.told;
-    page.is_end = told && page.next.accounts == accounts;
+    let is_complete = is_complete && page.output.next.records == records && page.push_accounts(Timestamp::MAX);
+    let mut page = page.output;
+    page.is_end = is_complete && page.next.accounts == accounts;
     Ok(page)
 }
 
@@ -431,8 +431,12 @@ fn finish(journal: Option<&Journal>, near: TailPage, asked: &FeedAsked) -> Answe
 ///
 /// # Errors
 /// [`Fault::Stopped`]; [`Fault::Cursor`], where the position is from another ledger or shard.
-pub fn page(past: &impl Past, asked: &FeedAsked) -> Answer<FeedPage> {
-    let from = asked.from;
-    let near = past.look(move |book| near(book, &from))?;
-    finish(past.journal(), near, asked)
+pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
+    let from = request.from;
+    let tail_page = past.look(move |book| read_tail_page(book, &from))?;
+    finish(past.journal(), tail_page, request)
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{FeedRequest as FeedAsked};

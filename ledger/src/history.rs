@@ -1,6 +1,6 @@
 //! Questions about the past: records of the tail from the book first, then sealed ones from the journal, as one answer.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::lookup::sealed_transfers;
 use crate::past::Past;
 use fen_book::{
@@ -55,8 +55,8 @@ fn join<T>(
     tail: Vec<T>,
     reversed: bool,
     limit: u32,
-    sealed: impl Iterator<Item = Answer<T>>,
-) -> Answer<Vec<T>> {
+    sealed: impl Iterator<Item = LedgerResult<T>>,
+) -> LedgerResult<Vec<T>> {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     if reversed {
         let mut all = tail;
@@ -68,14 +68,14 @@ fn join<T>(
         }
         return Ok(all);
     }
-    let mut all = sealed.take(limit).collect::<Answer<Vec<T>>>()?;
-    let room = limit.saturating_sub(all.len());
-    all.extend(tail.into_iter().take(room));
+    let mut all = sealed.take(limit).collect::<LedgerResult<Vec<T>>>()?;
+    let remaining = limit.saturating_sub(all.len());
+    all.extend(tail.into_iter().take(remaining));
     Ok(all)
 }
 
-fn damaged(fault: &dyn std::fmt::Display) -> Fault {
-    Fault::Damaged(words(fault))
+fn corruption_error(error: &dyn std::fmt::Display) -> LedgerError {
+    LedgerError::Damaged(error_message(error))
 }
 
 /// An account's transfers: the part in memory, joined with what the journal has.
@@ -86,10 +86,10 @@ pub fn account_transfers(
     journal: &Journal,
     part: TailPart<Transfer>,
     filter: &AccountFilter,
-) -> Answer<Vec<Transfer>> {
+) -> LedgerResult<Vec<Transfer>> {
     let sealed = journal
         .account_transfers(part.slot, part.newest_sealed, filter)
-        .map(|found| found.map(|found| found.record).map_err(|fault| damaged(&fault)));
+        .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
     join(part.tail, filter.reversed, filter.limit, sealed)
 }
 
@@ -101,13 +101,13 @@ pub fn account_balances(
     journal: &Journal,
     part: TailPart<BalanceLine>,
     filter: &AccountFilter,
-) -> Answer<Vec<BalanceLine>> {
+) -> LedgerResult<Vec<BalanceLine>> {
     let sealed = journal.account_balances(part.slot, part.newest_sealed, filter).map(|found| {
         let line = |(found, balances): (fen_store::journal::FoundRecord, _)| BalanceLine {
             timestamp: found.record.timestamp,
             balances,
         };
-        found.map(line).map_err(|fault| damaged(&fault))
+        found.map(line).map_err(|error| corruption_error(&error))
     });
     join(part.tail, filter.reversed, filter.limit, sealed)
 }
@@ -121,9 +121,9 @@ pub fn tail_query(book: &Book, filter: &QueryFilter) -> (Vec<Transfer>, RecordNu
 ///
 /// # Errors
 /// [`Fault::Stopped`], [`Fault::Damaged`].
-pub fn query(past: &impl Past, filter: &QueryFilter) -> Answer<Vec<Transfer>> {
-    let asked = *filter;
-    let tail = past.look(move |book| tail_query(book, &asked))?;
+pub fn query(past: &impl Past, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
+    let query_filter = *filter;
+    let tail = past.look(move |book| tail_query(book, &query_filter))?;
     match past.journal() {
         Some(journal) => query_transfers(journal, past.lookup(), tail, filter),
         None => Ok(tail.0),
@@ -139,12 +139,12 @@ pub fn query_transfers(
     lookup: Option<&Lookup>,
     (tail, below): (Vec<Transfer>, RecordNumber),
     filter: &QueryFilter,
-) -> Answer<Vec<Transfer>> {
+) -> LedgerResult<Vec<Transfer>> {
     if filter.range().is_none() {
         return Ok(Vec::new());
     }
     let sealed = sealed_transfers(journal, lookup, filter, below)
-        .map(|found| found.map(|found| found.record).map_err(|fault| damaged(&fault)));
+        .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
     join(tail, filter.reversed, filter.limit, sealed)
 }
 
@@ -152,9 +152,9 @@ pub fn query_transfers(
 ///
 /// # Errors
 /// [`Fault::Stopped`], [`Fault::Damaged`].
-pub fn lookup(past: &impl Past, ids: &[TransferId]) -> Answer<Vec<Option<Transfer>>> {
-    let asked = ids.to_vec();
-    let tail = past.look(move |book| tail_lookup(book, &asked))?;
+pub fn lookup(past: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
+    let owned_ids = ids.to_vec();
+    let tail = past.look(move |book| tail_lookup(book, &owned_ids))?;
     match past.journal() {
         Some(journal) => lookup_transfers(journal, ids, tail),
         None => Ok(only_transfers(tail)),
@@ -174,10 +174,10 @@ pub fn lookup_transfers(
     journal: &Journal,
     ids: &[TransferId],
     mut found: Vec<Option<Transfer>>,
-) -> Answer<Vec<Option<Transfer>>> {
-    for (index, old) in journal.find_transfers(ids).map_err(|fault| damaged(&fault))? {
-        if let Some(place) = found.get_mut(index) {
-            place.get_or_insert(old.record);
+) -> LedgerResult<Vec<Option<Transfer>>> {
+    for (index, sealed) in journal.find_transfers(ids).map_err(|error| corruption_error(&error))? {
+        if let Some(entry) = found.get_mut(index) {
+            entry.get_or_insert(sealed.record);
         }
     }
     Ok(only_transfers(found))

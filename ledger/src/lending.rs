@@ -12,8 +12,8 @@ pub use fen_book::loan::event::{ChargeKind, EventId};
 pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
-pub use fen_book::loan::order::{DUE, Facts, LoanAct, LoanId, LoanOrder, Opening, Reschedule};
-pub use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product, ProductId, StatedTerms};
+pub use fen_book::loan::order::{DUE, Facts, LoanAction, LoanId, LoanOrder, Opening, Reschedule};
+pub use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product, ProductId, SpecifiedTerms};
 pub use fen_book::loan::product_status::ProductStatus;
 pub use fen_book::loan::status::LoanStatus;
 pub use fen_book::loan::subsidy::{Compensation, Subsidy};
@@ -22,3 +22,7 @@ pub use fen_terms::{
     Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Percent, Period,
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{LoanAction as LoanAct, SpecifiedTerms as StatedTerms};

@@ -52,7 +52,7 @@ mod deposit_postings;
 mod digest;
 mod durable;
 pub mod export;
-mod fault;
+mod error;
 pub mod feed;
 mod format;
 pub mod history;
@@ -61,12 +61,12 @@ pub mod loan_postings;
 mod log;
 pub mod lookup;
 mod memory;
-mod note;
+mod notification;
 mod outcomes;
-pub mod passed_over;
+pub mod skipped;
 pub mod past;
 pub mod proof;
-mod questions;
+mod async_ledger;
 mod recovery;
 pub mod reports;
 mod seal;
@@ -75,30 +75,30 @@ pub mod shard;
 pub mod statement;
 mod stop;
 mod ticket;
-mod tidy;
+mod maintenance;
 mod totals;
 pub mod turnover;
 
 use crate::durable::Durable;
 use crate::memory::Memory;
 use crate::past::Past as _;
-use crate::questions::QuestionThreads;
+use crate::async_ledger::QueryPool;
 use crate::shard::Shard;
-use crate::stop::Stop;
+use crate::stop::StopReason;
 use fen_lookup::{IndexKind, Lookup};
 use fen_store::disk::{Disk, RealDisk};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use actor::{Actor, LOCAL};
-pub use audit::{Audit, AuditPlace, LIVES, SealedAudit};
+pub use audit::{Audit, AuditPosition, LIVES, SealedAudit};
 pub use body::Body;
 pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
 pub use deposit_postings::{deposit_posting, deposit_role, receivable_posting};
 pub use durable::Options;
-pub use fault::{Answer, Fault, Remedy};
-pub use feed::{Change, FeedAsked, FeedPage, FeedPosition};
+pub use error::{LedgerResult, LedgerError, Remedy};
+pub use feed::{Change, FeedRequest, FeedPage, FeedPosition};
 pub use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
@@ -107,38 +107,38 @@ pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, BalanceLine, Balances,
     BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, LimitChange, OpenPending, OpeningStatus, Outcome, Position, QueryFilter, Receipt, Reply,
-    STAMP_MAX, SetLimitStatus, Stamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    TIMESTAMP_MAX, SetLimitStatus, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 pub use format::VERSION as DATA_FORMAT;
 pub use loan_postings::{bank_account, control_role, loan_posting};
-pub use outcomes::{AllCreated, Refused};
-pub use passed_over::PassedOver;
-pub use questions::AsyncLedger;
-pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, Recovery, UnreadableEntry};
+pub use outcomes::{AllCreated, Rejected};
+pub use skipped::SkippedCommand;
+pub use async_ledger::AsyncLedger;
+pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, Recovery, MalformedEntry};
 pub use search::{AccountSearch, FoundTransfers, TransferSearch};
-pub use statement::{Period, Statement, StatementAsked, StatementLine};
+pub use statement::{Period, Statement, StatementQuery, StatementLine};
 pub use ticket::{Coming, Ticket};
 pub use totals::{LedgerTotals, Total};
-pub use turnover::{Split, Turnover, TurnoverAsked, Turnovers};
+pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
 
-enum Keep {
+enum Backend {
     Memory(Box<Mutex<Memory>>),
     Durable(Box<Durable>),
 }
 
 /// A ledger: in a directory, or in memory.
 pub struct Ledger {
-    keep: Keep,
-    questions: QuestionThreads,
+    backend: Backend,
+    query_threads: QueryPool,
 }
 
 /// Where the secondary indexes are.
-const LOOKUP: &str = "lookup";
+const LOOKUP_DIR: &str = "lookup";
 
 /// Who gave no name is the program in whose process the ledger is.
-fn named_local(told: Vec<Option<String>>) -> Vec<Option<String>> {
+fn default_to_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
     let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
-    told.into_iter().map(|name| name.map(local)).collect()
+    names.into_iter().map(|name| name.map(local)).collect()
 }
 
 fn lock(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
@@ -146,7 +146,7 @@ fn lock(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
 }
 
 /// The in-memory ledger, its lapsed reservations released.
-fn settled(memory: &Mutex<Memory>) -> Answer<MutexGuard<'_, Memory>> {
+fn lock_and_expire(memory: &Mutex<Memory>) -> LedgerResult<MutexGuard<'_, Memory>> {
     let mut memory = lock(memory);
     if memory.book.next_expiry().is_some_and(|next| next <= memory.clock()) {
         memory.apply(&Body::Pulse)?;
@@ -156,17 +156,17 @@ fn settled(memory: &Mutex<Memory>) -> Answer<MutexGuard<'_, Memory>> {
 
 impl std::fmt::Debug for Ledger {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let place = match &self.keep {
-            Keep::Memory(_) => "memory",
-            Keep::Durable(_) => "a directory",
+        let storage = match &self.backend {
+            Backend::Memory(_) => "memory",
+            Backend::Durable(_) => "a directory",
         };
-        f.debug_struct("Ledger").field("in", &place).field("clock", &self.clock()).finish_non_exhaustive()
+        f.debug_struct("Ledger").field("in", &storage).field("clock", &self.clock()).finish_non_exhaustive()
     }
 }
 
 impl Ledger {
-    fn keeping(keep: Keep) -> Self {
-        Self { keep, questions: QuestionThreads::default() }
+    fn with_backend(backend: Backend) -> Self {
+        Self { backend, query_threads: QueryPool::default() }
     }
 
     /// Opens the ledger in a directory, and makes one where there is none. After a crash it recovers by itself.
@@ -174,7 +174,7 @@ impl Ledger {
     /// # Errors
     /// [`Fault::Open`] where the directory is held by another process, cannot be written, was written by a newer
     /// release, or is damaged; the words name the place and say what to do.
-    pub fn open(directory: impl AsRef<Path>) -> Answer<Self> {
+    pub fn open(directory: impl AsRef<Path>) -> LedgerResult<Self> {
         Self::open_with(directory, &Options::default())
     }
 
@@ -182,26 +182,26 @@ impl Ledger {
     ///
     /// # Errors
     /// As [`Ledger::open`].
-    pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> Answer<Self> {
-        let disk = RealDisk::open(directory.as_ref()).map_err(|fault| Fault::Open(fault::words(&fault)))?;
+    pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> LedgerResult<Self> {
+        let disk = RealDisk::open(directory.as_ref()).map_err(|error| LedgerError::Open(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
-        let lookup = options.secondary_indexes.then(|| Lookup::new(&directory.as_ref().join(LOOKUP)));
+        let lookup = options.secondary_indexes.then(|| Lookup::new(&directory.as_ref().join(LOOKUP_DIR)));
         let durable = Durable::open(&disk, Arc::new(SystemClock), options, lookup)?;
-        Ok(Self::keeping(Keep::Durable(Box::new(durable))))
+        Ok(Self::with_backend(Backend::Durable(Box::new(durable))))
     }
 
     /// As [`Ledger::open`], on any disk and clock; without secondary indexes, which need a directory of the system's.
     ///
     /// # Errors
     /// As [`Ledger::open`].
-    pub fn open_on(disk: &Arc<dyn Disk>, clock: Arc<dyn Clock>, options: &Options) -> Answer<Self> {
-        Ok(Self::keeping(Keep::Durable(Box::new(Durable::open(disk, clock, options, None)?))))
+    pub fn open_on(disk: &Arc<dyn Disk>, clock: Arc<dyn Clock>, options: &Options) -> LedgerResult<Self> {
+        Ok(Self::with_backend(Backend::Durable(Box::new(Durable::open(disk, clock, options, None)?))))
     }
 
     /// A ledger in memory, gone with the process. Its clock starts at `start`, moves by one with every event, and
     /// otherwise only by [`Ledger::tick`].
-    pub fn in_memory(start: Stamp) -> Self {
-        Self::keeping(Keep::Memory(Box::new(Mutex::new(Memory::new(start)))))
+    pub fn in_memory(start: Timestamp) -> Self {
+        Self::with_backend(Backend::Memory(Box::new(Mutex::new(Memory::new(start)))))
     }
 
     /// Hands over a command without waiting: keep several under way to keep the disk and the book busy at once.
@@ -209,24 +209,24 @@ impl Ledger {
     /// # Errors
     /// [`Fault::TooManyEvents`], [`Fault::TooLarge`], [`Fault::Unreadable`]: nothing of it was done, and the ledger goes on.
     /// [`Fault::Stopped`].
-    pub fn submit(&self, body: Body) -> Answer<Ticket> {
+    pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.submit_for(None, body)
     }
 
     /// As [`Ledger::submit`], in this name.
-    fn submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> Answer<Ticket> {
+    fn submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Ticket> {
         body.check()?;
-        match &self.keep {
-            Keep::Durable(durable) => {
-                let answer = durable.submit(body, actor.cloned())?;
-                Ok(Ticket { answer, stop: durable.stop().clone() })
+        match &self.backend {
+            Backend::Durable(durable) => {
+                let receiver = durable.submit(body, actor.cloned())?;
+                Ok(Ticket { receiver, stop: durable.stop().clone() })
             }
-            Keep::Memory(memory) => {
-                let (reply, answer) = oneshot::channel();
+            Backend::Memory(memory) => {
+                let (reply, receiver) = oneshot::channel();
                 let mut memory = lock(memory);
                 memory.book.asked_by(actor.map_or("", |actor| actor));
-                let _ticket_is_here = reply.send(memory.apply(&body));
-                Ok(Ticket { answer, stop: Stop::default() })
+                let _receiver_is_alive = reply.send(memory.apply(&body));
+                Ok(Ticket { receiver, stop: StopReason::default() })
             }
         }
     }
@@ -236,23 +236,23 @@ impl Ledger {
     ///
     /// # Errors
     /// As [`Ledger::submit`].
-    pub fn try_submit(&self, body: Body) -> Answer<Result<Ticket, Body>> {
+    pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
         self.try_submit_for(None, body)
     }
 
-    fn try_submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> Answer<Result<Ticket, Body>> {
-        let Keep::Durable(durable) = &self.keep else { return self.submit_for(actor, body).map(Ok) };
+    fn try_submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Result<Ticket, Body>> {
+        let Backend::Durable(durable) = &self.backend else { return self.submit_for(actor, body).map(Ok) };
         body.check()?;
         let submitted = durable.try_submit(body, actor.cloned())?;
-        Ok(submitted.map(|answer| Ticket { answer, stop: durable.stop().clone() }))
+        Ok(submitted.map(|receiver| Ticket { receiver, stop: durable.stop().clone() }))
     }
 
     /// How many commands were handed over since it was opened, by anybody: who brings much work can step back while others
     /// come. Always zero for an in-memory ledger, which has no queue.
     pub fn commands(&self) -> u64 {
-        match &self.keep {
-            Keep::Memory(_) => 0,
-            Keep::Durable(durable) => durable.commands(),
+        match &self.backend {
+            Backend::Memory(_) => 0,
+            Backend::Durable(durable) => durable.commands(),
         }
     }
 
@@ -260,7 +260,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn lookup_accounts(&self, ids: &[AccountId]) -> Answer<Vec<Option<Account>>> {
+    pub fn lookup_accounts(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.account(*id)).collect())
     }
@@ -269,7 +269,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn batches(&self) -> Answer<Vec<BatchEntry>> {
+    pub fn batches(&self) -> LedgerResult<Vec<BatchEntry>> {
         self.look(|book| book.batches().iter().cloned().collect())
     }
 
@@ -277,7 +277,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn standing(&self, which: Which) -> Answer<Instructions> {
+    pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
         self.look(move |book| book.batches().standing().find(which))
     }
 
@@ -285,7 +285,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn business_date(&self) -> Answer<Option<BusinessDate>> {
+    pub fn business_date(&self) -> LedgerResult<Option<BusinessDate>> {
         self.look(|book| book.loans().business_date())
     }
 
@@ -293,7 +293,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn lookup_loans(&self, ids: &[LoanId]) -> Answer<Vec<Option<LoanView>>> {
+    pub fn lookup_loans(&self, ids: &[LoanId]) -> LedgerResult<Vec<Option<LoanView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.loans().view(*id, book.accounts())).collect())
     }
@@ -302,7 +302,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn lookup_positions(&self, ids: &[AccountId]) -> Answer<Vec<Option<Position>>> {
+    pub fn lookup_positions(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Position>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.position(*id)).collect())
     }
@@ -311,12 +311,12 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`], [`Fault::Damaged`].
-    pub fn lookup_transfers(&self, ids: &[TransferId]) -> Answer<Vec<Option<Transfer>>> {
-        let asked = ids.to_vec();
-        let tail = self.look(move |book| history::tail_lookup(book, &asked))?;
-        match &self.keep {
-            Keep::Memory(_) => Ok(history::only_transfers(tail)),
-            Keep::Durable(durable) => history::lookup_transfers(durable.journal(), ids, tail),
+    pub fn lookup_transfers(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
+        let owned_ids = ids.to_vec();
+        let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
+        match &self.backend {
+            Backend::Memory(_) => Ok(history::only_transfers(tail)),
+            Backend::Durable(durable) => history::lookup_transfers(durable.journal(), ids, tail),
         }
     }
 
@@ -324,11 +324,11 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`], [`Fault::Damaged`].
-    pub fn account_transfers(&self, filter: &AccountFilter) -> Answer<Vec<Transfer>> {
+    pub fn account_transfers(&self, filter: &AccountFilter) -> LedgerResult<Vec<Transfer>> {
         let filter = *filter;
-        match &self.keep {
-            Keep::Memory(memory) => Ok(settled(memory)?.book.tail_account_transfers(&filter)),
-            Keep::Durable(durable) => {
+        match &self.backend {
+            Backend::Memory(memory) => Ok(lock_and_expire(memory)?.book.tail_account_transfers(&filter)),
+            Backend::Durable(durable) => {
                 match durable.read(move |shard| history::tail_transfers(shard.book(), &filter))? {
                     Some(part) => history::account_transfers(durable.journal(), part, &filter),
                     None => Ok(Vec::new()),
@@ -341,15 +341,15 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`], [`Fault::Damaged`].
-    pub fn account_balances(&self, filter: &AccountFilter) -> Answer<Vec<BalanceLine>> {
+    pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalanceLine>> {
         let filter = *filter;
-        match &self.keep {
-            Keep::Memory(memory) => {
-                let memory = settled(memory)?;
+        match &self.backend {
+            Backend::Memory(memory) => {
+                let memory = lock_and_expire(memory)?;
                 let part = history::tail_balances(&memory.book, &filter);
                 Ok(part.map(history::TailPart::into_tail).unwrap_or_default())
             }
-            Keep::Durable(durable) => {
+            Backend::Durable(durable) => {
                 match durable.read(move |shard| history::tail_balances(shard.book(), &filter))? {
                     Some(part) => history::account_balances(durable.journal(), part, &filter),
                     None => Ok(Vec::new()),
@@ -362,15 +362,15 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn statement(&self, asked: &StatementAsked) -> Answer<Option<Statement>> {
-        statement::statement(self, asked)
+    pub fn statement(&self, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
+        statement::statement(self, request)
     }
 
     /// What one loan's events posted; see [`loan_postings::loan_postings`].
     ///
     /// # Errors
     /// As there.
-    pub fn loan_postings(&self, loan: LoanId, direction: Direction, limit: u32) -> Answer<Vec<Transfer>> {
+    pub fn loan_postings(&self, loan: LoanId, direction: Direction, limit: u32) -> LedgerResult<Vec<Transfer>> {
         loan_postings::loan_postings(self, loan, direction, limit)
     }
 
@@ -378,15 +378,15 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn turnover(&self, asked: &TurnoverAsked) -> Answer<Turnovers> {
-        turnover::turnover(self, asked)
+    pub fn turnover(&self, request: &TurnoverQuery) -> LedgerResult<Turnovers> {
+        turnover::turnover(self, request)
     }
 
     /// The accounts that a search finds; see [`search::accounts`].
     ///
     /// # Errors
     /// As there.
-    pub fn search_accounts(&self, search: &AccountSearch) -> Answer<Vec<Account>> {
+    pub fn search_accounts(&self, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
         search::accounts(self, search)
     }
 
@@ -400,7 +400,7 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn search_transfers(&self, search: &TransferSearch) -> Answer<FoundTransfers> {
+    pub fn search_transfers(&self, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
         search::transfers(self, search)
     }
 
@@ -408,15 +408,15 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn feed(&self, asked: &FeedAsked) -> Answer<FeedPage> {
-        feed::page(self, asked)
+    pub fn feed(&self, request: &FeedRequest) -> LedgerResult<FeedPage> {
+        feed::page(self, request)
     }
 
     /// Every account as it stood at the end of a business date; see [`as_of::accounts_as_of`].
     ///
     /// # Errors
     /// As there.
-    pub fn accounts_as_of(&self, date: BusinessDate) -> Answer<Vec<Account>> {
+    pub fn accounts_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<Account>> {
         as_of::accounts_as_of(self, date)
     }
 
@@ -424,7 +424,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn query_accounts(&self, filter: &QueryFilter) -> Answer<Vec<Account>> {
+    pub fn query_accounts(&self, filter: &QueryFilter) -> LedgerResult<Vec<Account>> {
         let filter = *filter;
         self.look(move |book| book.query_accounts(&filter))
     }
@@ -433,7 +433,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`], [`Fault::Damaged`].
-    pub fn query_transfers(&self, filter: &QueryFilter) -> Answer<Vec<Transfer>> {
+    pub fn query_transfers(&self, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
         history::query(self, filter)
     }
 
@@ -441,44 +441,44 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::ClockIsNotOurs`] for a durable ledger, [`Fault::ClockAtItsEnd`].
-    pub fn tick(&self, nanoseconds: u64) -> Answer<Stamp> {
-        match &self.keep {
-            Keep::Memory(memory) => lock(memory).tick(nanoseconds),
-            Keep::Durable(_) => Err(Fault::ClockIsNotOurs),
+    pub fn tick(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
+        match &self.backend {
+            Backend::Memory(memory) => lock(memory).tick(nanoseconds),
+            Backend::Durable(_) => Err(LedgerError::ClockIsNotOurs),
         }
     }
 
     /// What the next event's stamp will be above.
-    pub fn clock(&self) -> Stamp {
-        match &self.keep {
-            Keep::Memory(memory) => lock(memory).clock(),
-            Keep::Durable(durable) => durable.clock(),
+    pub fn clock(&self) -> Timestamp {
+        match &self.backend {
+            Backend::Memory(memory) => lock(memory).clock(),
+            Backend::Durable(durable) => durable.clock(),
         }
     }
 
     /// What opening the directory found; nothing for an in-memory ledger.
     pub fn recovery(&self) -> Recovery {
-        match &self.keep {
-            Keep::Memory(_) => Recovery::default(),
-            Keep::Durable(durable) => durable.recovery(),
+        match &self.backend {
+            Backend::Memory(_) => Recovery::default(),
+            Backend::Durable(durable) => durable.recovery(),
         }
     }
 
     /// Entries of the log that were no commands, as release 0.1.0 took some in: nothing of them was done. Told as long as the log
     /// still has them.
-    pub fn unreadable_entries(&self) -> &[UnreadableEntry] {
-        match &self.keep {
-            Keep::Memory(_) => &[],
-            Keep::Durable(durable) => durable.unreadable(),
+    pub fn unreadable_entries(&self) -> &[MalformedEntry] {
+        match &self.backend {
+            Backend::Memory(_) => &[],
+            Backend::Durable(durable) => durable.unreadable(),
         }
     }
 
     /// Commands that failed an assertion of a release, and were passed over: nothing of them was done. Of a day-end, one loan or deposit was
     /// set aside. There should be none; see [`passed_over`].
-    pub fn passed_over(&self) -> Vec<PassedOver> {
-        match &self.keep {
-            Keep::Memory(_) => Vec::new(),
-            Keep::Durable(durable) => durable.passed_over(),
+    pub fn passed_over(&self) -> Vec<SkippedCommand> {
+        match &self.backend {
+            Backend::Memory(_) => Vec::new(),
+            Backend::Durable(durable) => durable.skipped(),
         }
     }
 
@@ -487,23 +487,23 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`]. What is wrong with the books is in [`Audit::faults`].
-    pub fn audit(&self) -> Answer<Audit> {
-        match &self.keep {
-            Keep::Memory(memory) => {
-                let settled = settled(memory)?;
-                audit::of_book(&settled.book).lives(|first| Ok(audit::of_lives(&settled.book, first)))
+    pub fn audit(&self) -> LedgerResult<Audit> {
+        match &self.backend {
+            Backend::Memory(memory) => {
+                let guard = lock_and_expire(memory)?;
+                audit::audit_book(&guard.book).check_loans(|first| Ok(audit::audit_loan_batch(&guard.book, first)))
             }
-            Keep::Durable(durable) => {
+            Backend::Durable(durable) => {
                 let mut sealed = durable.read(SealedAudit::new)?;
                 loop {
                     let known = sealed.known_accounts();
-                    let place = durable.read(move |shard| shard.audit_place(known))?;
-                    if !sealed.add_up(&place) {
+                    let position = durable.read(move |shard| shard.audit_place(known))?;
+                    if !sealed.add_up(&position) {
                         break;
                     }
                 }
                 let audit = durable.read(move |shard| sealed.finish(shard))?;
-                audit.lives(|first| durable.read(move |shard| shard.audit_lives(first)))
+                audit.check_loans(|first| durable.read(move |shard| shard.audit_lives(first)))
             }
         }
     }
@@ -512,10 +512,10 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn digest(&self) -> Answer<[u8; 32]> {
-        match &self.keep {
-            Keep::Memory(memory) => Ok(digest::digest(&settled(memory)?.book, &[])),
-            Keep::Durable(durable) => durable.read(Shard::digest),
+    pub fn digest(&self) -> LedgerResult<[u8; 32]> {
+        match &self.backend {
+            Backend::Memory(memory) => Ok(digest::digest(&lock_and_expire(memory)?.book, &[])),
+            Backend::Durable(durable) => durable.read(Shard::digest),
         }
     }
 
@@ -523,8 +523,8 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn export(&self, asked: export::ExportAsked) -> Answer<export::Export<'_>> {
-        export::export(self, asked)
+    pub fn export(&self, request: export::ExportRequest) -> LedgerResult<export::Export<'_>> {
+        export::export(self, request)
     }
 
     /// Moves sealed segments whose records are all older than `before` into the journal's archive, oldest first. It
@@ -532,18 +532,18 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where one is damaged or missing: it is left where it is, and those behind it too.
-    pub fn archive_before(&self, before: Stamp, mut moved: impl FnMut(u32)) -> Answer<u32> {
-        let Keep::Durable(durable) = &self.keep else { return Ok(0) };
+    pub fn archive_before(&self, before: Timestamp, mut on_archived: impl FnMut(u32)) -> LedgerResult<u32> {
+        let Backend::Durable(durable) = &self.backend else { return Ok(0) };
         let mut count = 0;
         for number in 0..durable.journal().chunks() {
             let outcome = durable.journal().archive_segment(number, before);
-            match outcome.map_err(|fault| Fault::Damaged(fault::words(&fault)))? {
-                fen_store::journal::Archived::Now => {
+            match outcome.map_err(|error| LedgerError::Damaged(error::error_message(&error)))? {
+                fen_store::journal::ArchiveOutcome::Moved => {
                     count += 1;
-                    moved(number);
+                    on_archived(number);
                 }
-                fen_store::journal::Archived::Already => {}
-                fen_store::journal::Archived::TooNew => break,
+                fen_store::journal::ArchiveOutcome::AlreadyArchived => {}
+                fen_store::journal::ArchiveOutcome::TooNew => break,
             }
         }
         Ok(count)
@@ -553,32 +553,32 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`].
-    pub fn begin_of(&self, date: BusinessDate) -> Answer<Stamp> {
+    pub fn begin_of(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
         let period = Period::Booked { first: date, last: date };
-        self.look(move |book| statement::stamps(&period, book).0)
+        self.look(move |book| statement::timestamps(&period, book).0)
     }
 
     /// Who asked for transfers; see [`actor::asked_by`].
     ///
     /// # Errors
     /// As there.
-    pub fn asked_by(&self, ids: &[TransferId]) -> Answer<Vec<Option<String>>> {
-        Ok(named_local(actor::asked_by(self, ids)?))
+    pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+        Ok(default_to_local(actor::requested_by(self, ids)?))
     }
 
     /// Who opened accounts; see [`actor::opened_by`].
     ///
     /// # Errors
     /// As there.
-    pub fn opened_by(&self, ids: &[AccountId]) -> Answer<Vec<Option<String>>> {
-        Ok(named_local(actor::opened_by(self, ids)?))
+    pub fn opened_by(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
+        Ok(default_to_local(actor::opened_by(self, ids)?))
     }
 
     /// The tree over all records as of now; see [`proof::record_tree`].
     ///
     /// # Errors
     /// As there.
-    pub fn record_tree(&self) -> Answer<proof::RecordTree<'_>> {
+    pub fn record_tree(&self) -> LedgerResult<proof::RecordTree<'_>> {
         proof::record_tree(self)
     }
 
@@ -586,11 +586,15 @@ impl Ledger {
     ///
     /// # Errors
     /// As there.
-    pub fn history_head(&self, content: proof::Content) -> Answer<proof::HistoryHead> {
-        let identity = match &self.keep {
-            Keep::Memory(_) => 0,
-            Keep::Durable(durable) => durable.identity(),
+    pub fn history_head(&self, content: proof::Content) -> LedgerResult<proof::HistoryHead> {
+        let identity = match &self.backend {
+            Backend::Memory(_) => 0,
+            Backend::Durable(durable) => durable.identity(),
         };
         proof::history_head(self, identity, content)
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{skipped as passed_over, AuditPosition as AuditPlace, LedgerResult as Answer, LedgerError as Fault, FeedRequest as FeedAsked, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp, Rejected as Refused, SkippedCommand as PassedOver, MalformedEntry as UnreadableEntry, StatementQuery as StatementAsked, TurnoverQuery as TurnoverAsked};

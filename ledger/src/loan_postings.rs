@@ -2,17 +2,17 @@
 //! control account.
 
 use crate::cursor::Direction;
-use crate::fault::Answer;
+use crate::error::LedgerResult;
 use crate::history;
 use crate::past::Past;
 use crate::statement::LINES_MAX;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanId;
-use fen_book::{AccountId, QueryFilter, Stamp, Transfer};
+use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 
 /// What the events are called, by the number of their act.
-const EVENTS: [&str; 14] = [
+const EVENT_NAMES: [&str; 14] = [
     "line opened",
     "disbursed",
     "repaid",
@@ -35,8 +35,8 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
     if code == DAY_END_CODE {
         return Some("day-end");
     }
-    let act = code.checked_sub(EVENT_CODE).filter(|act| *act > 0 && code < DAY_END_CODE)?;
-    Some(EVENTS.get(usize::from(act) - 1).copied().unwrap_or("loan event"))
+    let operation = code.checked_sub(EVENT_CODE).filter(|operation| *operation > 0 && code < DAY_END_CODE)?;
+    Some(EVENT_NAMES.get(usize::from(operation) - 1).copied().unwrap_or("loan event"))
 }
 
 /// The number of an account of the bank's own that an import opened by its mapping; `None` for another account.
@@ -45,8 +45,8 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
 pub fn bank_account(id: AccountId) -> Option<u32> {
     let lower = u64::try_from(id.get() & u128::from(u64::MAX)).ok()?;
     let (ledger, number) = (lower >> 32, u32::try_from(lower & u64::from(u32::MAX)).ok()?);
-    let is_one = id.get() >> 64 == u128::from(u64::MAX) && (1..1_000).contains(&ledger);
-    (is_one && u16::try_from(number).is_ok()).then_some(number)
+    let is_bank_account = id.get() >> 64 == u128::from(u64::MAX) && (1..1_000).contains(&ledger);
+    (is_bank_account && u16::try_from(number).is_ok()).then_some(number)
 }
 
 /// What a product's control account is for; `None` for another account.
@@ -71,7 +71,7 @@ pub fn loan_postings(
     loan: LoanId,
     direction: Direction,
     limit: u32,
-) -> Answer<Vec<Transfer>> {
+) -> LedgerResult<Vec<Transfer>> {
     let mut filter = QueryFilter {
         user_data_128: loan,
         reversed: direction.is_reversed(),
@@ -89,8 +89,8 @@ pub fn loan_postings(
         let is_full = postings.len() == usize::try_from(limit).unwrap_or(usize::MAX);
         let Some(last) = last.filter(|_| !is_last_page && !is_full) else { return Ok(postings) };
         match direction {
-            Direction::OldestFirst => filter.timestamp_min = Stamp::new(last.get() + 1),
-            Direction::NewestFirst => filter.timestamp_max = Stamp::new(last.get() - 1),
+            Direction::OldestFirst => filter.timestamp_min = Timestamp::new(last.get() + 1),
+            Direction::NewestFirst => filter.timestamp_max = Timestamp::new(last.get() - 1),
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use crate::body::Body;
 use crate::clock::Clock;
-use crate::fault::{Answer, Fault, words};
-use crate::passed_over::PassedOverList;
+use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::skipped::SkippedList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
-use fen_book::{Behaviour, Reply, Stamp};
+use fen_book::{Behaviour, Reply, Timestamp};
 use fen_store::disk_space::DiskSpace;
-use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalFault};
+use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -20,21 +20,21 @@ const COMMIT_BYTES_MAX: usize = 6 << 20;
 
 /// How long it must be quiet before the last write is proven complete by one behind it: not between the commands
 /// of a busy client, whom that would keep waiting.
-const QUIET: Duration = Duration::from_millis(20);
+const IDLE_DELAY: Duration = Duration::from_millis(20);
 
 /// A command on its way to the log.
 pub(crate) struct Submission {
     pub(crate) body: Body,
     /// Who asks; nobody is the one in whose process the ledger is.
     pub(crate) actor: Option<Arc<str>>,
-    pub(crate) reply: oneshot::Sender<Answer<Reply>>,
+    pub(crate) reply: oneshot::Sender<LedgerResult<Reply>>,
 }
 
 /// A command that is durable.
 pub(crate) struct Logged {
     pub(crate) submission: Submission,
     pub(crate) index: LogIndex,
-    pub(crate) stamp: Stamp,
+    pub(crate) timestamp: Timestamp,
     pub(crate) segment: SegmentNumber,
 }
 
@@ -43,18 +43,18 @@ pub(crate) struct Log {
     pub(crate) wal: Wal,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) last_index: LogIndex,
-    pub(crate) last_stamp: Stamp,
+    pub(crate) last_timestamp: Timestamp,
     /// The rules in force at the end of the log.
     pub(crate) behaviour: Behaviour,
     /// Who asks, as the end of the log has it.
-    pub(crate) asks: Option<Arc<str>>,
+    pub(crate) current_caller: Option<Arc<str>>,
     /// Short while history cannot be written: then nothing more is taken in.
-    pub(crate) room: DiskSpace,
+    pub(crate) disk_space: DiskSpace,
     /// Segments below this number are no longer needed; set by the checkpoint thread.
     pub(crate) release: Arc<AtomicU64>,
     pub(crate) durable: Sender<Vec<Logged>>,
     /// Commands that are known to fail are not logged again.
-    pub(crate) passed_over: PassedOverList,
+    pub(crate) skipped: SkippedList,
 }
 
 impl Log {
@@ -63,8 +63,8 @@ impl Log {
         let mut released = 0;
         while let Some(first) = self.next(submissions) {
             let mut staged = Vec::new();
-            if let Err(fault) = self.stage_all(first, submissions, &mut staged).and_then(|()| self.commit()) {
-                refuse_all(staged, submissions, &fault);
+            if let Err(error) = self.stage_all(first, submissions, &mut staged).and_then(|()| self.commit()) {
+                reject_all(staged, submissions, &error);
                 return;
             }
             if self.durable.send(staged).is_err() {
@@ -72,8 +72,8 @@ impl Log {
             }
             let release = self.release.load(Ordering::Acquire);
             if release > released {
-                if let Err(fault) = self.wal.release(SegmentNumber::new(release)) {
-                    refuse_all(Vec::new(), submissions, &Fault::Stopped(words(&fault)));
+                if let Err(error) = self.wal.release(SegmentNumber::new(release)) {
+                    reject_all(Vec::new(), submissions, &LedgerError::Stopped(error_message(&error)));
                     return;
                 }
                 released = release;
@@ -84,7 +84,7 @@ impl Log {
     /// The next command; `None` when there will be none. When it has become quiet the log is settled. A fault of that
     /// is the next commit's too, so it is told there.
     fn next(&mut self, submissions: &Receiver<Submission>) -> Option<Submission> {
-        match submissions.recv_timeout(QUIET) {
+        match submissions.recv_timeout(IDLE_DELAY) {
             Ok(submission) => Some(submission),
             Err(RecvTimeoutError::Timeout) => {
                 let _poisoned = self.wal.settle();
@@ -103,7 +103,7 @@ impl Log {
         first: Submission,
         submissions: &Receiver<Submission>,
         staged: &mut Vec<Logged>,
-    ) -> Answer<()> {
+    ) -> LedgerResult<()> {
         let mut next = Some(first);
         while let Some(submission) = next {
             self.stage(submission, staged)?;
@@ -116,47 +116,47 @@ impl Log {
     /// Stages a command; before the first that a newer release writes, the version of its rules; and before one that somebody else
     /// asks for than the one before, who that is. Questions alone, which may
     /// send a [`Body::Pulse`], leave the log as an older release can read it.
-    fn stage(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> Answer<()> {
-        if self.room.is_short() {
-            answer(submission.reply, Err(Fault::DiskFull(Arc::from("history cannot be written"))));
+    fn stage(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
+        if self.disk_space.has_waiters() {
+            send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("history cannot be written"))));
             return Ok(());
         }
-        if let Some(fault) = self.passed_over.refusal(&submission.body) {
-            answer(submission.reply, Err(fault));
+        if let Some(error) = self.skipped.rejection(&submission.body) {
+            send_reply(submission.reply, Err(error));
             return Ok(());
         }
         if matches!(submission.body, Body::Pulse) {
             return self.append(submission, staged);
         }
-        if self.behaviour < Behaviour::NEWEST && self.precede(Body::Behave(Behaviour::NEWEST), staged)? {
+        if self.behaviour < Behaviour::NEWEST && self.stage_prefix(Body::Behave(Behaviour::NEWEST), staged)? {
             self.behaviour = Behaviour::NEWEST;
         }
-        if self.asks != submission.actor {
+        if self.current_caller != submission.actor {
             let name = submission.actor.as_deref().unwrap_or_default().to_owned();
-            if !self.precede(Body::Caller(name), staged)? {
-                answer(submission.reply, Err(Fault::DiskFull(Arc::from("it cannot be written who asks"))));
+            if !self.stage_prefix(Body::Caller(name), staged)? {
+                send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("it cannot be written who asks"))));
                 return Ok(());
             }
-            self.asks.clone_from(&submission.actor);
+            self.current_caller.clone_from(&submission.actor);
         }
         self.append(submission, staged)
     }
 
     /// Stages what stands before a command; whether there was room for it.
-    fn precede(&mut self, body: Body, staged: &mut Vec<Logged>) -> Answer<bool> {
-        let (reply, _nobody_waits) = oneshot::channel();
+    fn stage_prefix(&mut self, body: Body, staged: &mut Vec<Logged>) -> LedgerResult<bool> {
+        let (reply, _unused_receiver) = oneshot::channel();
         let before = staged.len();
         self.append(Submission { body, actor: None, reply }, staged)?;
         Ok(staged.len() > before)
     }
 
-    fn append(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> Answer<()> {
+    fn append(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
         let command = submission.body.command();
         let (kind, body) = command.encode();
-        let stamps = command.stamp_count() as u64;
-        let stamp = match submission.body {
+        let timestamps = command.stamp_count() as u64;
+        let timestamp = match submission.body {
             // No time passes in the books with it: the command that it stands before keeps its stamp.
-            Body::Behave(_) | Body::Caller(_) => self.last_stamp,
+            Body::Behave(_) | Body::Caller(_) => self.last_timestamp,
             Body::Accounts(_)
             | Body::Transfers(_)
             | Body::TransfersWithBalances(_)
@@ -166,45 +166,45 @@ impl Log {
             | Body::Loans(_)
             | Body::Agreements(_)
             | Body::Batch(_)
-            | Body::Pulse => Stamp::new(self.clock.now().get().max(self.last_stamp.get() + stamps)),
+            | Body::Pulse => Timestamp::new(self.clock.now().get().max(self.last_timestamp.get() + timestamps)),
         };
         let index = LogIndex::new(self.last_index.get() + 1);
-        let entry = Entry { group: GROUP, index, term: 0, kind, stamp, body };
+        let entry = Entry { group: GROUP, index, term: 0, kind, timestamp, body };
         match self.wal.append(&entry) {
             Ok(position) => {
-                self.last_stamp = stamp;
+                self.last_timestamp = timestamp;
                 self.last_index = index;
-                staged.push(Logged { submission, index, stamp, segment: position.segment });
+                staged.push(Logged { submission, index, timestamp, segment: position.segment });
                 Ok(())
             }
-            Err(fault @ WalFault::Full { .. }) => {
-                answer(submission.reply, Err(Fault::DiskFull(words(&fault))));
+            Err(error @ WalError::Full { .. }) => {
+                send_reply(submission.reply, Err(LedgerError::DiskFull(error_message(&error))));
                 Ok(())
             }
-            Err(fault) => {
-                let fault = Fault::Stopped(words(&fault));
-                answer(submission.reply, Err(fault.clone()));
-                Err(fault)
+            Err(error) => {
+                let error = LedgerError::Stopped(error_message(&error));
+                send_reply(submission.reply, Err(error.clone()));
+                Err(error)
             }
         }
     }
 
-    fn commit(&mut self) -> Answer<()> {
-        self.wal.commit().map_err(|fault| Fault::Stopped(words(&fault)))
+    fn commit(&mut self) -> LedgerResult<()> {
+        self.wal.commit().map_err(|error| LedgerError::Stopped(error_message(&error)))
     }
 }
 
 /// Gives an answer; a caller that no longer waits is no fault.
-pub(crate) fn answer(reply: oneshot::Sender<Answer<Reply>>, with: Answer<Reply>) {
-    let _gone = reply.send(with);
+pub(crate) fn send_reply(reply: oneshot::Sender<LedgerResult<Reply>>, result: LedgerResult<Reply>) {
+    let _ignored = reply.send(result);
 }
 
 /// The disk failed: all callers that wait or come later get the fault, until the ledger is dropped.
-fn refuse_all(staged: Vec<Logged>, submissions: &Receiver<Submission>, fault: &Fault) {
+fn reject_all(staged: Vec<Logged>, submissions: &Receiver<Submission>, error: &LedgerError) {
     for logged in staged {
-        answer(logged.submission.reply, Err(fault.clone()));
+        send_reply(logged.submission.reply, Err(error.clone()));
     }
     for submission in submissions {
-        answer(submission.reply, Err(fault.clone()));
+        send_reply(submission.reply, Err(error.clone()));
     }
 }

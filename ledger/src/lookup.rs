@@ -10,27 +10,27 @@
 //!
 //! Only a ledger in a directory has them, in its folder `lookup`. Tested in `ledger/tests/history/lookup.rs`.
 
-use crate::apply::Read;
-use crate::fault::{Answer, Fault};
+use crate::apply::ReadRequest;
+use crate::error::{LedgerResult, LedgerError};
 use crate::past::Past;
-use crate::stop::Stop;
+use crate::stop::StopReason;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use fen_book::{Account, AccountId, AccountSlot, Book, QueryFilter, RecordNumber};
 use fen_lookup::{
-    BrokenIndex, FeedFault, IndexEntry, IndexKind, IndexSource, KeyPlaces, Lookup, UNIT_PLACES, UnitName,
+    BrokenIndex, FeedError, IndexEntry, IndexKind, IndexSource, KeyPositions, Lookup, UNIT_POSITIONS, UnitFingerprint,
 };
-use fen_store::background::step_back;
+use fen_store::background::lower_priority;
 use fen_store::disk_space::DiskSpace;
-use fen_store::journal::{FoundRecord, Journal, JournalFault, QueryTransfers};
+use fen_store::journal::{FoundRecord, Journal, JournalError, QueryTransfers};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Accounts that are read between two commands.
-const ACCOUNTS_AT_ONCE: u32 = 4_096;
+const ACCOUNTS_PER_READ: u32 = 4_096;
 /// How often it is asked whether there are new accounts, or an index to make again.
-const PATIENCE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The customer of an account; `None` for the bank's own control accounts.
 pub fn customer_of(id: AccountId) -> Option<u64> {
@@ -47,17 +47,17 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
 struct References<'a>(&'a Journal);
 
 impl IndexSource for References<'_> {
-    type Fault = JournalFault;
+    type Error = JournalError;
 
-    fn units(&self) -> Result<u32, JournalFault> {
+    fn units(&self) -> Result<u32, JournalError> {
         Ok(self.0.chunks())
     }
 
-    fn name(&self, unit: u32) -> Result<Option<UnitName>, JournalFault> {
+    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, JournalError> {
         Ok(self.0.segment_hash(unit).map(|hash| *hash.bytes()))
     }
 
-    fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, JournalFault> {
+    fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, JournalError> {
         self.0.references(unit)
     }
 }
@@ -70,16 +70,16 @@ fn slots(book: &Book) -> u32 {
 }
 
 impl<P: Past> IndexSource for Customers<'_, P> {
-    type Fault = Fault;
+    type Error = LedgerError;
 
-    fn units(&self) -> Answer<u32> {
-        self.0.look(|book| slots(book) / UNIT_PLACES)
+    fn units(&self) -> LedgerResult<u32> {
+        self.0.look(|book| slots(book) / UNIT_POSITIONS)
     }
 
     /// Accounts are never removed, nor do they change places: the last one's id and stamp tell the books apart.
-    fn name(&self, unit: u32) -> Answer<Option<UnitName>> {
+    fn name(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
-            let last = AccountSlot::new(unit * UNIT_PLACES + (UNIT_PLACES - 1));
+            let last = AccountSlot::new(unit * UNIT_POSITIONS + (UNIT_POSITIONS - 1));
             let account = (last.get() < slots(book)).then(|| book.accounts().get(last))?;
             let mut name = [0; 32];
             name[..16].copy_from_slice(&account.id.get().to_le_bytes());
@@ -88,15 +88,15 @@ impl<P: Past> IndexSource for Customers<'_, P> {
         })
     }
 
-    fn entries(&self, unit: u32) -> Answer<Vec<IndexEntry>> {
+    fn entries(&self, unit: u32) -> LedgerResult<Vec<IndexEntry>> {
         let mut entries = Vec::new();
-        for first in (0..UNIT_PLACES).step_by(ACCOUNTS_AT_ONCE as usize) {
+        for first in (0..UNIT_POSITIONS).step_by(ACCOUNTS_PER_READ as usize) {
             let more: Vec<IndexEntry> = self.0.look(move |book| {
-                let customer = |place: u32| {
-                    let account = book.accounts().get(AccountSlot::new(unit * UNIT_PLACES + place));
-                    Some((u128::from(customer_of(account.id)?), place))
+                let customer = |position: u32| {
+                    let account = book.accounts().get(AccountSlot::new(unit * UNIT_POSITIONS + position));
+                    Some((u128::from(customer_of(account.id)?), position))
                 };
-                (first..first + ACCOUNTS_AT_ONCE).filter_map(customer).collect()
+                (first..first + ACCOUNTS_PER_READ).filter_map(customer).collect()
             })?;
             entries.extend(more);
         }
@@ -108,30 +108,30 @@ impl<P: Past> IndexSource for Customers<'_, P> {
 ///
 /// # Errors
 /// [`FeedFault`]; it may be called again after any.
-pub fn feed(past: &impl Past, lookup: &Lookup, is_wanted: &dyn Fn() -> bool) -> Result<(), FeedFault> {
+pub fn feed(past: &impl Past, lookup: &Lookup, should_continue: &dyn Fn() -> bool) -> Result<(), FeedError> {
     if let Some(journal) = past.journal() {
-        lookup.feed(IndexKind::Reference, &References(journal), is_wanted)?;
+        lookup.feed(IndexKind::Reference, &References(journal), should_continue)?;
     }
-    lookup.feed(IndexKind::Customer, &Customers(past), is_wanted)
+    lookup.feed(IndexKind::Customer, &Customers(past), should_continue)
 }
 
 /// The thread that feeds.
-pub(crate) struct Feeder {
+pub(crate) struct Indexer {
     pub(crate) journal: Arc<Journal>,
     pub(crate) lookup: Arc<Lookup>,
-    pub(crate) reads: Sender<Read>,
-    pub(crate) room: DiskSpace,
-    pub(crate) stop: Stop,
+    pub(crate) reads: Sender<ReadRequest>,
+    pub(crate) disk_space: DiskSpace,
+    pub(crate) stop: StopReason,
 }
 
-impl Past for Feeder {
-    fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> Answer<T> {
-        let (reply, answer) = bounded(1);
-        let read: Read = Box::new(move |shard| {
-            let _gone = reply.send(look(shard.book()));
+impl Past for Indexer {
+    fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
+        let (reply, receiver) = bounded(1);
+        let read: ReadRequest = Box::new(move |shard| {
+            let _ignored = reply.send(look(shard.book()));
         });
-        self.reads.send(read).map_err(|_| self.stop.fault())?;
-        answer.recv().map_err(|_| self.stop.fault())
+        self.reads.send(read).map_err(|_| self.stop.error())?;
+        receiver.recv().map_err(|_| self.stop.error())
     }
 
     fn journal(&self) -> Option<&Journal> {
@@ -139,17 +139,17 @@ impl Past for Feeder {
     }
 }
 
-impl Feeder {
+impl Indexer {
     /// Runs until the ledger closes. `opened` hears when what was there before is ready to answer.
     pub(crate) fn run(self, sealed: &Receiver<()>, opened: &Sender<()>) {
-        let mut told = None;
-        self.feed(&|| false, &mut told);
+        let mut last_logged = None;
+        self.update(&|| false, &mut last_logged);
         // An index may be late: a search reads what it lacks from history.
-        step_back();
-        let _nobody_waits = opened.send(());
+        lower_priority();
+        let _ignored = opened.send(());
         loop {
-            self.feed(&|| !self.room.is_closing(), &mut told);
-            match sealed.recv_timeout(PATIENCE) {
+            self.update(&|| !self.disk_space.is_closing(), &mut last_logged);
+            match sealed.recv_timeout(POLL_INTERVAL) {
                 Ok(()) | Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
@@ -157,16 +157,16 @@ impl Feeder {
     }
 
     /// A fault that lasts is told once.
-    fn feed(&self, is_wanted: &dyn Fn() -> bool, told: &mut Option<BrokenIndex>) {
-        match feed(self, &self.lookup, is_wanted) {
-            Err(FeedFault::Broken(fault)) => {
-                if told.as_ref() != Some(&fault) {
-                    tracing::warn!("{fault}");
+    fn update(&self, should_continue: &dyn Fn() -> bool, last_logged: &mut Option<BrokenIndex>) {
+        match feed(self, &self.lookup, should_continue) {
+            Err(FeedError::Broken(error)) => {
+                if last_logged.as_ref() != Some(&error) {
+                    tracing::warn!("{error}");
                 }
-                *told = Some(fault);
+                *last_logged = Some(error);
             }
             // What cannot be read now is tried again; until then a search reads history itself.
-            Ok(()) | Err(FeedFault::Source(_)) => {}
+            Ok(()) | Err(FeedError::Source(_)) => {}
         }
     }
 }
@@ -176,7 +176,7 @@ enum Stage<'a> {
     /// All records of a stretch are looked at.
     Scan(QueryTransfers<'a>),
     /// The index points at them.
-    Index(KeyPlaces<'a>, VecDeque<u64>),
+    Index(KeyPositions<'a>, VecDeque<u64>),
 }
 
 /// See [`sealed_transfers`].
@@ -185,7 +185,7 @@ pub(crate) struct SealedTransfers<'a> {
     filter: QueryFilter,
     numbers: Range<RecordNumber>,
     stages: VecDeque<Stage<'a>>,
-    left: u32,
+    remaining: u32,
 }
 
 /// The sealed transfers below a record number that pass a filter, in its order and up to its limit. Those of a
@@ -197,47 +197,47 @@ pub(crate) fn sealed_transfers<'a>(
     below: RecordNumber,
 ) -> SealedTransfers<'a> {
     let lookup = lookup.filter(|_| filter.user_data_128 != 0);
-    let places = lookup
+    let positions = lookup
         .and_then(|lookup| lookup.find(IndexKind::Reference, filter.user_data_128, filter.reversed).ok());
-    let from = journal.numbers_at_stamp(filter.timestamp_min).start;
-    let mut answer = SealedTransfers {
+    let from = journal.numbers_at_timestamp(filter.timestamp_min).start;
+    let mut query = SealedTransfers {
         journal,
         filter: *filter,
         numbers: from..below,
         stages: VecDeque::new(),
-        left: filter.limit,
+        remaining: filter.limit,
     };
-    let covered = places.as_ref().map_or(0, KeyPlaces::covered);
-    answer.stages.extend(places.map(|places| Stage::Index(places, VecDeque::new())));
-    let rest = answer.all_of(covered..below.get());
+    let covered = positions.as_ref().map_or(0, KeyPositions::covered);
+    query.stages.extend(positions.map(|positions| Stage::Index(positions, VecDeque::new())));
+    let rest = query.scan_stage(covered..below.get());
     if filter.reversed {
-        answer.stages.push_front(rest);
+        query.stages.push_front(rest);
     } else {
-        answer.stages.push_back(rest);
+        query.stages.push_back(rest);
     }
-    answer
+    query
 }
 
 impl<'a> SealedTransfers<'a> {
-    fn all_of(&self, places: Range<u64>) -> Stage<'a> {
-        let start = RecordNumber::new(places.start).max(self.numbers.start);
-        let end = RecordNumber::new(places.end).min(self.numbers.end);
+    fn scan_stage(&self, positions: Range<u64>) -> Stage<'a> {
+        let start = RecordNumber::new(positions.start).max(self.numbers.start);
+        let end = RecordNumber::new(positions.end).min(self.numbers.end);
         let filter = QueryFilter { limit: u32::MAX, ..self.filter };
         Stage::Scan(self.journal.query_transfers_among(&filter, start..end.max(start)))
     }
 
-    fn passes(&self, found: &FoundRecord) -> bool {
+    fn is_match(&self, found: &FoundRecord) -> bool {
         let (min, max) = (self.filter.timestamp_min, self.filter.timestamp_max);
-        let stamp = found.record.timestamp;
-        stamp >= min && (max.is_zero() || stamp <= max) && self.filter.matches_transfer(&found.record)
+        let timestamp = found.record.timestamp;
+        timestamp >= min && (max.is_zero() || timestamp <= max) && self.filter.matches_transfer(&found.record)
     }
 }
 
 /// A step along the stages.
 enum Step {
-    Found(Result<FoundRecord, JournalFault>),
+    Found(Result<FoundRecord, JournalError>),
     /// Nothing here that is asked for; on to what follows.
-    Further,
+    Continue,
     /// The stage has told all.
     End,
 }
@@ -246,10 +246,10 @@ impl SealedTransfers<'_> {
     fn step(&mut self) -> Step {
         match self.stages.front_mut() {
             Some(Stage::Scan(scan)) => scan.next().map_or(Step::End, Step::Found),
-            Some(Stage::Index(_, at_hand)) => match at_hand.pop_front().map(RecordNumber::new) {
+            Some(Stage::Index(_, buffered)) => match buffered.pop_front().map(RecordNumber::new) {
                 Some(number) if self.numbers.contains(&number) => self.read(number),
-                Some(_) => Step::Further,
-                None => self.point(),
+                Some(_) => Step::Continue,
+                None => self.refill_from_index(),
             },
             None => Step::End,
         }
@@ -258,40 +258,40 @@ impl SealedTransfers<'_> {
     /// Reads a record that the index points at.
     fn read(&self, number: RecordNumber) -> Step {
         match self.journal.records_at([number]).next() {
-            Some(Ok(found)) if self.passes(&found) => Step::Found(Ok(found)),
-            Some(Err(fault)) => Step::Found(Err(fault)),
-            Some(Ok(_)) | None => Step::Further,
+            Some(Ok(found)) if self.is_match(&found) => Step::Found(Ok(found)),
+            Some(Err(error)) => Step::Found(Err(error)),
+            Some(Ok(_)) | None => Step::Continue,
         }
     }
 
     /// Asks the index for more; where it breaks, everything that it has not told is looked at.
-    fn point(&mut self) -> Step {
-        let Some(Stage::Index(places, at_hand)) = self.stages.front_mut() else { return Step::Further };
-        let untold = places.untold();
-        match places.next() {
-            Some(Ok(more)) => at_hand.extend(more),
-            Some(Err(_made_again)) => {
-                let rest = self.all_of(untold);
+    fn refill_from_index(&mut self) -> Step {
+        let Some(Stage::Index(positions, buffered)) = self.stages.front_mut() else { return Step::Continue };
+        let unread_range = positions.remaining();
+        match positions.next() {
+            Some(Ok(more)) => buffered.extend(more),
+            Some(Err(_will_be_rebuilt)) => {
+                let rest = self.scan_stage(unread_range);
                 self.stages.pop_front();
                 self.stages.push_front(rest);
             }
             None => return Step::End,
         }
-        Step::Further
+        Step::Continue
     }
 }
 
 impl Iterator for SealedTransfers<'_> {
-    type Item = Result<FoundRecord, JournalFault>;
+    type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.left > 0 && !self.stages.is_empty() {
+        while self.remaining > 0 && !self.stages.is_empty() {
             match self.step() {
                 Step::Found(found) => {
-                    self.left -= u32::from(found.is_ok());
+                    self.remaining -= u32::from(found.is_ok());
                     return Some(found);
                 }
-                Step::Further => {}
+                Step::Continue => {}
                 Step::End => drop(self.stages.pop_front()),
             }
         }
@@ -303,24 +303,24 @@ impl Iterator for SealedTransfers<'_> {
 ///
 /// # Errors
 /// [`Fault::Stopped`].
-pub fn accounts_of(past: &impl Past, customer: u64) -> Answer<Vec<Account>> {
-    let mut places: Vec<u64> = Vec::new();
+pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>> {
+    let mut positions: Vec<u64> = Vec::new();
     let mut covered = 0;
     let found = past.lookup().map(|lookup| lookup.find(IndexKind::Customer, u128::from(customer), false));
     if let Some(Ok(found)) = found {
-        let told = found.covered();
+        let indexed_count = found.covered();
         if let Ok(runs) = found.collect::<Result<Vec<_>, _>>() {
-            (places, covered) = (runs.into_iter().flatten().collect(), told);
+            (positions, covered) = (runs.into_iter().flatten().collect(), indexed_count);
         }
     }
     past.look(move |book| {
         let covered = u32::try_from(covered).unwrap_or(u32::MAX);
-        let indexed = places.into_iter().map(|place| u32::try_from(place).unwrap_or(u32::MAX));
+        let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = slots(book);
         let account = |slot: u32| fen_book::accounts::shown(book.accounts().get(AccountSlot::new(slot)));
-        let is_theirs = |account: &Account| {
+        let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)
         };
-        indexed.filter(|slot| *slot < all).chain(covered..all).map(account).filter(is_theirs).collect()
+        indexed.filter(|slot| *slot < all).chain(covered..all).map(account).filter(belongs_to_customer).collect()
     })
 }

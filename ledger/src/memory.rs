@@ -1,44 +1,44 @@
 //! A ledger in memory: the same book, no disk, and a clock that only moves when it is told to.
 
 use crate::body::Body;
-use crate::fault::{Answer, Fault};
-use fen_book::{Behaviour, Book, Prefetch, Reply, STAMP_MAX, Stamp};
+use crate::error::{LedgerResult, LedgerError};
+use fen_book::{Behaviour, Book, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
 
 /// The book keeps all of its journal.
 pub(crate) struct Memory {
     pub(crate) book: Book,
-    clock: Stamp,
+    clock: Timestamp,
 }
 
 impl Memory {
-    pub(crate) fn new(start: Stamp) -> Self {
+    pub(crate) fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
         Self { book, clock: start }
     }
 
-    pub(crate) fn clock(&self) -> Stamp {
+    pub(crate) fn clock(&self) -> Timestamp {
         self.clock
     }
 
     /// Each stamp that the command takes moves the clock by one.
-    pub(crate) fn apply(&mut self, body: &Body) -> Answer<Reply> {
+    pub(crate) fn apply(&mut self, body: &Body) -> LedgerResult<Reply> {
         let command = body.command();
-        let stamp = self.later(u64::try_from(command.stamp_count()).unwrap_or(u64::MAX))?;
-        let reply = self.book.apply(&command, stamp, &Prefetch::nothing());
-        self.clock = stamp;
+        let timestamp = self.clock_after(u64::try_from(command.stamp_count()).unwrap_or(u64::MAX))?;
+        let reply = self.book.apply(&command, timestamp, &Prefetch::nothing());
+        self.clock = timestamp;
         Ok(reply)
     }
 
-    pub(crate) fn tick(&mut self, nanoseconds: u64) -> Answer<Stamp> {
-        self.clock = self.later(nanoseconds)?;
+    pub(crate) fn tick(&mut self, nanoseconds: u64) -> LedgerResult<Timestamp> {
+        self.clock = self.clock_after(nanoseconds)?;
         Ok(self.clock)
     }
 
-    fn later(&self, nanoseconds: u64) -> Answer<Stamp> {
+    fn clock_after(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         match self.clock.get().checked_add(nanoseconds) {
-            Some(later) if later <= STAMP_MAX.get() => Ok(Stamp::new(later)),
-            Some(_) | None => Err(Fault::ClockAtItsEnd),
+            Some(clock_after) if clock_after <= TIMESTAMP_MAX.get() => Ok(Timestamp::new(clock_after)),
+            Some(_) | None => Err(LedgerError::ClockAtItsEnd),
         }
     }
 }

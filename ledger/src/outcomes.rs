@@ -7,7 +7,7 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus, Outcome};
 /// What was refused of a command; the rest of it was done.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{} of {events} events refused, the first: event {}, {}", .refused.len(), .refused[0].0, .refused[0].1)]
-pub struct Refused {
+pub struct Rejected {
     /// How many events the command had.
     pub events: usize,
     /// The place of each refused event, and its status by name; never empty.
@@ -47,13 +47,13 @@ pub trait AllCreated: Sized {
     ///
     /// # Errors
     /// [`Refused`] names each event that was not.
-    fn all_created(self) -> Result<Self, Refused>;
+    fn all_created(self) -> Result<Self, Rejected>;
 }
 
 impl<S: Status> AllCreated for Vec<Outcome<S>> {
-    fn all_created(self) -> Result<Self, Refused> {
+    fn all_created(self) -> Result<Self, Rejected> {
         let names = self.iter().map(|outcome| outcome.status.told()).enumerate();
-        let refused: Vec<_> = names.filter(|(_, name)| !["created", "exists"].contains(name)).collect();
-        if refused.is_empty() { Ok(self) } else { Err(Refused { events: self.len(), refused }) }
+        let rejected: Vec<_> = names.filter(|(_, name)| !["created", "exists"].contains(name)).collect();
+        if rejected.is_empty() { Ok(self) } else { Err(Rejected { events: self.len(), refused: rejected }) }
     }
 }

@@ -8,8 +8,8 @@
 //! **Invariants.** A look sees all that was answered before it was asked for. A ledger without a journal has all its
 //! records in the book.
 
-use crate::fault::Answer;
-use crate::{Keep, Ledger, settled};
+use crate::error::LedgerResult;
+use crate::{Backend, Ledger, lock_and_expire};
 use fen_book::Book;
 use fen_lookup::Lookup;
 use fen_store::journal::Journal;
@@ -20,7 +20,7 @@ pub trait Past {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped), and whatever hinders the keeper from asking its book.
-    fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> Answer<T>;
+    fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T>;
 
     /// The sealed records; none where all are still in memory.
     fn journal(&self) -> Option<&Journal>;
@@ -32,24 +32,24 @@ pub trait Past {
 }
 
 impl Past for Ledger {
-    fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> Answer<T> {
-        match &self.keep {
-            Keep::Memory(memory) => Ok(look(&settled(memory)?.book)),
-            Keep::Durable(durable) => durable.read(move |shard| look(shard.book())),
+    fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
+        match &self.backend {
+            Backend::Memory(memory) => Ok(reader(&lock_and_expire(memory)?.book)),
+            Backend::Durable(durable) => durable.read(move |shard| reader(shard.book())),
         }
     }
 
     fn journal(&self) -> Option<&Journal> {
-        match &self.keep {
-            Keep::Memory(_) => None,
-            Keep::Durable(durable) => Some(durable.journal()),
+        match &self.backend {
+            Backend::Memory(_) => None,
+            Backend::Durable(durable) => Some(durable.journal()),
         }
     }
 
     fn lookup(&self) -> Option<&Lookup> {
-        match &self.keep {
-            Keep::Memory(_) => None,
-            Keep::Durable(durable) => durable.lookup(),
+        match &self.backend {
+            Backend::Memory(_) => None,
+            Backend::Durable(durable) => durable.lookup(),
         }
     }
 }

@@ -12,16 +12,16 @@
 //! 30 ms a million.
 
 use crate::digest::digest;
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
 use crate::totals::LedgerTotals;
 use fen_book::non_money::{AGREEMENT_CODE, Applied, CALLER_CODE, last_in};
 use fen_book::{
-    AccountSlot, Book, BusinessDate, CHUNK_RECORDS, Chunk, RecordNumber, Stamp, Transfer, TransferFlags,
+    AccountSlot, Book, BusinessDate, CHUNK_RECORDS, Chunk, RecordNumber, Timestamp, Transfer, TransferFlags,
     TransferId,
 };
 use fen_proof::TreeHash;
-use fen_proof::tree::{self, NEIGHBOURS_MAX, Subtrees, TreeHead, WholeTree};
+use fen_proof::tree::{self, NEIGHBOURS_MAX, Subtrees, TreeHead, PerfectTree};
 use fen_store::journal::Journal;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -52,7 +52,7 @@ pub struct HistoryHead {
     /// The business date, where the books have one.
     pub business_date: Option<BusinessDate>,
     /// The stamp of the last command.
-    pub clock: Stamp,
+    pub clock: Timestamp,
     /// The digest of all the books, where it was asked for.
     pub books: Option<[u8; 32]>,
     /// The trial balance, by ledger.
@@ -71,14 +71,14 @@ pub struct Excerpt {
 }
 
 /// What the book says of the moment; the tree comes after it.
-struct State {
+struct BookSummary {
     business_date: Option<BusinessDate>,
-    clock: Stamp,
+    clock: Timestamp,
     books: Option<[u8; 32]>,
     ledgers: BTreeMap<u32, LedgerTotals>,
 }
 
-impl State {
+impl BookSummary {
     fn of(book: &Book, sealed: &[[u8; 32]], content: Content) -> Self {
         Self {
             business_date: book.loans().business_date(),
@@ -88,7 +88,7 @@ impl State {
         }
     }
 
-    fn head(self, identity: u64, tree: &mut RecordTree<'_>) -> Answer<HistoryHead> {
+    fn head(self, identity: u64, tree: &mut RecordTree<'_>) -> LedgerResult<HistoryHead> {
         let size = tree.size();
         let root = tree.root(size)?.expect("a tree has a root at its own size");
         Ok(HistoryHead {
@@ -106,7 +106,7 @@ impl State {
 ///
 /// # Errors
 /// [`Fault::Stopped`].
-pub fn record_tree<P: Past>(past: &P) -> Answer<RecordTree<'_>> {
+pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
     let tail = past.look(TailRecords::of)?;
     Ok(RecordTree::new(past.journal(), tail))
 }
@@ -116,20 +116,20 @@ pub fn record_tree<P: Past>(past: &P) -> Answer<RecordTree<'_>> {
 ///
 /// # Errors
 /// [`Fault::Stopped`]; [`Fault::Damaged`], where a segment cannot be read.
-pub fn history_head(past: &impl Past, identity: u64, content: Content) -> Answer<HistoryHead> {
+pub fn history_head(past: &impl Past, identity: u64, content: Content) -> LedgerResult<HistoryHead> {
     loop {
-        let known = past.journal().map_or(0, Journal::chunks);
+        let sealed_chunks = past.journal().map_or(0, Journal::chunks);
         let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
-        let told = past.look(move |book| {
+        let snapshot = past.look(move |book| {
             let tail_start = book.tail().chunks().next().map_or(0, |chunk| chunk.number);
             // A chunk that was let go of since the hashes were read: they are read again.
-            (tail_start <= known).then(|| {
+            (tail_start <= sealed_chunks).then(|| {
                 let below = sealed.iter().filter(|(number, _)| *number < tail_start);
                 let below: Vec<[u8; 32]> = below.map(|(_, hash)| *hash.bytes()).collect();
-                (State::of(book, &below, content), TailRecords::of(book))
+                (BookSummary::of(book, &below, content), TailRecords::of(book))
             })
         })?;
-        if let Some((state, tail)) = told {
+        if let Some((state, tail)) = snapshot {
             return state.head(identity, &mut RecordTree::new(past.journal(), tail));
         }
     }
@@ -171,19 +171,19 @@ impl TailRecords {
 
     /// The number of the first one.
     fn first(&self) -> u64 {
-        first_of(self.full.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_number))
+        first_record_of(self.full.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_number))
     }
 
     fn record(&self, number: u64) -> Option<Transfer> {
         let chunk = u32::try_from(number >> CHUNK_LEVEL).ok()?;
-        let place = usize::try_from(number - first_of(chunk)).ok()?;
-        self.chunk(chunk)?.get(place).copied()
+        let offset = usize::try_from(number - first_record_of(chunk)).ok()?;
+        self.chunk(chunk)?.get(offset).copied()
     }
 
     /// All, oldest first.
     pub(crate) fn into_records(self) -> impl Iterator<Item = (RecordNumber, Transfer)> {
         let numbered = |(chunk, records): (u32, Vec<Transfer>)| {
-            let numbers = (first_of(chunk)..).map(RecordNumber::new);
+            let numbers = (first_record_of(chunk)..).map(RecordNumber::new);
             numbers.zip(records)
         };
         let full = self.full.into_iter().map(|chunk| (chunk.number, chunk.records.clone()));
@@ -194,7 +194,7 @@ impl TailRecords {
         let full = self.full.iter().map(|chunk| (chunk.number, &chunk.records));
         full.chain([(self.open_number, &self.open)]).find_map(|(number, records)| {
             let position = records.iter().position(|record| record.id == id)?;
-            Some((RecordNumber::new(first_of(number) + wide(position)), records[position]))
+            Some((RecordNumber::new(first_record_of(number) + wide(position)), records[position]))
         })
     }
 }
@@ -203,12 +203,12 @@ fn wide(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-fn first_of(chunk: u32) -> u64 {
+fn first_record_of(chunk: u32) -> u64 {
     u64::from(chunk) << CHUNK_LEVEL
 }
 
 /// The id of the order that a non-money record holds.
-fn order_in(records: &[Transfer]) -> Option<u128> {
+fn command_id_in(records: &[Transfer]) -> Option<u128> {
     match last_in(records)?.applied() {
         Ok(Applied::Agreements(command)) => command.order_id(),
         Ok(
@@ -233,7 +233,7 @@ pub struct RecordTree<'a> {
     tail: TailRecords,
     open_leaves: Vec<TreeHash>,
     /// Of whole chunks that were looked into.
-    trees: BTreeMap<u32, WholeTree>,
+    trees: BTreeMap<u32, PerfectTree>,
 }
 
 impl<'a> RecordTree<'a> {
@@ -244,19 +244,19 @@ impl<'a> RecordTree<'a> {
 
     /// How many records there are.
     pub fn size(&self) -> u64 {
-        first_of(self.tail.open_number) + wide(self.tail.open.len())
+        first_record_of(self.tail.open_number) + wide(self.tail.open.len())
     }
 
     /// The root of the first `size` records; `None` where there are fewer.
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn root(&mut self, size: u64) -> Answer<Option<TreeHash>> {
+    pub fn root(&mut self, size: u64) -> LedgerResult<Option<TreeHash>> {
         if size > self.size() {
             return Ok(None);
         }
         let root = tree::root(self, size)?;
-        self.keep()?;
+        self.persist_roots()?;
         Ok(Some(root))
     }
 
@@ -264,12 +264,12 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn find(&self, id: TransferId) -> Answer<Option<(RecordNumber, Transfer)>> {
+    pub fn find(&self, id: TransferId) -> LedgerResult<Option<(RecordNumber, Transfer)>> {
         let found = match (self.tail.find(id), self.journal) {
             (Some(tail), _) => Some(tail),
             (None, None) => None,
             (None, Some(journal)) => {
-                journal.find_transfer(id).map_err(damaged)?.map(|found| (found.number, found.record))
+                journal.find_transfer(id).map_err(corruption_error)?.map(|found| (found.number, found.record))
             }
         };
         Ok(found.filter(|(_, record)| record.is_transfer()))
@@ -280,10 +280,10 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn find_order(&self, id: u128) -> Answer<Option<Range<u64>>> {
+    pub fn find_order(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
         // The parts of a record come before its head, on the way back.
         let mut parts: Vec<Transfer> = Vec::new();
-        for (number, record) in (0..self.size()).rev().zip(self.back_from(self.size())) {
+        for (number, record) in (0..self.size()).rev().zip(self.records_before(self.size())) {
             let record = record?;
             if !record.flags.contains(TransferFlags::NON_MONEY) {
                 parts.clear();
@@ -293,10 +293,10 @@ impl<'a> RecordTree<'a> {
             if record.code.is_zero() {
                 continue;
             }
-            let mut order = std::mem::take(&mut parts);
-            order.reverse();
-            if record.code.get() == AGREEMENT_CODE && order_in(&order) == Some(id) {
-                return Ok(Some(number..number + wide(order.len())));
+            let mut command_records = std::mem::take(&mut parts);
+            command_records.reverse();
+            if record.code.get() == AGREEMENT_CODE && command_id_in(&command_records) == Some(id) {
+                return Ok(Some(number..number + wide(command_records.len())));
             }
         }
         Ok(None)
@@ -306,12 +306,12 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn inclusion(&mut self, number: RecordNumber, size: u64) -> Answer<Option<Vec<TreeHash>>> {
+    pub fn inclusion(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
         }
         let path = tree::inclusion(self, number.get(), size)?;
-        self.keep()?;
+        self.persist_roots()?;
         Ok(Some(path))
     }
 
@@ -320,14 +320,14 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn excerpt(&mut self, number: RecordNumber, size: u64) -> Answer<Option<Excerpt>> {
+    pub fn excerpt(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Excerpt>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
         }
-        let Some(records) = self.back_to_caller(number)? else { return Ok(None) };
+        let Some(records) = self.records_since_caller(number)? else { return Ok(None) };
         let first = number.get() + 1 - wide(records.len());
         let path = tree::neighbours(self, &(first..number.get() + 1), size)?;
-        self.keep()?;
+        self.persist_roots()?;
         Ok(Some(Excerpt { first: RecordNumber::new(first), records, path }))
     }
 
@@ -335,32 +335,32 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn excerpt_of(&mut self, numbers: Range<u64>, size: u64) -> Answer<Option<Excerpt>> {
+    pub fn excerpt_of(&mut self, numbers: Range<u64>, size: u64) -> LedgerResult<Option<Excerpt>> {
         if numbers.is_empty() || numbers.end > size || size > self.size() {
             return Ok(None);
         }
         let count = usize::try_from(numbers.end - numbers.start).unwrap_or(usize::MAX);
-        let mut records = self.back_from(numbers.end).take(count).collect::<Answer<Vec<Transfer>>>()?;
+        let mut records = self.records_before(numbers.end).take(count).collect::<LedgerResult<Vec<Transfer>>>()?;
         records.reverse();
         let path = tree::neighbours(self, &numbers, size)?;
-        self.keep()?;
+        self.persist_roots()?;
         Ok(Some(Excerpt { first: RecordNumber::new(numbers.start), records, path }))
     }
 
     /// The records before a number, from the last one back.
-    fn back_from(&self, end: u64) -> impl Iterator<Item = Answer<Transfer>> + '_ {
+    fn records_before(&self, end: u64) -> impl Iterator<Item = LedgerResult<Transfer>> + '_ {
         let tail_start = self.tail.first().min(end);
         let in_tail = (tail_start..end).rev().filter_map(|number| self.tail.record(number)).map(Ok);
         let sealed = self.journal.into_iter().flat_map(move |journal| {
             journal.records(RecordNumber::ZERO).below(RecordNumber::new(tail_start)).rev()
         });
-        in_tail.chain(sealed.map(|found| found.map(|found| found.record).map_err(damaged)))
+        in_tail.chain(sealed.map(|found| found.map(|found| found.record).map_err(corruption_error)))
     }
 
     /// The records from the nearest one that names a caller up to this one.
-    fn back_to_caller(&self, last: RecordNumber) -> Answer<Option<Vec<Transfer>>> {
+    fn records_since_caller(&self, last: RecordNumber) -> LedgerResult<Option<Vec<Transfer>>> {
         let mut records = Vec::new();
-        for record in self.back_from(last.get() + 1).take(NEIGHBOURS_MAX) {
+        for record in self.records_before(last.get() + 1).take(NEIGHBOURS_MAX) {
             let record = record?;
             records.push(record);
             if record.flags.contains(TransferFlags::NON_MONEY) && record.code.get() == CALLER_CODE {
@@ -375,37 +375,37 @@ impl<'a> RecordTree<'a> {
     ///
     /// # Errors
     /// [`Fault::Damaged`], where a segment cannot be read.
-    pub fn consistency(&mut self, older: u64, newer: u64) -> Answer<Option<Vec<TreeHash>>> {
+    pub fn consistency(&mut self, older: u64, newer: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if older > newer || newer > self.size() {
             return Ok(None);
         }
         let path = tree::consistency(self, older, newer)?;
-        self.keep()?;
+        self.persist_roots()?;
         Ok(Some(path))
     }
 
-    fn keep(&self) -> Answer<()> {
-        match self.journal.map(Journal::keep_record_roots) {
+    fn persist_roots(&self) -> LedgerResult<()> {
+        match self.journal.map(Journal::persist_record_roots) {
             // They can be worked out again; an answer need not wait for room.
-            Some(Err(fault)) if !fault.is_full() => Err(damaged(fault)),
+            Some(Err(error)) if !error.is_full() => Err(corruption_error(error)),
             Some(Ok(()) | Err(_)) | None => Ok(()),
         }
     }
 
-    fn chunk_root(&mut self, number: u32) -> Answer<TreeHash> {
+    fn chunk_root(&mut self, number: u32) -> LedgerResult<TreeHash> {
         match self.journal {
             Some(journal) if self.tail.chunk(number).is_none() => {
-                journal.record_root(number).map_err(damaged)
+                journal.record_root(number).map_err(corruption_error)
             }
             Some(_) | None => Ok(self.tree_of(number)?.root()),
         }
     }
 
-    fn tree_of(&mut self, number: u32) -> Answer<&WholeTree> {
+    fn tree_of(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
         if !self.trees.contains_key(&number) {
             let tree = match (self.tail.chunk(number), self.journal) {
-                (Some(records), _) => WholeTree::new(leaves(records)),
-                (None, Some(journal)) => journal.record_tree(number).map_err(damaged)?,
+                (Some(records), _) => PerfectTree::new(leaves(records)),
+                (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
                 (None, None) => unreachable!("a ledger in memory keeps all of its chunks"),
             };
             if self.trees.len() == TREES_MAX {
@@ -418,28 +418,28 @@ impl<'a> RecordTree<'a> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is handed over by map_err")]
-fn damaged(fault: fen_store::journal::JournalFault) -> Fault {
-    Fault::Damaged(words(&fault))
+fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
+    LedgerError::Damaged(error_message(&error))
 }
 
 impl Subtrees for RecordTree<'_> {
-    type Fault = Fault;
+    type Fault = LedgerError;
 
-    fn whole(&mut self, level: u32, index: u64) -> Answer<TreeHash> {
+    fn whole(&mut self, level: u32, index: u64) -> LedgerResult<TreeHash> {
         if level > CHUNK_LEVEL {
             let left = self.whole(level - 1, 2 * index)?;
             return Ok(TreeHash::node(&left, &self.whole(level - 1, 2 * index + 1)?));
         }
         let chunk_of = |index: u64| u32::try_from(index).expect("a journal has fewer than 2^32 chunks");
-        let within = CHUNK_LEVEL - level;
-        let (chunk, place) = (chunk_of(index >> within), index & ((1 << within) - 1));
+        let levels_below_chunk = CHUNK_LEVEL - level;
+        let (chunk, offset) = (chunk_of(index >> levels_below_chunk), index & ((1 << levels_below_chunk) - 1));
         if chunk == self.tail.open_number {
-            let first = usize::try_from(place << level).unwrap_or(usize::MAX);
-            return Ok(WholeTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());
+            let first = usize::try_from(offset << level).unwrap_or(usize::MAX);
+            return Ok(PerfectTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());
         }
         if level == CHUNK_LEVEL {
             return self.chunk_root(chunk);
         }
-        Ok(self.tree_of(chunk)?.whole(level, place).expect("a whole tree has all of its subtrees"))
+        Ok(self.tree_of(chunk)?.whole(level, offset).expect("a whole tree has all of its subtrees"))
     }
 }

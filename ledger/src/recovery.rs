@@ -7,16 +7,16 @@
 //!
 //! This costs nothing while all is well: nothing is caught but the end of a thread's work, and no copy of the book is kept.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::format::{Format, check_or_create};
-use crate::passed_over::{PassedOver, PassedOverList, failed};
+use crate::skipped::{SkippedCommand, SkippedList, failure_error};
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
-use crate::stop::told;
+use crate::stop::panic_message;
 use fen_book::{Chunk, Command, Reply};
-use fen_store::checkpoint::{CheckpointFault, PageStore};
+use fen_store::checkpoint::{CheckpointError, PageStore};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
-use fen_store::wal::{Entry, FoundFrame, LogIndex, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{Entry, RecoveredFrame, LogIndex, SegmentNumber, Wal, WalOptions};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -43,7 +43,7 @@ pub struct Recovery {
 
 /// An entry of the log that is no command: release 0.1.0 took such commands in. Nothing of it was done, on any replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnreadableEntry {
+pub struct MalformedEntry {
     /// Its place in the log, counted from 1.
     pub index: u64,
     /// What kind of command it was to be; see [`fen_book::command::kind`].
@@ -60,7 +60,7 @@ pub(crate) struct Recovered {
     pub(crate) recovery: Recovery,
     /// How many bytes of commands were replayed, day-ends counted by their work.
     pub(crate) replayed_bytes: u64,
-    pub(crate) unreadable: Vec<UnreadableEntry>,
+    pub(crate) malformed: Vec<MalformedEntry>,
     /// What recovers the book again, should a command fail.
     pub(crate) recoverer: Recoverer,
 }
@@ -70,61 +70,61 @@ pub(crate) struct Recoverer {
     disk: Arc<dyn Disk>,
     journal: Arc<Journal>,
     pub(crate) identity: u64,
-    pub(crate) passed_over: PassedOverList,
+    pub(crate) skipped: SkippedList,
 }
 
 /// The books behind an entry that had failed.
 pub(crate) struct Rebuilt {
     pub(crate) shard: Shard,
     /// What became of the entry after all.
-    pub(crate) reply: Answer<Reply>,
+    pub(crate) reply: LedgerResult<Reply>,
     pub(crate) replayed_bytes: u64,
     /// Chunks that are full and not sealed.
     pub(crate) unsealed: Vec<Arc<Chunk>>,
 }
 
-fn open_fault(fault: &dyn std::fmt::Display) -> Fault {
-    Fault::Open(words(fault))
+fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
+    LedgerError::Open(error_message(error))
 }
 
 /// Reads a directory back. What fails an assertion is passed over; see the module.
-pub(crate) fn recover(disk: &Arc<dyn Disk>) -> Answer<Recovered> {
+pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
     let Format { identity } = check_or_create(disk)?;
     let journal =
-        Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|fault| open_fault(&fault))?;
+        Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
     let recoverer = Recoverer {
         disk: Arc::clone(disk),
         journal: Arc::new(journal),
         identity,
-        passed_over: PassedOverList::open(disk)?,
+        skipped: SkippedList::open(disk)?,
     };
     let mut suspect = None;
     loop {
-        let Restored { store, shard, newest_was_damaged } = restore(disk, &recoverer.journal)?;
-        let mut replay = LogReplay::of(shard, &recoverer.passed_over, suspect);
+        let Restored { store, shard, newest_was_corrupt } = restore(disk, &recoverer.journal)?;
+        let mut replay = LogReplay::of(shard, &recoverer.skipped, suspect);
         let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
         let opened = catch_unwind(AssertUnwindSafe(|| {
-            let mut visit = |_, found: FoundFrame<'_>| -> Result<(), String> {
-                replay.take(&found)?;
-                seal_now(&mut replay.shard).map_err(|fault| fault.to_string())
+            let mut visit = |_, found: RecoveredFrame<'_>| -> Result<(), String> {
+                replay.replay_frame(&found)?;
+                seal_now(&mut replay.shard).map_err(|error| error.to_string())
             };
             Wal::open(Arc::clone(disk), Path::new(LOG), &recoverer.options(), from, &mut visit)
         }));
         let (wal, found) = match opened {
-            Ok(opened) => opened.map_err(|fault| open_fault(&fault))?,
+            Ok(opened) => opened.map_err(|error| open_error(&error))?,
             Err(panic) => {
-                suspect = recoverer.take_failure(replay, &*panic)?;
+                suspect = recoverer.handle_failure(replay, &*panic)?;
                 continue;
             }
         };
-        let LogReplay { shard, checkpoint_index, replayed_entries, replayed_bytes, unreadable, .. } = replay;
+        let LogReplay { shard, checkpoint_index, replayed_entries, replayed_bytes, malformed, .. } = replay;
         let recovery = Recovery {
             checkpoint_index,
             replayed_entries,
             cut_a_torn_write: found.torn.is_some(),
-            newest_checkpoint_was_damaged: newest_was_damaged,
+            newest_checkpoint_was_damaged: newest_was_corrupt,
         };
-        return Ok(Recovered { shard, store, wal, recovery, replayed_bytes, unreadable, recoverer });
+        return Ok(Recovered { shard, store, wal, recovery, replayed_bytes, malformed, recoverer });
     }
 }
 
@@ -135,50 +135,50 @@ impl Recoverer {
 
     /// The books behind an entry that has just failed, from the checkpoint in force and the log. The log may be written meanwhile, but no
     /// checkpoint.
-    pub(crate) fn rebuild(&self, entry: LogIndex) -> Answer<Rebuilt> {
+    pub(crate) fn rebuild(&self, entry: LogIndex) -> LedgerResult<Rebuilt> {
         let mut suspect = Some(entry.get());
         loop {
-            let Restored { store, shard, newest_was_damaged } = restore(&self.disk, &self.journal)?;
-            if newest_was_damaged {
-                return Err(Fault::Stopped(Arc::from(
+            let Restored { store, shard, newest_was_corrupt } = restore(&self.disk, &self.journal)?;
+            if newest_was_corrupt {
+                return Err(LedgerError::Stopped(Arc::from(
                     "the newest checkpoint is damaged: open the ledger again",
                 )));
             }
-            let mut replay = LogReplay::of(shard, &self.passed_over, suspect);
+            let mut replay = LogReplay::of(shard, &self.skipped, suspect);
             let mut unsealed = Vec::new();
             let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
             let read = catch_unwind(AssertUnwindSafe(|| {
-                let mut visit = |found: FoundFrame<'_>| -> Result<bool, String> {
-                    replay.take(&found)?;
-                    unsealed.extend(let_go_of_sealed(&mut replay.shard));
+                let mut visit = |found: RecoveredFrame<'_>| -> Result<bool, String> {
+                    replay.replay_frame(&found)?;
+                    unsealed.extend(evict_sealed_chunks(&mut replay.shard));
                     Ok(replay.shard.applied() < entry)
                 };
                 Wal::read_from(&self.disk, Path::new(LOG), &self.options(), from, &mut visit)
             }));
             match read {
                 Ok(read) => {
-                    read.map_err(|fault| Fault::Stopped(words(&fault)))?;
+                    read.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
                     let LogReplay { shard, reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
                     let reply =
-                        reply.ok_or_else(|| Fault::Stopped(Arc::from("the log ends before its end")))?;
+                        reply.ok_or_else(|| LedgerError::Stopped(Arc::from("the log ends before its end")))?;
                     return Ok(Rebuilt { shard, reply, replayed_bytes, unsealed });
                 }
-                Err(panic) => suspect = self.take_failure(replay, &*panic)?,
+                Err(panic) => suspect = self.handle_failure(replay, &*panic)?,
             }
         }
     }
 
     /// After a replay has failed: the entry that it failed at is the next suspect, or is listed if it was.
-    fn take_failure(&self, replay: LogReplay<'_>, panic: &(dyn Any + Send)) -> Answer<Option<u64>> {
-        let reason = told(panic);
+    fn handle_failure(&self, replay: LogReplay<'_>, panic: &(dyn Any + Send)) -> LedgerResult<Option<u64>> {
+        let reason = panic_message(panic);
         if !replay.is_applying {
-            return Err(Fault::Open(Arc::from(format!("a rule of the books was broken: {reason}"))));
+            return Err(LedgerError::Open(Arc::from(format!("a rule of the books was broken: {reason}"))));
         }
         let book = replay.shard.book();
-        let Some(failed) = replay.named else { return Ok(Some(replay.shard.applied().get() + 1)) };
+        let Some(failed) = replay.suspect_entry else { return Ok(Some(replay.shard.applied().get() + 1)) };
         let item = book.day_end_item().map(|item| (item, book.id_of(item)));
-        self.passed_over.add(failed.because(reason, item))?;
+        self.skipped.add(failed.with_failure(reason, item))?;
         Ok(None)
     }
 }
@@ -186,41 +186,41 @@ impl Recoverer {
 /// The log on its way over a checkpoint.
 struct LogReplay<'a> {
     shard: Shard,
-    passed_over: &'a PassedOverList,
+    skipped: &'a SkippedList,
     /// The entry at which the replay before this one failed.
     suspect: Option<u64>,
     /// The suspect, while it is applied.
-    named: Option<PassedOver>,
+    suspect_entry: Option<SkippedCommand>,
     is_applying: bool,
     checkpoint_index: u64,
     replayed_entries: u64,
     replayed_bytes: u64,
-    unreadable: Vec<UnreadableEntry>,
+    malformed: Vec<MalformedEntry>,
     /// To the last entry.
-    reply: Option<Answer<Reply>>,
+    reply: Option<LedgerResult<Reply>>,
 }
 
 impl<'a> LogReplay<'a> {
-    fn of(shard: Shard, passed_over: &'a PassedOverList, suspect: Option<u64>) -> Self {
+    fn of(shard: Shard, skipped: &'a SkippedList, suspect: Option<u64>) -> Self {
         let checkpoint_index = shard.applied().get();
-        let (named, is_applying, replayed_entries, replayed_bytes, unreadable, reply) = Default::default();
+        let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) = Default::default();
         Self {
             shard,
-            passed_over,
+            skipped,
             suspect,
-            named,
+            suspect_entry,
             is_applying,
             checkpoint_index,
             replayed_entries,
             replayed_bytes,
-            unreadable,
+            malformed,
             reply,
         }
     }
 
     /// Applies what the checkpoint does not have.
-    fn take(&mut self, found: &FoundFrame<'_>) -> Result<(), String> {
-        let FoundFrame::Entry(entry) = found else { return Ok(()) };
+    fn replay_frame(&mut self, found: &RecoveredFrame<'_>) -> Result<(), String> {
+        let RecoveredFrame::Entry(entry) = found else { return Ok(()) };
         if entry.index <= self.shard.applied() {
             return Ok(());
         }
@@ -231,11 +231,11 @@ impl<'a> LogReplay<'a> {
         let command = Command::of_log(entry.kind, entry.body)?;
         if let Command::Unreadable { kind, body } = command {
             let reason = Command::decode(kind, body).err().unwrap_or_default();
-            self.unreadable.push(UnreadableEntry { index, kind, reason });
+            self.malformed.push(MalformedEntry { index, kind, reason });
         }
-        self.named = (self.suspect == Some(index)).then(|| PassedOver::of(index, &command));
+        self.suspect_entry = (self.suspect == Some(index)).then(|| SkippedCommand::new(index, &command));
         self.is_applying = true;
-        let reply = self.apply(entry, &command).map_err(|fault| fault.to_string())?;
+        let reply = self.apply(entry, &command).map_err(|error| error.to_string())?;
         self.is_applying = false;
         self.reply = Some(reply);
         self.replayed_entries += 1;
@@ -244,17 +244,17 @@ impl<'a> LogReplay<'a> {
     }
 
     /// Applies an entry, but for what is listed of it. Its time passes all the same.
-    fn apply(&mut self, entry: &Entry<'_>, command: &Command<'_>) -> Answer<Answer<Reply>> {
-        let listed = self.passed_over.of(entry.index.get());
-        if let Some(whole) = listed.iter().find(|listed| listed.set_aside.is_none()) {
-            let nothing = Command::Unreadable { kind: entry.kind, body: entry.body };
-            self.shard.apply(entry.index, &nothing, entry.stamp)?;
-            return Ok(Err(failed(whole)));
+    fn apply(&mut self, entry: &Entry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
+        let listed = self.skipped.for_entry(entry.index.get());
+        if let Some(skipped_entry) = listed.iter().find(|listed| listed.set_aside.is_none()) {
+            let no_op = Command::Unreadable { kind: entry.kind, body: entry.body };
+            self.shard.apply(entry.index, &no_op, entry.timestamp)?;
+            return Ok(Err(failure_error(skipped_entry)));
         }
         for (item, _) in listed.iter().filter_map(|listed| listed.set_aside) {
             self.shard.set_aside_in_day_end(item);
         }
-        self.shard.apply(entry.index, command, entry.stamp).map(Ok)
+        self.shard.apply(entry.index, command, entry.timestamp).map(Ok)
     }
 }
 
@@ -262,59 +262,59 @@ impl<'a> LogReplay<'a> {
 struct Restored {
     store: PageStore,
     shard: Shard,
-    newest_was_damaged: bool,
+    newest_was_corrupt: bool,
 }
 
 /// The shard of the newest checkpoint; where that is damaged, of the one before, for which the log is kept too.
-fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> Answer<Restored> {
-    let place = Path::new(CHECKPOINT);
-    let newest = PageStore::open(Arc::clone(disk), place);
+fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restored> {
+    let path = Path::new(CHECKPOINT);
+    let newest = PageStore::open(Arc::clone(disk), path);
     let restored = match &newest {
         Ok(store) => Shard::restore(store, Arc::clone(journal)),
-        Err(fault) => Err(open_fault(fault)),
+        Err(error) => Err(open_error(error)),
     };
-    let (fault, is_damage) = match (restored, newest) {
-        (Ok(shard), Ok(store)) => return Ok(Restored { store, shard, newest_was_damaged: false }),
-        (Err(fault), newest) => (fault, is_damage(newest)),
+    let (error, is_corruption) = match (restored, newest) {
+        (Ok(shard), Ok(store)) => return Ok(Restored { store, shard, newest_was_corrupt: false }),
+        (Err(error), newest) => (error, is_corruption(newest)),
         (Ok(_), Err(_)) => unreachable!("a checkpoint that did not open is not restored"),
     };
-    let generations = PageStore::generations(disk.as_ref(), place).unwrap_or_default();
-    let before = generations.iter().rev().nth(1).filter(|_| is_damage);
-    let older = before.and_then(|number| PageStore::open_generation(Arc::clone(disk), place, *number).ok());
+    let generations = PageStore::generations(disk.as_ref(), path).unwrap_or_default();
+    let previous = generations.iter().rev().nth(1).filter(|_| is_corruption);
+    let older = previous.and_then(|number| PageStore::open_generation(Arc::clone(disk), path, *number).ok());
     // If the older one is no better, what is wrong with the newest is what people must know.
     let restored = older.and_then(|store| {
         let shard = Shard::restore(&store, Arc::clone(journal)).ok()?;
-        Some(Restored { store, shard, newest_was_damaged: true })
+        Some(Restored { store, shard, newest_was_corrupt: true })
     });
     if restored.is_some() {
-        tracing::warn!("{fault}; going on from the checkpoint before it, and a longer replay");
+        tracing::warn!("{error}; going on from the checkpoint before it, and a longer replay");
     }
-    restored.ok_or(fault)
+    restored.ok_or(error)
 }
 
 /// Whether a checkpoint that could not be restored has rotted, and is not merely another release's.
-fn is_damage(opened: Result<PageStore, CheckpointFault>) -> bool {
-    let fault = match opened {
+fn is_corruption(open_result: Result<PageStore, CheckpointError>) -> bool {
+    let error = match open_result {
         Ok(store) => store.load(&mut |_, _| Ok(())).err(),
-        Err(fault) => Some(fault),
+        Err(error) => Some(error),
     };
-    matches!(fault, Some(CheckpointFault::Damaged { .. } | CheckpointFault::DamagedPage { .. }))
+    matches!(error, Some(CheckpointError::Corrupt { .. } | CheckpointError::CorruptPage { .. }))
 }
 
 /// What the checkpoint in force says of the log; where there is none, all of the log is replayed.
 pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
-    let none = CheckpointHeader { replay_from: SegmentNumber::FIRST.get(), ..CheckpointHeader::default() };
-    CheckpointHeader::read_from_bytes(store.header()).unwrap_or(none)
+    let default_header = CheckpointHeader { replay_from: SegmentNumber::FIRST.get(), ..CheckpointHeader::default() };
+    CheckpointHeader::read_from_bytes(store.header()).unwrap_or(default_header)
 }
 
 /// Replay seals as it goes: chunks that were sealed before the crash are only let go of.
-fn seal_now(shard: &mut Shard) -> Answer<()> {
+fn seal_now(shard: &mut Shard) -> LedgerResult<()> {
     for chunk in shard.take_full_chunks() {
         if shard.journal().chunks() <= chunk.number {
             shard
                 .journal()
                 .seal(&chunk, &touched_ids(&chunk))
-                .map_err(|fault| Fault::Stopped(words(&fault)))?;
+                .map_err(|error| LedgerError::Stopped(error_message(&error)))?;
         }
         let number = chunk.number;
         drop(chunk);
@@ -324,7 +324,7 @@ fn seal_now(shard: &mut Shard) -> Answer<()> {
 }
 
 /// The same beside a seal thread that has nothing under way: gives out what it is to seal.
-fn let_go_of_sealed(shard: &mut Shard) -> Vec<Arc<Chunk>> {
+fn evict_sealed_chunks(shard: &mut Shard) -> Vec<Arc<Chunk>> {
     let mut unsealed = Vec::new();
     for chunk in shard.take_full_chunks() {
         let number = chunk.number;

@@ -4,13 +4,13 @@
 
 use crate::Ledger;
 use crate::as_of::look_as_of;
-use crate::fault::Answer;
+use crate::error::LedgerResult;
 use crate::past::Past;
 use crate::totals::Total;
 use fen_book::clearing::is_clearing;
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
-use fen_book::{Account, AccountSlot, Book, BusinessDate, Stamp};
+use fen_book::{Account, AccountSlot, Book, BusinessDate, Timestamp};
 use std::collections::BTreeMap;
 
 pub use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
@@ -50,8 +50,8 @@ impl TrialBalanceLine {
         if is_clearing(account.id) {
             return;
         }
-        let more_debits = account.debits_posted.saturating_sub(account.credits_posted);
-        self.debit_balances.add(more_debits);
+        let debit_balance = account.debits_posted.saturating_sub(account.credits_posted);
+        self.debit_balances.add(debit_balance);
         self.credit_balances.add(account.credits_posted.saturating_sub(account.debits_posted));
     }
 }
@@ -62,7 +62,7 @@ pub struct DayEndStatus {
     /// The bank's day; none before the first loan event or day-end.
     pub business_date: Option<BusinessDate>,
     /// The last day closed, and the stamp of its last chunk.
-    pub last_closed: Option<(BusinessDate, Stamp)>,
+    pub last_closed: Option<(BusinessDate, Timestamp)>,
 }
 
 impl Ledger {
@@ -70,7 +70,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn trial_balance(&self) -> Answer<Vec<TrialBalanceLine>> {
+    pub fn trial_balance(&self) -> LedgerResult<Vec<TrialBalanceLine>> {
         self.look(|book| accounts(book).collect::<TrialBalance>().into_lines())
     }
 
@@ -79,7 +79,7 @@ impl Ledger {
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped); [`Fault::Damaged`](crate::Fault::Damaged), where a segment from then
     /// on cannot be read.
-    pub fn trial_balance_as_of(&self, date: BusinessDate) -> Answer<Vec<TrialBalanceLine>> {
+    pub fn trial_balance_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
         trial_balance_as_of(self, date)
     }
 
@@ -87,7 +87,7 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn portfolio(&self) -> Answer<Portfolio> {
+    pub fn portfolio(&self) -> LedgerResult<Portfolio> {
         self.look(Book::portfolio)
     }
 
@@ -95,18 +95,18 @@ impl Ledger {
     ///
     /// # Errors
     /// [`Fault::Stopped`](crate::Fault::Stopped).
-    pub fn day_end_status(&self) -> Answer<DayEndStatus> {
+    pub fn day_end_status(&self) -> LedgerResult<DayEndStatus> {
         self.look(day_end_status)
     }
 }
 
 /// The business date, and the last day closed.
 pub fn day_end_status(book: &Book) -> DayEndStatus {
-    let begun = book.loans().days().lines();
-    let last = begun.last().filter(|_| begun.len() > 1);
+    let started_days = book.loans().days().lines();
+    let last = started_days.last().filter(|_| started_days.len() > 1);
     DayEndStatus {
         business_date: book.loans().business_date(),
-        last_closed: last.map(|(day, stamp)| (BusinessDate::new(day.number() - 1), *stamp)),
+        last_closed: last.map(|(day, timestamp)| (BusinessDate::new(day.number() - 1), *timestamp)),
     }
 }
 
@@ -114,8 +114,8 @@ pub fn day_end_status(book: &Book) -> DayEndStatus {
 ///
 /// # Errors
 /// As there.
-pub fn trial_balance_as_of(past: &impl Past, date: BusinessDate) -> Answer<Vec<TrialBalanceLine>> {
-    look_as_of(past, date, |then| then.accounts().collect::<TrialBalance>().into_lines())
+pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
+    look_as_of(history, date, |snapshot| snapshot.accounts().collect::<TrialBalance>().into_lines())
 }
 
 /// Every account as it is now, in the order of their opening.
@@ -157,15 +157,15 @@ impl FromIterator<Account> for TrialBalance {
     fn from_iter<I: IntoIterator<Item = Account>>(accounts: I) -> Self {
         let mut balance = Self::default();
         // Accounts of one kind come in long rows: of millions, few need to look for their line.
-        let mut row: Option<TrialBalanceLine> = None;
+        let mut run: Option<TrialBalanceLine> = None;
         for account in accounts {
             let kind = (account.ledger.get(), account.code.get());
-            if let Some(ended) = row.take_if(|line| (line.ledger, line.code) != kind) {
-                balance.include(&ended);
+            if let Some(finished_run) = run.take_if(|line| (line.ledger, line.code) != kind) {
+                balance.include(&finished_run);
             }
-            row.get_or_insert_default().add(&account);
+            run.get_or_insert_default().add(&account);
         }
-        if let Some(last) = row {
+        if let Some(last) = run {
             balance.include(&last);
         }
         balance

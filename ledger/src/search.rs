@@ -10,13 +10,13 @@
 //! Limits: [`FOUND_MAX`] found at once. Tested in `ledger/tests/history`.
 
 use crate::cursor::Direction;
-use crate::fault::{Answer, each_once, words};
+use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementAsked, stamps, statement};
-use fen_book::clearing::as_asked;
+use crate::statement::{LINES_MAX, Period, StatementQuery, timestamps, statement};
+use fen_book::clearing::as_submitted;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter, Stamp,
+    Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter, Timestamp,
     TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use std::ops::{Range, RangeInclusive};
@@ -49,8 +49,8 @@ impl<T: PartialOrd + Copy> Bounds<T> {
 
     /// The same bounds of another kind of value, which must rise as this one does.
     #[must_use]
-    pub fn map<U>(&self, of: impl Fn(T) -> U) -> Bounds<U> {
-        Bounds(self.0.as_ref().map(|bounds| of(*bounds.start())..=of(*bounds.end())))
+    pub fn map<U>(&self, convert: impl Fn(T) -> U) -> Bounds<U> {
+        Bounds(self.0.as_ref().map(|bounds| convert(*bounds.start())..=convert(*bounds.end())))
     }
 
     /// Both ends; nothing where there is no test.
@@ -58,25 +58,25 @@ impl<T: PartialOrd + Copy> Bounds<T> {
         self.0.as_ref().map(|bounds| (*bounds.start(), *bounds.end()))
     }
 
-    fn hold(&self, value: &T) -> bool {
+    fn contains(&self, value: &T) -> bool {
         self.0.as_ref().is_none_or(|bounds| bounds.contains(value))
     }
 
     /// The one value that the bounds leave, if they leave one.
-    fn one(&self) -> Option<T> {
-        let one = self.0.as_ref().filter(|bounds| bounds.start() == bounds.end());
-        one.map(|bounds| *bounds.start())
+    fn single(&self) -> Option<T> {
+        let single = self.0.as_ref().filter(|bounds| bounds.start() == bounds.end());
+        single.map(|bounds| *bounds.start())
     }
 }
 
-impl Bounds<Stamp> {
+impl Bounds<Timestamp> {
     /// What is left of them behind a stamp, in the direction of a search.
     #[must_use]
-    pub fn behind(&self, stamp: Stamp, direction: Direction) -> Self {
-        let (min, max) = self.ends().unwrap_or((Stamp::ZERO, Stamp::MAX));
+    pub fn behind(&self, timestamp: Timestamp, direction: Direction) -> Self {
+        let (min, max) = self.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
         match direction {
-            Direction::OldestFirst => (min.max(Stamp::new(stamp.get().saturating_add(1)))..=max).into(),
-            Direction::NewestFirst => (min..=max.min(Stamp::new(stamp.get().saturating_sub(1)))).into(),
+            Direction::OldestFirst => (min.max(Timestamp::new(timestamp.get().saturating_add(1)))..=max).into(),
+            Direction::NewestFirst => (min..=max.min(Timestamp::new(timestamp.get().saturating_sub(1)))).into(),
         }
     }
 }
@@ -113,7 +113,7 @@ pub struct TransferSearch {
     /// Flags that it must not have.
     pub flags_without: TransferFlags,
     /// When it was booked.
-    pub timestamp: Bounds<Stamp>,
+    pub timestamp: Bounds<Timestamp>,
     /// Which come first.
     pub direction: Direction,
     /// At most so many, and at most [`FOUND_MAX`].
@@ -127,24 +127,24 @@ impl TransferSearch {
         if transfer.flags.contains(TransferFlags::FROM_ELSEWHERE) && !names_account {
             return false;
         }
-        let transfer = &as_asked(transfer);
+        let transfer = &as_submitted(transfer);
         let sides = [transfer.debit_account_id, transfer.credit_account_id];
         transfer.is_transfer()
-            && self.id.hold(&transfer.id)
+            && self.id.contains(&transfer.id)
             && self.debit_account_id.is_none_or(|id| id == sides[0])
             && self.credit_account_id.is_none_or(|id| id == sides[1])
             && self.account_id.is_none_or(|id| sides.contains(&id))
-            && self.amount.hold(&transfer.amount)
-            && self.pending_id.hold(&transfer.pending_id)
-            && self.user_data_128.hold(&transfer.user_data_128)
-            && self.user_data_64.hold(&transfer.user_data_64)
-            && self.user_data_32.hold(&transfer.user_data_32)
-            && self.timeout.hold(&transfer.timeout)
-            && self.ledger.hold(&transfer.ledger)
-            && self.code.hold(&transfer.code)
+            && self.amount.contains(&transfer.amount)
+            && self.pending_id.contains(&transfer.pending_id)
+            && self.user_data_128.contains(&transfer.user_data_128)
+            && self.user_data_64.contains(&transfer.user_data_64)
+            && self.user_data_32.contains(&transfer.user_data_32)
+            && self.timeout.contains(&transfer.timeout)
+            && self.ledger.contains(&transfer.ledger)
+            && self.code.contains(&transfer.code)
             && transfer.flags.contains(self.flags)
             && !transfer.flags.intersects(self.flags_without)
-            && self.timestamp.hold(&transfer.timestamp)
+            && self.timestamp.contains(&transfer.timestamp)
     }
 
     fn limit(&self) -> u32 {
@@ -156,29 +156,29 @@ impl TransferSearch {
     }
 
     /// What of the search the segments' zones and the blocks' columns can answer.
-    fn coarse(&self) -> QueryFilter {
-        let stamps = self.stamps();
+    fn coarse_filter(&self) -> QueryFilter {
+        let timestamps = self.timestamps();
         QueryFilter {
-            user_data_128: self.user_data_128.one().unwrap_or_default(),
-            user_data_64: self.user_data_64.one().unwrap_or_default(),
-            user_data_32: self.user_data_32.one().unwrap_or_default(),
-            ledger: self.ledger.one().map_or(0, LedgerCode::get),
-            code: self.code.one().map_or(0, Code::get),
-            timestamp_min: stamps.0,
-            timestamp_max: stamps.1,
+            user_data_128: self.user_data_128.single().unwrap_or_default(),
+            user_data_64: self.user_data_64.single().unwrap_or_default(),
+            user_data_32: self.user_data_32.single().unwrap_or_default(),
+            ledger: self.ledger.single().map_or(0, LedgerCode::get),
+            code: self.code.single().map_or(0, Code::get),
+            timestamp_min: timestamps.0,
+            timestamp_max: timestamps.1,
             limit: u32::MAX,
             reversed: self.direction.is_reversed(),
         }
     }
 
-    fn stamps(&self) -> (Stamp, Stamp) {
+    fn timestamps(&self) -> (Timestamp, Timestamp) {
         let bounds = self.timestamp.0.as_ref();
-        let highest = |stamp: Stamp| stamp.min(fen_book::STAMP_MAX);
-        bounds.map_or((Stamp::ZERO, Stamp::ZERO), |bounds| (*bounds.start(), highest(*bounds.end())))
+        let highest = |timestamp: Timestamp| timestamp.min(fen_book::TIMESTAMP_MAX);
+        bounds.map_or((Timestamp::ZERO, Timestamp::ZERO), |bounds| (*bounds.start(), highest(*bounds.end())))
     }
 
     /// Nothing can be found.
-    fn is_idle(&self) -> bool {
+    fn is_empty(&self) -> bool {
         let empty =
             self.timestamp.0.as_ref().is_some_and(|bounds| bounds.is_empty() || bounds.end().is_zero());
         self.limit == 0 || empty
@@ -229,7 +229,7 @@ pub struct AccountSearch {
     /// Flags that it must not have.
     pub flags_without: AccountFlags,
     /// When it was opened.
-    pub timestamp: Bounds<Stamp>,
+    pub timestamp: Bounds<Timestamp>,
     /// Which come first.
     pub direction: Direction,
     /// At most so many, and at most [`FOUND_MAX`].
@@ -239,53 +239,53 @@ pub struct AccountSearch {
 impl AccountSearch {
     /// Whether an account is searched for.
     pub fn finds(&self, account: &Account) -> bool {
-        let is_held = match self.holders {
+        let matches_holder = match self.holders {
             Holders::Anyone => true,
             Holders::Customers => customer_of(account.id).is_some(),
             Holders::Bank => customer_of(account.id).is_none(),
         };
-        is_held
-            && self.id.hold(&account.id)
+        matches_holder
+            && self.id.contains(&account.id)
             && self.customer.is_none_or(|customer| customer_of(account.id) == Some(customer))
             && self.finds_balances(account)
-            && self.user_data_128.hold(&account.user_data_128)
-            && self.user_data_64.hold(&account.user_data_64)
-            && self.user_data_32.hold(&account.user_data_32)
-            && self.ledger.hold(&account.ledger)
-            && self.code.hold(&account.code)
+            && self.user_data_128.contains(&account.user_data_128)
+            && self.user_data_64.contains(&account.user_data_64)
+            && self.user_data_32.contains(&account.user_data_32)
+            && self.ledger.contains(&account.ledger)
+            && self.code.contains(&account.code)
             && account.flags.contains(self.flags)
             && !account.flags.intersects(self.flags_without)
-            && self.timestamp.hold(&account.timestamp)
+            && self.timestamp.contains(&account.timestamp)
     }
 
     /// Whether the balances are as asked for: what of one of the bank's own accounts only the sum of its parts can tell.
     pub fn finds_balances(&self, account: &Account) -> bool {
-        self.debits_pending.hold(&account.debits_pending)
-            && self.debits_posted.hold(&account.debits_posted)
-            && self.credits_pending.hold(&account.credits_pending)
-            && self.credits_posted.hold(&account.credits_posted)
+        self.debits_pending.contains(&account.debits_pending)
+            && self.debits_posted.contains(&account.debits_posted)
+            && self.credits_pending.contains(&account.credits_pending)
+            && self.credits_posted.contains(&account.credits_posted)
     }
 
-    fn look(&self, book: &Book) -> Vec<Account> {
+    fn scan(&self, book: &Book) -> Vec<Account> {
         let limit = usize::try_from(self.limit.min(FOUND_MAX)).unwrap_or(usize::MAX);
-        let shown = |slot: u32| fen_book::accounts::shown(book.accounts().get(AccountSlot::new(slot)));
-        let wanted = |account: &Account| self.finds(account) && book.accounts().serves(account.id);
+        let account_at = |slot: u32| fen_book::accounts::shown(book.accounts().get(AccountSlot::new(slot)));
+        let is_match = |account: &Account| self.finds(account) && book.accounts().serves(account.id);
         let slots = self.slots(book);
         match self.direction {
-            Direction::OldestFirst => slots.map(shown).filter(wanted).take(limit).collect(),
-            Direction::NewestFirst => slots.rev().map(shown).filter(wanted).take(limit).collect(),
+            Direction::OldestFirst => slots.map(account_at).filter(is_match).take(limit).collect(),
+            Direction::NewestFirst => slots.rev().map(account_at).filter(is_match).take(limit).collect(),
         }
     }
 
     /// The slots of the accounts that were opened in time: their stamps rise, so a page costs what it looks at.
     fn slots(&self, book: &Book) -> Range<u32> {
         let count = u32::try_from(book.accounts().len()).unwrap_or(u32::MAX);
-        let stamp = |slot: u32| book.accounts().get(AccountSlot::new(slot)).timestamp;
-        let first_where = |is_behind: &dyn Fn(Stamp) -> bool| {
+        let timestamp = |slot: u32| book.accounts().get(AccountSlot::new(slot)).timestamp;
+        let first_where = |is_past: &dyn Fn(Timestamp) -> bool| {
             let (mut low, mut high) = (0, count);
             while low < high {
                 let middle = low + (high - low) / 2;
-                if is_behind(stamp(middle)) {
+                if is_past(timestamp(middle)) {
                     high = middle;
                 } else {
                     low = middle + 1;
@@ -294,22 +294,22 @@ impl AccountSearch {
             low
         };
         let Some((min, max)) = self.timestamp.ends() else { return 0..count };
-        let first = first_where(&|stamp| stamp >= min);
-        first..first_where(&|stamp| stamp > max).max(first)
+        let first = first_where(&|timestamp| timestamp >= min);
+        first..first_where(&|timestamp| timestamp > max).max(first)
     }
 }
 
-fn look_at_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
+fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
     let limit = usize::try_from(search.limit()).unwrap_or(usize::MAX);
-    let wanted = |record: &&Transfer| search.finds(record);
+    let is_match = |record: &&Transfer| search.finds(record);
     let chunks = book.tail().chunks();
     match search.direction {
         Direction::OldestFirst => {
-            chunks.flat_map(|chunk| chunk.records.iter()).filter(wanted).take(limit).copied().collect()
+            chunks.flat_map(|chunk| chunk.records.iter()).filter(is_match).take(limit).copied().collect()
         }
         Direction::NewestFirst => {
             let newest_first = chunks.rev().flat_map(|chunk| chunk.records.iter().rev());
-            newest_first.filter(wanted).take(limit).copied().collect()
+            newest_first.filter(is_match).take(limit).copied().collect()
         }
     }
 }
@@ -318,23 +318,23 @@ fn look_at_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
 ///
 /// # Errors
 /// [`crate::Fault::Stopped`].
-pub fn booked_in(past: &impl Past, period: Period) -> Answer<Bounds<Stamp>> {
+pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Timestamp>> {
     let period = match period {
         Period::All => return Ok(Bounds::default()),
         Period::Valued { first, last } => Period::Booked { first, last },
         Period::Stamps { .. } | Period::Booked { .. } => period,
     };
-    let (first, end) = past.look(move |book| stamps(&period, book))?;
-    Ok((first..=end.map_or(Stamp::MAX, |end| Stamp::new(end.get().saturating_sub(1)))).into())
+    let (first, end) = history.look(move |book| timestamps(&period, book))?;
+    Ok((first..=end.map_or(Timestamp::MAX, |end| Timestamp::new(end.get().saturating_sub(1)))).into())
 }
 
 /// The accounts that a search finds, in the order of their opening.
 ///
 /// # Errors
 /// [`crate::Fault::Stopped`].
-pub fn accounts(past: &impl Past, search: &AccountSearch) -> Answer<Vec<Account>> {
+pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     if let Some(customer) = search.customer {
-        let mut found = accounts_of(past, customer)?;
+        let mut found = accounts_of(history, customer)?;
         found.retain(|account| search.finds(account));
         if search.direction.is_reversed() {
             found.reverse();
@@ -343,7 +343,7 @@ pub fn accounts(past: &impl Past, search: &AccountSearch) -> Answer<Vec<Account>
         return Ok(found);
     }
     let search = search.clone();
-    past.look(move |book| search.look(book))
+    history.look(move |book| search.scan(book))
 }
 
 /// What a search of transfers comes to.
@@ -359,28 +359,28 @@ pub struct FoundTransfers {
 ///
 /// # Errors
 /// [`crate::Fault::Stopped`].
-pub fn transfers(past: &impl Past, search: &TransferSearch) -> Answer<FoundTransfers> {
-    if search.is_idle() {
+pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
+    if search.is_empty() {
         return Ok(FoundTransfers::default());
     }
     let account = search.account_id.or(search.debit_account_id).or(search.credit_account_id);
     if let Some(account) = account {
-        return entries(past, account, search);
+        return entries(history, account, search);
     }
-    let wanted = search.clone();
-    let (tail, below) = past.look(move |book| (look_at_tail(book, &wanted), book.tail_start()))?;
-    let mut faults = Vec::new();
-    let Some(journal) = past.journal() else { return Ok(FoundTransfers { transfers: tail, faults }) };
+    let owned_search = search.clone();
+    let (tail, below) = history.look(move |book| (scan_tail(book, &owned_search), book.tail_start()))?;
+    let mut errors = Vec::new();
+    let Some(journal) = history.journal() else { return Ok(FoundTransfers { transfers: tail, faults: errors }) };
     let mut found = Vec::new();
     if search.direction.is_reversed() {
         found.extend(tail.iter().copied());
     }
-    let mut sealed = sealed_transfers(journal, past.lookup(), &search.coarse(), below);
+    let mut sealed = sealed_transfers(journal, history.lookup(), &search.coarse_filter(), below);
     while !search.is_full(&found) {
         match sealed.next() {
             Some(Ok(next)) if search.finds(&next.record) => found.push(next.record),
             Some(Ok(_)) => {}
-            Some(Err(fault)) => faults.push(words(&fault)),
+            Some(Err(error)) => errors.push(error_message(&error)),
             None => break,
         }
     }
@@ -388,24 +388,24 @@ pub fn transfers(past: &impl Past, search: &TransferSearch) -> Answer<FoundTrans
         found.extend(tail);
     }
     found.truncate(usize::try_from(search.limit()).unwrap_or(usize::MAX));
-    Ok(FoundTransfers { transfers: found, faults: each_once(faults) })
+    Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }
 
 /// The entries of an account that a search finds.
-fn entries(past: &impl Past, account_id: AccountId, search: &TransferSearch) -> Answer<FoundTransfers> {
-    let (min, max) = search.stamps();
+fn entries(history: &impl Past, account_id: AccountId, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
+    let (min, max) = search.timestamps();
     let (direction, limit) = (search.direction, LINES_MAX);
     let period = Period::Stamps { min, max };
-    let mut asked = StatementAsked { account_id, period, direction, after: None, limit };
-    let (mut found, mut faults) = (Vec::new(), Vec::new());
-    while let Some(page) = statement(past, &asked)? {
-        faults.extend(page.faults);
+    let mut request = StatementQuery { account_id, period, direction, after: None, limit };
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    while let Some(page) = statement(history, &request)? {
+        errors.extend(page.faults);
         found.extend(page.lines.iter().map(|line| line.transfer).filter(|record| search.finds(record)));
-        asked.after = page.next.filter(|_| !search.is_full(&found));
-        if asked.after.is_none() {
+        request.after = page.next.filter(|_| !search.is_full(&found));
+        if request.after.is_none() {
             break;
         }
     }
     found.truncate(usize::try_from(search.limit()).unwrap_or(usize::MAX));
-    Ok(FoundTransfers { transfers: found, faults: each_once(faults) })
+    Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }

@@ -4,18 +4,18 @@
 //! applied, [`Prefetch`] holds every sealed record that it can name. A chunk leaves the book only when the journal
 //! has it durable and indexed.
 
-use crate::fault::{Answer, Fault, words};
+use crate::error::{LedgerResult, LedgerError, error_message};
 use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
-use fen_book::purpose::{PayeeElsewhere, PaymentStep};
+use fen_book::purpose::{RemotePayee, PaymentStep};
 use fen_book::snapshot::{Header, Restore, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, DayEndItem, Named, Prefetch, QueryFilter, RecordNumber,
-    Reply, Side, Stamp, Transfer, TransferFlags, TransferId,
+    Reply, Side, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{PageId, PageStore, PageVisitor};
-use fen_store::journal::{Journal, JournalFault};
+use fen_store::journal::{Journal, JournalError};
 use fen_store::wal::{LogIndex, SegmentNumber};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub const OTHER_TABLES: u16 = 256;
 pub const CHECKPOINT_VERSION: u64 = 3;
 
 /// Has a damaged segment replaced by a sound copy and waits for that; whether it was.
-pub type Repairer = Arc<dyn Fn(&JournalFault) -> bool + Send + Sync>;
+pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
 
 /// The name of [`Repairer`] in release 0.1.0.
 pub type Mender = Repairer;
@@ -65,16 +65,16 @@ pub struct Shard {
 #[derive(Default)]
 struct DayEndWork {
     /// Of the one that is under way.
-    begun: u64,
+    in_progress: u64,
     /// Of those that are done, and that nobody has asked for yet.
     done: u64,
 }
 
 impl DayEndWork {
     fn add(&mut self, chunk: &DayEndReply, records: u64) {
-        self.begun += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
+        self.in_progress += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
         if chunk.is_done {
-            self.done += std::mem::take(&mut self.begun);
+            self.done += std::mem::take(&mut self.in_progress);
         }
     }
 }
@@ -84,11 +84,11 @@ impl Shard {
     ///
     /// # Errors
     /// [`Fault::Open`], where a page or the header is damaged or from another release.
-    pub fn restore(store: &PageStore, journal: Arc<Journal>) -> Answer<Self> {
+    pub fn restore(store: &PageStore, journal: Arc<Journal>) -> LedgerResult<Self> {
         let restored = Self::restore_beside(store, journal, &mut |page, _| {
             Err(format!("table {} is unknown to this release", page.table))
         });
-        restored.map_err(|fault| if let Fault::Damaged(words) = fault { Fault::Open(words) } else { fault })
+        restored.map_err(|error| if let LedgerError::Damaged(message) = error { LedgerError::Open(message) } else { error })
     }
 
     /// As [`Shard::restore`], for a checkpoint that holds tables beside the book's, from [`OTHER_TABLES`] on: their
@@ -101,8 +101,8 @@ impl Shard {
         store: &PageStore,
         journal: Arc<Journal>,
         others: &mut PageVisitor<'_>,
-    ) -> Answer<Self> {
-        let open = |fault: &dyn std::fmt::Display| Fault::Open(words(fault));
+    ) -> LedgerResult<Self> {
+        let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(error_message(error));
         if store.generation() == 0 {
             let next_to_seal = 0;
             let (applied, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
@@ -117,26 +117,26 @@ impl Shard {
             });
         }
         // What follows the header belongs to the owner of the log.
-        let (header, _keepers_own) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
-            open(&"the checkpoint's header has the wrong size: it was written by another release")
+        let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
+            open_error(&"the checkpoint's header has the wrong size: it was written by another release")
         })?;
         if header.version != CHECKPOINT_VERSION {
-            return Err(open(&format!(
+            return Err(open_error(&format!(
                 "the checkpoint has layout {}, this release knows {CHECKPOINT_VERSION}: use the release that wrote it",
                 header.version
             )));
         }
-        let mut restore = Restore::of(&header.book).map_err(|reason| open(&reason))?;
+        let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
         let mut visit = |id: PageId, bytes: &[u8]| {
             if id.table >= OTHER_TABLES { others(id, bytes) } else { restore.page(id.table, id.page, bytes) }
         };
         store
             .load(&mut visit)
-            .map_err(|fault| if fault.is_damage() { Fault::Damaged(words(&fault)) } else { open(&fault) })?;
-        let book = restore.finish().map_err(|reason| open(&reason))?;
+            .map_err(|error| if error.is_corruption() { LedgerError::Damaged(error_message(&error)) } else { open_error(&error) })?;
+        let book = restore.finish().map_err(|reason| open_error(&reason))?;
         let sealed = journal.chunks();
         if sealed < header.book.chunk {
-            return Err(open(&format!(
+            return Err(open_error(&format!(
                 "the journal has {sealed} segments, the checkpoint needs {}: restore the missing ones from a backup",
                 header.book.chunk
             )));
@@ -199,11 +199,11 @@ impl Shard {
     ///
     /// # Errors
     /// [`Fault::Stopped`], where history that the command names cannot be read: the node must not guess.
-    pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, stamp: Stamp) -> Answer<Reply> {
+    pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, timestamp: Timestamp) -> LedgerResult<Reply> {
         assert!(index.get() == self.applied.get() + 1, "entries are applied in order, none left out");
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();
-        let reply = self.book.apply(command, stamp, &prefetch);
+        let reply = self.book.apply(command, timestamp, &prefetch);
         self.applied = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
             self.day_end_work.add(chunk, self.book.tail().next_number().get() - first.get());
@@ -218,35 +218,35 @@ impl Shard {
     }
 
     /// What storage knows of what a command names.
-    fn prefetch(&self, command: &Command<'_>) -> Answer<Prefetch> {
+    fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
         if self.journal.chunks() == 0 {
             return Ok(Prefetch::nothing());
         }
-        let (mut named, mut repairs) = (Named::by(command), 0);
-        self.book.taken_back().for_each(|payment| named.note_taken_back(payment));
-        self.book.sales_taken_back(command).iter().for_each(|payment| named.note_reversal(payment));
+        let (mut referenced, mut repairs) = (Named::by(command), 0);
+        self.book.taken_back().for_each(|payment| referenced.note_taken_back(payment));
+        self.book.sales_taken_back(command).iter().for_each(|payment| referenced.note_reversal(payment));
         loop {
-            match self.look_up(&named) {
+            match self.look_up(&referenced) {
                 Ok(prefetch) => return Ok(prefetch),
-                Err(fault) if repairs < REPAIRS_MAX && self.is_repaired(&fault) => repairs += 1,
-                Err(fault) => return Err(Fault::Stopped(words(&fault))),
+                Err(error) if repairs < REPAIRS_MAX && self.try_repair(&error) => repairs += 1,
+                Err(error) => return Err(LedgerError::Stopped(error_message(&error))),
             }
         }
     }
 
-    fn is_repaired(&self, fault: &JournalFault) -> bool {
-        fault.is_damage() && self.repairer.as_ref().is_some_and(|repairer| repairer(fault))
+    fn try_repair(&self, error: &JournalError) -> bool {
+        error.is_corruption() && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
     }
 
     /// While the log is replayed the journal is ahead of the book: what the book has not applied yet, it must
     /// not prefetch.
-    fn look_up(&self, named: &Named) -> Result<Prefetch, JournalFault> {
+    fn look_up(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
         let mut prefetch = Prefetch::nothing();
         let below = self.tail_start();
-        let is_ended = |id: &TransferId| self.book.pendings().get(*id).is_none();
-        let ended: Vec<TransferId> = named.pending_ids.iter().copied().filter(is_ended).collect();
+        let is_resolved = |id: &TransferId| self.book.pendings().get(*id).is_none();
+        let resolved: Vec<TransferId> = referenced.pending_ids.iter().copied().filter(is_resolved).collect();
         let mut posted = Vec::new();
-        for ids in [&named.ids, &ended] {
+        for ids in [&referenced.ids, &resolved] {
             for (_, found) in self.journal.find_transfers_before(below, ids)? {
                 // When a payment was reserved says on which day it counted.
                 if found.record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
@@ -258,15 +258,15 @@ impl Shard {
         for (_, found) in self.journal.find_transfers_before(below, &posted)? {
             prefetch.add_record(found.record);
         }
-        for (_, found) in self.journal.resolutions_before(below, &ended)? {
+        for (_, found) in self.journal.resolutions_before(below, &resolved)? {
             prefetch.add_resolution(found.record);
         }
-        for stamp in &named.stamps {
-            let (timestamp_min, timestamp_max) = (*stamp, *stamp);
+        for timestamp in &referenced.stamps {
+            let (timestamp_min, timestamp_max) = (*timestamp, *timestamp);
             let filter = QueryFilter { timestamp_min, timestamp_max, limit: 1, ..QueryFilter::default() };
             if let Some(found) = self.journal.query_transfers(&filter, below).next() {
                 found?;
-                prefetch.add_stamp(*stamp);
+                prefetch.add_stamp(*timestamp);
             }
         }
         Ok(prefetch)
@@ -276,12 +276,12 @@ impl Shard {
     ///
     /// # Errors
     /// [`Fault::Stopped`], where history cannot be read.
-    pub fn find_record(&self, id: TransferId) -> Answer<Option<Transfer>> {
+    pub fn find_record(&self, id: TransferId) -> LedgerResult<Option<Transfer>> {
         if let Some(record) = self.book.tail().find(id) {
             return Ok(Some(*record));
         }
         let found = self.journal.find_transfers_before(self.tail_start(), &[id]);
-        let found = found.map_err(|fault| Fault::Stopped(words(&fault)))?;
+        let found = found.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
         Ok(found.into_iter().next().map(|(_, found)| found.record))
     }
 
@@ -313,7 +313,7 @@ impl Shard {
     }
 
     /// As [`Book::pays_elsewhere`].
-    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, PayeeElsewhere>) {
+    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
         self.book.pays_elsewhere(payees);
     }
 
@@ -350,8 +350,8 @@ impl Shard {
     }
 
     /// As [`Book::serve`].
-    pub fn serve(&mut self, shown: &Slots, deciding: &Slots) {
-        self.book.serve(shown, deciding);
+    pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
+        self.book.serve(visible, deciding);
     }
 
     /// As [`Book::set_aside_in_day_end`].

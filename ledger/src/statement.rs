@@ -14,13 +14,13 @@
 mod by_value;
 
 use crate::cursor::{Cursor, Direction};
-use crate::fault::{Answer, each_once, words};
+use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::Past;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountSlot, Balances, BankDays, Book, BusinessDate, Entry,
-    RecordNumber, Stamp, Transfer, TransferId,
+    RecordNumber, Timestamp, Transfer, TransferId,
 };
-use fen_store::journal::{EntriesAsked, Journal};
+use fen_store::journal::{EntriesQuery, Journal};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -38,9 +38,9 @@ pub enum Period {
     /// By stamp, both inclusive; zero is no bound.
     Stamps {
         /// The first.
-        min: Stamp,
+        min: Timestamp,
         /// The last.
-        max: Stamp,
+        max: Timestamp,
     },
     /// Those booked on these business dates, both inclusive.
     Booked {
@@ -60,7 +60,7 @@ pub enum Period {
 
 /// What is asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct StatementAsked {
+pub struct StatementQuery {
     /// Whose.
     pub account_id: AccountId,
     /// Which entries.
@@ -91,7 +91,7 @@ pub struct StatementLine {
 impl Cursor {
     /// Behind a line of a statement.
     pub fn behind(account_id: AccountId, direction: Direction, line: &StatementLine) -> Self {
-        Self { account_id, direction, number: line.number, stamp: line.transfer.timestamp }
+        Self { account_id, direction, number: line.number, timestamp: line.transfer.timestamp }
     }
 }
 
@@ -118,7 +118,7 @@ pub(crate) enum Bound {
     /// This record.
     Number(RecordNumber),
     /// The first sealed record with this stamp or a later one.
-    Stamp(Stamp),
+    Timestamp(Timestamp),
 }
 
 /// What the book tells of a statement.
@@ -131,23 +131,23 @@ struct TailStatement {
     /// What the account had after its last sealed entry.
     closing_sealed: Option<Balances>,
     /// What the account had at each bound, where the records of the tail tell.
-    standing: [Option<Balances>; 2],
+    bound_balances: [Option<Balances>; 2],
     tail: Vec<Entry>,
     days: BankDays,
     /// From which day a transfer counts, where that was said.
-    said: BTreeMap<TransferId, BusinessDate>,
+    value_dates: BTreeMap<TransferId, BusinessDate>,
 }
 
-pub(crate) fn bound(book: &Book, stamp: Stamp) -> Bound {
-    match book.tail_number_at_stamp(stamp) {
+pub(crate) fn bound(book: &Book, timestamp: Timestamp) -> Bound {
+    match book.tail_number_at_stamp(timestamp) {
         Some(number) => Bound::Number(number),
-        None if stamp.is_zero() || book.tail_start().is_zero() => Bound::Number(RecordNumber::ZERO),
-        None => Bound::Stamp(stamp),
+        None if timestamp.is_zero() || book.tail_start().is_zero() => Bound::Number(RecordNumber::ZERO),
+        None => Bound::Timestamp(timestamp),
     }
 }
 
-fn after(stamp: Stamp) -> Stamp {
-    Stamp::new(stamp.get().saturating_add(1))
+fn after(timestamp: Timestamp) -> Timestamp {
+    Timestamp::new(timestamp.get().saturating_add(1))
 }
 
 fn day(date: BusinessDate) -> Day {
@@ -155,26 +155,26 @@ fn day(date: BusinessDate) -> Day {
 }
 
 /// The stamps of a period: the first of it, and the first behind it; `None` for no end.
-pub(crate) fn stamps(period: &Period, book: &Book) -> (Stamp, Option<Stamp>) {
+pub(crate) fn timestamps(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
     let days = book.loans().days();
     let close = |day: Day| days.close_of(day, book.clock()).map(after);
     match period {
-        Period::All => (Stamp::ZERO, None),
+        Period::All => (Timestamp::ZERO, None),
         Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| after(*max))),
-        Period::Booked { first, last } => (begin(*first, &close), close(day(*last))),
-        Period::Valued { first, .. } => (begin(*first, &close), None),
+        Period::Booked { first, last } => (day_start(*first, &close), close(day(*last))),
+        Period::Valued { first, .. } => (day_start(*first, &close), None),
     }
 }
 
 /// The first stamp of a day; the largest of all for a day to come.
-fn begin(first: BusinessDate, close: &impl Fn(Day) -> Option<Stamp>) -> Stamp {
+fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> Timestamp {
     match day(first).plus_days(-1) {
-        Some(before) => close(before).unwrap_or(Stamp::MAX),
-        None => Stamp::ZERO,
+        Some(before) => close(before).unwrap_or(Timestamp::MAX),
+        None => Timestamp::ZERO,
     }
 }
 
-impl StatementAsked {
+impl StatementQuery {
     /// All lines of both sides.
     fn filter(&self) -> AccountFilter {
         AccountFilter {
@@ -189,7 +189,7 @@ impl StatementAsked {
     }
 
     /// What of a period's records lies behind the cursor.
-    fn behind_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
+    fn after_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
         match (self.after, self.direction) {
             (None, _) => numbers,
             (Some(cursor), Direction::NewestFirst) => numbers.start..numbers.end.min(cursor.number),
@@ -205,35 +205,35 @@ impl StatementAsked {
 ///
 /// # Errors
 /// [`crate::Fault::Cursor`], where the cursor is not of this statement.
-fn near(book: &Book, asked: &StatementAsked) -> Answer<Option<TailStatement>> {
-    let Some(slot) = book.accounts().slot_of(asked.account_id) else { return Ok(None) };
-    let Some(account) = book.account(asked.account_id) else { return Ok(None) };
-    if let Some(cursor) = &asked.after {
-        cursor.check(asked.account_id, asked.direction)?;
+fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailStatement>> {
+    let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
+    let Some(account) = book.account(request.account_id) else { return Ok(None) };
+    if let Some(cursor) = &request.after {
+        cursor.check(request.account_id, request.direction)?;
         if cursor.number >= book.tail_start() {
             cursor.check_record(book.tail_record(cursor.number))?;
         }
     }
     let days = book.loans().days().clone();
-    let (first, end) = stamps(&asked.period, book);
+    let (first, end) = timestamps(&request.period, book);
     let end = match end {
-        Some(stamp) => bound(book, stamp),
+        Some(timestamp) => bound(book, timestamp),
         None => Bound::Number(book.tail().next_number()),
     };
     let bounds = [bound(book, first), end];
-    let standing = bounds.map(|bound| match bound {
+    let bound_balances = bounds.map(|bound| match bound {
         Bound::Number(number) => book.tail_balances_before(slot, number),
-        Bound::Stamp(_) => None,
+        Bound::Timestamp(_) => None,
     });
     let tail = match bounds {
-        [_, Bound::Stamp(_)] => Vec::new(),
+        [_, Bound::Timestamp(_)] => Vec::new(),
         [first, Bound::Number(end)] => {
             let first = match first {
                 Bound::Number(number) => number,
-                Bound::Stamp(_) => RecordNumber::ZERO,
+                Bound::Timestamp(_) => RecordNumber::ZERO,
             };
-            let numbers = asked.behind_cursor(first..end);
-            book.tail_entries(&asked.filter(), &numbers, |_record| true)
+            let numbers = request.after_cursor(first..end);
+            book.tail_entries(&request.filter(), &numbers, |_record| true)
         }
     };
     Ok(Some(TailStatement {
@@ -243,10 +243,10 @@ fn near(book: &Book, asked: &StatementAsked) -> Answer<Option<TailStatement>> {
         tail_start: book.tail_start(),
         closing_sealed: book.tail_balances_before(slot, book.tail_start()),
         bounds,
-        standing,
+        bound_balances,
         tail,
         days,
-        said: book.said_value_dates(Some(asked.account_id)),
+        value_dates: book.said_value_dates(Some(request.account_id)),
     }))
 }
 
@@ -254,84 +254,84 @@ fn near(book: &Book, asked: &StatementAsked) -> Answer<Option<TailStatement>> {
 ///
 /// # Errors
 /// [`crate::Fault::Stopped`]; [`crate::Fault::Cursor`], where the cursor is not of this statement.
-pub fn statement(past: &impl Past, asked: &StatementAsked) -> Answer<Option<Statement>> {
-    if let Period::Valued { first, last } = asked.period {
-        return by_value::by_value(past, asked, (first, last));
+pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
+    if let Period::Valued { first, last } = request.period {
+        return by_value::by_value(history, request, (first, last));
     }
-    let look = *asked;
-    let near = past.look(move |book| near(book, &look))??;
-    near.map(|near| finish(past.journal(), near, asked)).transpose()
+    let owned_request = *request;
+    let tail_part = history.look(move |book| read_tail(book, &owned_request))??;
+    tail_part.map(|tail_part| finish(history.journal(), tail_part, request)).transpose()
 }
 
 /// The statement: what the book told, joined with what the journal has. A ledger in memory has no journal.
 ///
 /// # Errors
 /// [`crate::Fault::Cursor`] as above.
-fn finish(journal: Option<&Journal>, near: TailStatement, asked: &StatementAsked) -> Answer<Statement> {
-    let (days, said) = (near.days, near.said);
-    let mut page = Page { limit: asked.limit.min(LINES_MAX), days, said, lines: Vec::new() };
-    let (account, mut faults) = (near.account, Vec::new());
-    let mut standing = near.standing;
-    match journal.filter(|_| !near.tail_start.is_zero()) {
-        None => page.take(near.tail),
+fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &StatementQuery) -> LedgerResult<Statement> {
+    let (days, value_dates) = (tail_part.days, tail_part.value_dates);
+    let mut page = Page { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
+    let (account, mut errors) = (tail_part.account, Vec::new());
+    let mut bound_balances = tail_part.bound_balances;
+    match journal.filter(|_| !tail_part.tail_start.is_zero()) {
+        None => page.extend(tail_part.tail),
         Some(journal) => {
-            let sealed_cursor = asked.after.filter(|cursor| cursor.number < near.tail_start);
+            let sealed_cursor = request.after.filter(|cursor| cursor.number < tail_part.tail_start);
             if let Some(cursor) = sealed_cursor {
                 match journal.record(cursor.number) {
                     Ok(record) => cursor.check_record(Some(&record))?,
                     // The cursor is taken at its word, and what lies behind the damage is told.
-                    Err(fault) => faults.push(words(&fault)),
+                    Err(error) => errors.push(error_message(&error)),
                 }
             }
-            let numbers = near.bounds.map(|bound| match bound {
+            let numbers = tail_part.bounds.map(|bound| match bound {
                 Bound::Number(number) => number..number,
-                Bound::Stamp(stamp) => journal.numbers_at_stamp(stamp),
+                Bound::Timestamp(timestamp) => journal.numbers_at_timestamp(timestamp),
             });
-            for (standing, numbers) in standing.iter_mut().zip(&numbers) {
-                if standing.is_none() {
+            for (bound_balances, numbers) in bound_balances.iter_mut().zip(&numbers) {
+                if bound_balances.is_none() {
                     let before = |number: RecordNumber| {
-                        journal.balances_before(near.slot, near.newest_sealed, number.min(near.tail_start))
+                        journal.balances_before(tail_part.slot, tail_part.newest_sealed, number.min(tail_part.tail_start))
                     };
                     // Where a damaged piece hides the bound, they are known if the piece has no entry of the account.
                     let first = before(numbers.start);
                     let last = if numbers.is_empty() { first.clone() } else { before(numbers.end) };
                     match (first, last) {
-                        (Ok(first), Ok(last)) => *standing = Some(first).filter(|_| first == last),
-                        (Err(fault), _) | (_, Err(fault)) => faults.push(words(&fault)),
+                        (Ok(first), Ok(last)) => *bound_balances = Some(first).filter(|_| first == last),
+                        (Err(error), _) | (_, Err(error)) => errors.push(error_message(&error)),
                     }
                 }
             }
-            let numbers = asked.behind_cursor(numbers[0].start..numbers[1].end.min(near.tail_start));
-            let sealed = EntriesAsked {
-                slot: near.slot,
-                newest_chunk: near.newest_sealed,
-                filter: AccountFilter { limit: u32::MAX, ..asked.filter() },
+            let numbers = request.after_cursor(numbers[0].start..numbers[1].end.min(tail_part.tail_start));
+            let sealed = EntriesQuery {
+                slot: tail_part.slot,
+                newest_chunk: tail_part.newest_sealed,
+                filter: AccountFilter { limit: u32::MAX, ..request.filter() },
                 numbers,
-                closing: near.closing_sealed,
-                likely: asked.filter().limit,
+                closing: tail_part.closing_sealed,
+                expected_count: request.filter().limit,
             };
-            match asked.direction {
+            match request.direction {
                 Direction::NewestFirst => {
-                    page.take(near.tail);
-                    page.take_sealed(journal, sealed, &mut faults);
+                    page.extend(tail_part.tail);
+                    page.extend_from_journal(journal, sealed, &mut errors);
                 }
                 Direction::OldestFirst => {
-                    page.take_sealed(journal, sealed, &mut faults);
-                    page.take(near.tail);
+                    page.extend_from_journal(journal, sealed, &mut errors);
+                    page.extend(tail_part.tail);
                 }
             }
         }
     }
-    let next = page.end(asked);
-    let [opening, closing] = standing;
-    Ok(Statement { account, opening, closing, lines: page.lines, next, faults: each_once(faults) })
+    let next = page.end(request);
+    let [opening, closing] = bound_balances;
+    Ok(Statement { account, opening, closing, lines: page.lines, next, faults: dedup_messages(errors) })
 }
 
 /// A page being filled.
 struct Page {
     limit: u32,
     days: BankDays,
-    said: BTreeMap<TransferId, BusinessDate>,
+    value_dates: BTreeMap<TransferId, BusinessDate>,
     lines: Vec<StatementLine>,
 }
 
@@ -341,13 +341,13 @@ impl Page {
         self.lines.len() > usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
-    fn put(&mut self, entry: &Entry) {
+    fn push(&mut self, entry: &Entry) {
         self.lines.push(StatementLine {
             number: entry.number,
             transfer: entry.record,
             booked_on: self.days.day_of(entry.record.timestamp),
             value_on: self
-                .said
+                .value_dates
                 .get(&entry.record.id)
                 .copied()
                 .unwrap_or_else(|| self.days.value_day_of(&entry.record)),
@@ -355,34 +355,38 @@ impl Page {
         });
     }
 
-    fn take(&mut self, entries: Vec<Entry>) {
+    fn extend(&mut self, entries: Vec<Entry>) {
         for entry in entries {
             if self.is_full() {
                 return;
             }
-            self.put(&entry);
+            self.push(&entry);
         }
     }
 
-    fn take_sealed(&mut self, journal: &Journal, sealed: EntriesAsked, faults: &mut Vec<Arc<str>>) {
+    fn extend_from_journal(&mut self, journal: &Journal, sealed: EntriesQuery, errors: &mut Vec<Arc<str>>) {
         let mut entries = journal.account_entries(sealed);
         while !self.is_full() {
             match entries.next() {
                 Some(Ok((found, balances))) => {
-                    self.put(&Entry { number: found.number, record: found.record, balances });
+                    self.push(&Entry { number: found.number, record: found.record, balances });
                 }
-                Some(Err(fault)) => faults.push(words(&fault)),
+                Some(Err(error)) => errors.push(error_message(&error)),
                 None => return,
             }
         }
     }
 
     /// Ends the page: where the next one begins, if there is one.
-    fn end(&mut self, asked: &StatementAsked) -> Option<Cursor> {
+    fn end(&mut self, request: &StatementQuery) -> Option<Cursor> {
         if !self.is_full() {
             return None;
         }
         self.lines.pop();
-        self.lines.last().map(|last| Cursor::behind(asked.account_id, asked.direction, last))
+        self.lines.last().map(|last| Cursor::behind(request.account_id, request.direction, last))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{StatementQuery as StatementAsked};

@@ -45,13 +45,13 @@ impl fmt::Display for Total {
         let mut limbs = [self.high >> 64, self.high & LIMB, self.low >> 64, self.low & LIMB];
         let mut digits = Vec::new();
         while limbs.iter().any(|limb| *limb != 0) || digits.is_empty() {
-            let mut rest = 0u128;
+            let mut remainder = 0u128;
             for limb in &mut limbs {
-                let value = (rest << 64) | *limb;
+                let value = (remainder << 64) | *limb;
                 *limb = value / 10;
-                rest = value % 10;
+                remainder = value % 10;
             }
-            digits.push(char::from(b'0' + u8::try_from(rest).unwrap_or(0)));
+            digits.push(char::from(b'0' + u8::try_from(remainder).unwrap_or(0)));
         }
         let text: String = digits.iter().rev().collect();
         f.pad_integral(true, "", &text)
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_total_counts_past_128_bits() {
+    fn total_can_exceed_128_bits() {
         let mut total = Total::default();
         assert_eq!(total.to_string(), "0");
         total.add(Amount::MAX);

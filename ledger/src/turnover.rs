@@ -11,11 +11,11 @@
 //! Tested in `ledger/tests/history` against the plain sums of all records.
 
 use crate::cursor::Direction;
-use crate::fault::{Answer, each_once, words};
+use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementAsked, stamps, statement};
+use crate::statement::{LINES_MAX, Period, StatementQuery, timestamps, statement};
 use crate::totals::Total;
-use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Stamp, Transfer};
+use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
 use fen_store::segment::CodeFlow;
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub enum Split {
 
 /// What is asked for. `None` is no test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct TurnoverAsked {
+pub struct TurnoverQuery {
     /// The entries of one account.
     pub account_id: Option<AccountId>,
     /// Currency or asset.
@@ -79,50 +79,50 @@ pub struct Turnovers {
 
 /// A stretch of stamps that is told as one: its day, its first stamp, the first stamp behind it.
 #[derive(Clone, Copy)]
-struct Stretch {
+struct Interval {
     date: Option<BusinessDate>,
-    first: Stamp,
-    end: Stamp,
+    first: Timestamp,
+    end: Timestamp,
 }
 
 /// Sums being made.
 struct Tally {
-    asked: TurnoverAsked,
-    stretches: Vec<Stretch>,
+    query: TurnoverQuery,
+    intervals: Vec<Interval>,
     sums: BTreeMap<(usize, u32, u16), Turnover>,
 }
 
-fn stretches(book: &Book, asked: &TurnoverAsked) -> Vec<Stretch> {
-    let (first, end) = stamps(&booked(&asked.period), book);
-    let end = end.unwrap_or(Stamp::MAX);
-    if asked.split == Split::Whole {
-        return vec![Stretch { date: None, first, end }];
+fn intervals(book: &Book, query: &TurnoverQuery) -> Vec<Interval> {
+    let (first, end) = timestamps(&by_booking_date(&query.period), book);
+    let end = end.unwrap_or(Timestamp::MAX);
+    if query.split == Split::Whole {
+        return vec![Interval { date: None, first, end }];
     }
     let (days, clock) = (book.loans().days(), book.clock());
-    let begins_at = begin_of_books(book);
-    let mut stretches: Vec<Stretch> = Vec::new();
-    let last = Stamp::new(clock.get().min(end.get().saturating_sub(1)));
+    let earliest = earliest_timestamp(book);
+    let mut intervals: Vec<Interval> = Vec::new();
+    let last = Timestamp::new(clock.get().min(end.get().saturating_sub(1)));
     let mut day = Day::from_number(days.day_of(last).get());
-    let mut behind = end;
-    while let Some(today) = day.filter(|_| stretches.len() < DAYS_MAX && behind > first) {
+    let mut interval_end = end;
+    while let Some(today) = day.filter(|_| intervals.len() < DAYS_MAX && interval_end > first) {
         day = today.plus_days(-1);
         let close = day.and_then(|before| days.close_of(before, clock));
-        let begins = close.map_or(Stamp::ZERO, |close| Stamp::new(close.get().saturating_add(1)));
-        if begins < behind {
+        let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
+        if day_start < interval_end {
             let date = Some(BusinessDate::new(today.number()));
-            stretches.push(Stretch { date, first: begins.max(first), end: behind });
-            behind = begins;
+            intervals.push(Interval { date, first: day_start.max(first), end: interval_end });
+            interval_end = day_start;
         }
-        if begins <= begins_at {
+        if day_start <= earliest {
             break;
         }
     }
-    stretches.reverse();
-    stretches
+    intervals.reverse();
+    intervals
 }
 
 /// The period by the days of booking.
-fn booked(period: &Period) -> Period {
+fn by_booking_date(period: &Period) -> Period {
     match *period {
         Period::Valued { first, last } => Period::Booked { first, last },
         Period::All | Period::Stamps { .. } | Period::Booked { .. } => *period,
@@ -130,25 +130,25 @@ fn booked(period: &Period) -> Period {
 }
 
 /// No record bears an earlier stamp: every transfer is later than its accounts.
-fn begin_of_books(book: &Book) -> Stamp {
+fn earliest_timestamp(book: &Book) -> Timestamp {
     let accounts = book.accounts();
-    if accounts.is_empty() { Stamp::MAX } else { accounts.get(AccountSlot::new(0)).timestamp }
+    if accounts.is_empty() { Timestamp::MAX } else { accounts.get(AccountSlot::new(0)).timestamp }
 }
 
 impl Tally {
-    fn new(book: &Book, asked: &TurnoverAsked) -> Self {
-        Self { asked: *asked, stretches: stretches(book, asked), sums: BTreeMap::new() }
+    fn new(book: &Book, query: &TurnoverQuery) -> Self {
+        Self { query: *query, intervals: intervals(book, query), sums: BTreeMap::new() }
     }
 
-    fn add(&mut self, stretch: usize, flow: &CodeFlow) {
-        let asked = &self.asked;
-        let is_asked = asked.ledger.is_none_or(|ledger| ledger == flow.ledger)
-            && asked.code.is_none_or(|code| code == flow.code);
-        if !is_asked {
+    fn add(&mut self, interval: usize, flow: &CodeFlow) {
+        let query = &self.query;
+        let is_match = query.ledger.is_none_or(|ledger| ledger == flow.ledger)
+            && query.code.is_none_or(|code| code == flow.code);
+        if !is_match {
             return;
         }
-        let date = self.stretches.get(stretch).and_then(|stretch| stretch.date);
-        let sum = self.sums.entry((stretch, flow.ledger, flow.code)).or_default();
+        let date = self.intervals.get(interval).and_then(|interval| interval.date);
+        let sum = self.sums.entry((interval, flow.ledger, flow.code)).or_default();
         (sum.date, sum.ledger, sum.code) = (date, flow.ledger, flow.code);
         sum.posted_count += u64::from(flow.posted.count);
         sum.posted.add(Amount::new(flow.posted.amount));
@@ -158,11 +158,11 @@ impl Tally {
 
     fn add_record(&mut self, record: &Transfer) {
         let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);
-        let stamp = record.timestamp;
-        let place = self.stretches.partition_point(|stretch| stretch.end <= stamp);
-        let holds = self.stretches.get(place).is_some_and(|stretch| stretch.first <= stamp);
-        if let Some(flow) = flow.filter(|_| holds) {
-            self.add(place, &flow);
+        let timestamp = record.timestamp;
+        let index = self.intervals.partition_point(|interval| interval.end <= timestamp);
+        let is_in_interval = self.intervals.get(index).is_some_and(|interval| interval.first <= timestamp);
+        if let Some(flow) = flow.filter(|_| is_in_interval) {
+            self.add(index, &flow);
         }
     }
 
@@ -172,8 +172,8 @@ impl Tally {
         }
     }
 
-    fn into_answer(self, faults: Vec<Arc<str>>) -> Turnovers {
-        Turnovers { lines: self.sums.into_values().collect(), faults: each_once(faults) }
+    fn into_report(self, errors: Vec<Arc<str>>) -> Turnovers {
+        Turnovers { lines: self.sums.into_values().collect(), faults: dedup_messages(errors) }
     }
 }
 
@@ -181,48 +181,52 @@ impl Tally {
 ///
 /// # Errors
 /// [`crate::Fault::Stopped`].
-pub fn turnover(past: &impl Past, asked: &TurnoverAsked) -> Answer<Turnovers> {
-    if let Some(account) = asked.account_id {
-        return of_account(past, account, asked);
+pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
+    if let Some(account) = query.account_id {
+        return account_turnover(history, account, query);
     }
-    let asked = *asked;
-    let (mut tally, tail_start) = past.look(move |book| {
-        let mut tally = Tally::new(book, &asked);
+    let query = *query;
+    let (mut tally, tail_start) = history.look(move |book| {
+        let mut tally = Tally::new(book, &query);
         tally.add_tail(book);
         (tally, book.tail_start())
     })?;
-    let Some(journal) = past.journal() else { return Ok(tally.into_answer(Vec::new())) };
-    let mut faults = Vec::new();
-    for (place, stretch) in tally.stretches.clone().into_iter().enumerate() {
+    let Some(journal) = history.journal() else { return Ok(tally.into_report(Vec::new())) };
+    let mut errors = Vec::new();
+    for (index, interval) in tally.intervals.clone().into_iter().enumerate() {
         // A damaged piece at either end is read, to be named.
-        let [first, end] = [stretch.first, stretch.end].map(|stamp| journal.numbers_at_stamp(stamp));
+        let [first, end] = [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
-        let found = journal.flows(&numbers, |flow| tally.add(place, flow));
-        faults.extend(found.iter().map(|fault| words(fault)));
+        let errors_found = journal.flows(&numbers, |flow| tally.add(index, flow));
+        errors.extend(errors_found.iter().map(|error| error_message(error)));
     }
-    Ok(tally.into_answer(faults))
+    Ok(tally.into_report(errors))
 }
 
-fn of_account(past: &impl Past, account_id: AccountId, asked: &TurnoverAsked) -> Answer<Turnovers> {
-    let look = *asked;
-    let mut tally = past.look(move |book| Tally::new(book, &look))?;
-    let mut page = StatementAsked {
+fn account_turnover(history: &impl Past, account_id: AccountId, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
+    let owned_query = *query;
+    let mut tally = history.look(move |book| Tally::new(book, &owned_query))?;
+    let mut page = StatementQuery {
         account_id,
-        period: booked(&asked.period),
+        period: by_booking_date(&query.period),
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,
     };
-    let mut faults = Vec::new();
-    while let Some(statement) = statement(past, &page)? {
+    let mut errors = Vec::new();
+    while let Some(statement) = statement(history, &page)? {
         for line in &statement.lines {
             tally.add_record(&line.transfer);
         }
-        faults.extend(statement.faults);
+        errors.extend(statement.faults);
         page.after = statement.next;
         if page.after.is_none() {
             break;
         }
     }
-    Ok(tally.into_answer(faults))
+    Ok(tally.into_report(errors))
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TurnoverQuery as TurnoverAsked};

@@ -2,14 +2,14 @@
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_ledger::agreements::{
-    AgreementAct, AgreementCommand, AgreementOrder, AgreementStatus, AnnualRate, Charges, DepositProduct,
+    AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus, AnnualRate, Charges, DepositProduct,
     DepositTerms,
 };
 use fen_ledger::lending::{Day, LoanCommand};
 use fen_ledger::past::Past as _;
 use fen_ledger::{
-    Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, Fault, Ledger, LedgerCode,
-    Remedy, Stamp, Transfer, TransferId,
+    Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, LedgerError, Ledger, LedgerCode,
+    Remedy, Timestamp, Transfer, TransferId,
 };
 use std::collections::HashSet;
 use std::pin::pin;
@@ -33,7 +33,7 @@ fn block_on<F: Future>(future: F) -> F::Output {
     let waker = Arc::new(Unpark(thread::current())).into();
     loop {
         match future.as_mut().poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(told) => return told,
+            Poll::Ready(output) => return output,
             Poll::Pending => thread::park(),
         }
     }
@@ -56,7 +56,7 @@ fn payment(id: u128) -> Transfer {
 }
 
 #[test]
-fn an_async_program_has_the_same_calls() {
+fn async_api_offers_the_same_calls() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = AsyncLedger::new(Ledger::open(directory.path()).unwrap());
     block_on(async {
@@ -68,33 +68,33 @@ fn an_async_program_has_the_same_calls() {
 }
 
 #[test]
-fn questions_share_a_few_threads() {
-    let ledger = AsyncLedger::new(Ledger::in_memory(Stamp::new(1)));
-    let asked: Vec<_> = (0..200).map(|_| ledger.ask(|_| Ok(thread::current().id()))).collect();
-    let threads: HashSet<_> = asked.into_iter().map(|answer| block_on(answer).unwrap()).collect();
+fn queries_share_a_bounded_thread_pool() {
+    let ledger = AsyncLedger::new(Ledger::in_memory(Timestamp::new(1)));
+    let futures: Vec<_> = (0..200).map(|_| ledger.ask(|_| Ok(thread::current().id()))).collect();
+    let threads: HashSet<_> = futures.into_iter().map(|future| block_on(future).unwrap()).collect();
     assert!((1..=8).contains(&threads.len()), "{} threads", threads.len());
     assert!(!threads.contains(&thread::current().id()));
 }
 
 #[test]
-fn a_question_that_panics_is_told_to_who_asked_and_hurts_nobody_else() {
+fn query_panic_affects_only_its_caller() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Arc::new(Ledger::open(directory.path()).unwrap());
-    let is_told = |fault: Fault| {
-        assert!(fault.to_string().contains("the question itself has panicked: no such row"), "{fault}");
-        assert_eq!(fault.remedy(), Remedy::CorrectTheRequest);
+    let assert_reported = |error: LedgerError| {
+        assert!(error.to_string().contains("the question itself has panicked: no such row"), "{error}");
+        assert_eq!(error.remedy(), Remedy::CorrectTheRequest);
     };
-    is_told(ledger.look(|_| -> u8 { panic!("no such row") }).unwrap_err());
+    assert_reported(ledger.look(|_| -> u8 { panic!("no such row") }).unwrap_err());
     for _ in 0..20 {
-        is_told(block_on(ledger.ask(|_| -> Result<u8, Fault> { panic!("no such {}", "row") })).unwrap_err());
+        assert_reported(block_on(ledger.ask(|_| -> Result<u8, LedgerError> { panic!("no such {}", "row") })).unwrap_err());
     }
     ledger.create_accounts(&[account(1), account(2)]).unwrap().all_created().unwrap();
     assert_eq!(ledger.create_transfers(&[payment(7)]).unwrap()[0].status.name(), "created");
 }
 
 #[test]
-fn deposits_are_as_typed_as_loans() {
-    let ledger = Ledger::in_memory(Stamp::new(1));
+fn deposits_have_a_typed_api() {
+    let ledger = Ledger::in_memory(Timestamp::new(1));
     let savings = AccountId::new(2);
     ledger.create_accounts(&[account(1), account(2)]).unwrap().all_created().unwrap();
     let through = BusinessDate::new(Day::parse("2026-01-10").unwrap().number());
@@ -106,12 +106,12 @@ fn deposits_are_as_typed_as_loans() {
         charges: Charges::default(),
         dormant_after: 0,
     };
-    let nameless = DepositProduct { id: 0, ..product.clone() };
+    let zero_id = DepositProduct { id: 0, ..product.clone() };
     let put = |product| ledger.agreements(&AgreementCommand::PutProduct(Box::new(product))).unwrap();
-    assert_eq!(put(nameless)[0].status, AgreementStatus::IdMustNotBeZero);
+    assert_eq!(put(zero_id)[0].status, AgreementStatus::IdMustNotBeZero);
     put(product).all_created().unwrap();
-    let act = AgreementAct::OpenDeposit { product_id: 201, renews: false };
-    let order = AgreementOrder { account_id: savings, effective_on: BusinessDate::new(0), act };
+    let action = AgreementAction::OpenDeposit { product_id: 201, renews: false };
+    let order = AgreementOrder { account_id: savings, effective_on: BusinessDate::new(0), act: action };
     ledger.agreements(&AgreementCommand::Orders(vec![order])).unwrap().all_created().unwrap();
     let found = ledger.lookup_deposits(&[savings, AccountId::new(1)]).unwrap();
     assert_eq!(found[0].as_ref().map(|deposit| deposit.product_id), Some(201));
@@ -119,11 +119,11 @@ fn deposits_are_as_typed_as_loans() {
 }
 
 #[test]
-fn what_is_held_is_shown_with_the_account() {
-    let ledger = Ledger::in_memory(Stamp::new(1));
+fn holds_are_returned_with_the_account() {
+    let ledger = Ledger::in_memory(Timestamp::new(1));
     ledger.create_accounts(&[account(2)]).unwrap().all_created().unwrap();
-    let act = AgreementAct::Hold { reference: 7, amount: Amount::new(500), released_by: Vec::new() };
-    let order = AgreementOrder { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act };
+    let action = AgreementAction::Hold { reference: 7, amount: Amount::new(500), released_by: Vec::new() };
+    let order = AgreementOrder { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act: action };
     ledger.agreements(&AgreementCommand::Orders(vec![order])).unwrap().all_created().unwrap();
     let rules = ledger.lookup_rules(&[AccountId::new(2)]).unwrap().remove(0).unwrap();
     assert_eq!(rules.standing.holds[&7].amount, Amount::new(500));
@@ -131,9 +131,9 @@ fn what_is_held_is_shown_with_the_account() {
 }
 
 #[test]
-fn faults_say_whether_to_try_again() {
-    let ledger = Ledger::in_memory(Stamp::new(1));
+fn errors_indicate_whether_to_retry() {
+    let ledger = Ledger::in_memory(Timestamp::new(1));
     let too_many = ledger.create_accounts(&vec![account(1); 10_000]).unwrap_err();
     assert_eq!((too_many.remedy(), too_many.is_worth_trying_again()), (Remedy::SendLess, false));
-    assert!(Fault::DiskFull(Arc::from("/")).is_worth_trying_again());
+    assert!(LedgerError::DiskFull(Arc::from("/")).is_worth_trying_again());
 }

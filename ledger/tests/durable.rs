@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::{
-    Account, AccountFilter, AccountFlags, AccountId, Amount, Answer, BusinessDate, Code,
-    CreateTransferStatus, Fault, Ledger, LedgerCode, Options, QueryFilter, Transfer, TransferFlags,
+    Account, AccountFilter, AccountFlags, AccountId, Amount, LedgerResult, BusinessDate, Code,
+    CreateTransferStatus, LedgerError, Ledger, LedgerCode, Options, QueryFilter, Transfer, TransferFlags,
     TransferId,
 };
 use fen_terms::{Percent, Period, PeriodUnit, Rate};
@@ -32,28 +32,28 @@ fn transfer(id: u128) -> Transfer {
         8 => (TransferFlags::POST_PENDING_TRANSFER, id - 1),
         _ => (TransferFlags::NONE, 0),
     };
-    let named = pending_id == 0;
-    let account = |n: u128| if named { AccountId::new(1 + n % ACCOUNTS) } else { AccountId::ZERO };
+    let names_accounts = pending_id == 0;
+    let account = |n: u128| if names_accounts { AccountId::new(1 + n % ACCOUNTS) } else { AccountId::ZERO };
     Transfer {
         id: TransferId::new(id),
         debit_account_id: account(id),
         credit_account_id: account(id * 7 + 1),
-        amount: Amount::new(if named { 10 + id % 100 } else { 5 }),
+        amount: Amount::new(if names_accounts { 10 + id % 100 } else { 5 }),
         pending_id: TransferId::new(pending_id),
-        ledger: LedgerCode::new(if named { 156 } else { 0 }),
-        code: Code::new(if named { 9 } else { 0 }),
+        ledger: LedgerCode::new(if names_accounts { 156 } else { 0 }),
+        code: Code::new(if names_accounts { 9 } else { 0 }),
         flags,
         ..Transfer::default()
     }
 }
 
-fn fill(ledger: &Ledger, ids: std::ops::Range<u128>) -> Answer<()> {
+fn fill(ledger: &Ledger, ids: std::ops::Range<u128>) -> LedgerResult<()> {
     let all: Vec<Transfer> = ids.map(transfer).collect();
     for batch in all.chunks(8_000) {
         for outcome in ledger.create_transfers(batch)? {
-            let fine = [CreateTransferStatus::Created, CreateTransferStatus::AccountsMustBeDifferent];
-            let is_fine = fine.contains(&outcome.status) || outcome.status == CreateTransferStatus::Exists;
-            assert!(is_fine, "{}", outcome.status);
+            let accepted = [CreateTransferStatus::Created, CreateTransferStatus::AccountsMustBeDifferent];
+            let is_accepted = accepted.contains(&outcome.status) || outcome.status == CreateTransferStatus::Exists;
+            assert!(is_accepted, "{}", outcome.status);
         }
     }
     Ok(())
@@ -64,7 +64,7 @@ fn options(checkpoint_bytes: u64) -> Options {
 }
 
 #[test]
-fn a_ledger_opened_again_holds_the_same_books() {
+fn reopened_ledger_has_the_same_state() {
     for checkpoint_bytes in [1 << 40, 3 << 20] {
         let directory = tempfile::tempdir().unwrap();
         let ledger = Ledger::open_with(directory.path(), &options(checkpoint_bytes)).unwrap();
@@ -91,7 +91,7 @@ fn replayed(directory: &Path, checkpoint_bytes: u64) -> u64 {
 }
 
 #[test]
-fn a_ledger_that_is_closed_leaves_little_to_replay() {
+fn clean_close_leaves_little_to_replay() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Ledger::open_with(directory.path(), &options(1 << 40)).unwrap();
     ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
@@ -111,11 +111,11 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Ledger::open_with(directory.path(), &options(CHECKPOINT_BYTES)).unwrap();
     ledger.create_accounts(&[account(1)]).unwrap();
-    let terms = StatedTerms {
+    let terms = SpecifiedTerms {
         rate: Some(Rate::annual(Percent::parse("12").unwrap())),
         periods: Some(30),
         period: Some(Period { unit: PeriodUnit::Day, every: 1 }),
-        ..StatedTerms::default()
+        ..SpecifiedTerms::default()
     };
     let product = Product { id: 7, ledger: LedgerCode::new(156), terms, ..Product::default() };
     ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
@@ -130,7 +130,7 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
             id,
             loan_id: id,
             effective_on: BusinessDate::new(20_000),
-            act: LoanAct::Disburse(Box::new(opening)),
+            act: LoanAction::Disburse(Box::new(opening)),
         }
     };
     ledger.loans(&LoanCommand::Orders((1..=200).map(lend).collect())).unwrap();
@@ -146,7 +146,7 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
 }
 
 #[test]
-fn payments_go_on_while_the_books_are_audited() {
+fn payments_continue_during_an_audit() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Ledger::open_with(directory.path(), &options(3 << 20)).unwrap();
     let accounts: Vec<Account> = (1..=ACCOUNTS).map(account).collect();
@@ -154,21 +154,21 @@ fn payments_go_on_while_the_books_are_audited() {
     fill(&ledger, 1..150_000).unwrap();
     let before = ledger.audit().unwrap();
     std::thread::scope(|scope| {
-        let paying = scope.spawn(|| fill(&ledger, 150_000..400_000));
+        let payer_thread = scope.spawn(|| fill(&ledger, 150_000..400_000));
         let mut seen = before.transfers;
-        while !paying.is_finished() {
+        while !payer_thread.is_finished() {
             let audit = ledger.audit().unwrap();
             assert_eq!(audit.faults, Vec::<String>::new());
             assert!(audit.transfers >= seen);
             seen = audit.transfers;
         }
-        paying.join().unwrap().unwrap();
+        payer_thread.join().unwrap().unwrap();
     });
     assert!(ledger.audit().unwrap().transfers > before.transfers);
 }
 
 #[test]
-fn history_is_one_whether_young_or_sealed() {
+fn history_is_identical_in_memory_and_sealed() {
     let directory = tempfile::tempdir().unwrap();
     let durable = Ledger::open(directory.path()).unwrap();
     let memory = Ledger::in_memory(durable.clock());
@@ -176,7 +176,7 @@ fn history_is_one_whether_young_or_sealed() {
         ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
         fill(ledger, 1..150_000).unwrap();
     }
-    let without_stamps =
+    let without_timestamps =
         |transfers: Vec<Transfer>| -> Vec<TransferId> { transfers.iter().map(|t| t.id).collect() };
     for reversed in [false, true] {
         for limit in [1, 100, 10_000] {
@@ -188,15 +188,15 @@ fn history_is_one_whether_young_or_sealed() {
                 reversed,
                 ..AccountFilter::default()
             };
-            let expected = without_stamps(memory.account_transfers(&filter).unwrap());
-            assert_eq!(without_stamps(durable.account_transfers(&filter).unwrap()), expected);
+            let expected = without_timestamps(memory.account_transfers(&filter).unwrap());
+            assert_eq!(without_timestamps(durable.account_transfers(&filter).unwrap()), expected);
             let lines = |ledger: &Ledger| -> Vec<_> {
                 ledger.account_balances(&filter).unwrap().iter().map(|line| line.balances).collect()
             };
             assert_eq!(lines(&durable), lines(&memory));
             let query = QueryFilter { code: 9, limit, reversed, ..QueryFilter::default() };
-            let expected = without_stamps(memory.query_transfers(&query).unwrap());
-            assert_eq!(without_stamps(durable.query_transfers(&query).unwrap()), expected);
+            let expected = without_timestamps(memory.query_transfers(&query).unwrap());
+            assert_eq!(without_timestamps(durable.query_transfers(&query).unwrap()), expected);
         }
     }
     let ids = [TransferId::new(3), TransferId::new(149_999), TransferId::new(1 << 90)];
@@ -226,24 +226,24 @@ fn many_threads_share_one_ledger() {
 }
 
 #[test]
-fn a_directory_is_one_ledgers() {
+fn open_rejects_locked_or_incompatible_directory() {
     let directory = tempfile::tempdir().unwrap();
     let first = Ledger::open(directory.path()).unwrap();
     let second = Ledger::open(directory.path());
-    assert!(matches!(&second, Err(Fault::Open(words)) if words.contains("in use")), "{:?}", second.err());
+    assert!(matches!(&second, Err(LedgerError::Open(message)) if message.contains("in use")), "{:?}", second.err());
     drop(first);
     drop(Ledger::open(directory.path()).unwrap());
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 99\nidentity 1\n").unwrap();
     let newer = Ledger::open(directory.path());
     assert!(
-        matches!(&newer, Err(Fault::Open(words)) if words.contains("newer release")),
+        matches!(&newer, Err(LedgerError::Open(message)) if message.contains("newer release")),
         "{:?}",
         newer.err()
     );
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 1\nidentity 1\n").unwrap();
     let older = Ledger::open(directory.path());
     assert!(
-        matches!(&older, Err(Fault::Open(words)) if words.contains("format 1, of an older release")),
+        matches!(&older, Err(LedgerError::Open(message)) if message.contains("format 1, of an older release")),
         "{:?}",
         older.err()
     );
@@ -251,17 +251,17 @@ fn a_directory_is_one_ledgers() {
 
 /// Cargo builds the examples with the tests.
 #[test]
-fn the_examples_run_and_pay_nothing_twice() {
+fn examples_run_and_are_idempotent() {
     let programs = std::env::current_exe().unwrap();
     let programs = programs.parent().and_then(|deps| deps.parent()).unwrap().join("examples");
-    let folder = tempfile::tempdir().unwrap();
-    for (example, said) in [("wallet", "shop: 4550 fen in, 0 fen out"), ("lender", "2026-04-02: ")] {
-        for time in ["first", "second"] {
-            let books = folder.path().join(example);
-            let output = std::process::Command::new(programs.join(example)).arg(books).output().unwrap();
-            let told = String::from_utf8_lossy(&output.stdout);
+    let dir = tempfile::tempdir().unwrap();
+    for (example, expected) in [("wallet", "shop: 4550 fen in, 0 fen out"), ("lender", "2026-04-02: ")] {
+        for run in ["first", "second"] {
+            let ledger_dir = dir.path().join(example);
+            let output = std::process::Command::new(programs.join(example)).arg(ledger_dir).output().unwrap();
+            let stdout = String::from_utf8_lossy(&output.stdout);
             let errors = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success() && told.contains(said), "{example}, {time} time: {told}{errors}");
+            assert!(output.status.success() && stdout.contains(expected), "{example}, {run} time: {stdout}{errors}");
         }
     }
 }

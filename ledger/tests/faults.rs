@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_ledger::{
-    Account, AccountId, Amount, Code, CreateTransferStatus, Fault, Ledger, LedgerCode, Options, SystemClock,
+    Account, AccountId, Amount, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode, Options, SystemClock,
     Transfer, TransferId,
 };
 use fen_store::checkpoint::PageStore;
@@ -12,12 +12,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long a checkpoint may be on its way.
-const CHECKPOINT_MAX: Duration = Duration::from_mins(1);
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Enough for several pages of the account table.
 const ACCOUNTS: u128 = 2_000;
 
-fn open(disk: &MemoryDisk) -> Result<Ledger, Fault> {
+fn open(disk: &MemoryDisk) -> Result<Ledger, LedgerError> {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     let options = Options { checkpoint_bytes: 1 << 20, ..Options::default() };
     Ledger::open_on(&disk, Arc::new(SystemClock), &options)
@@ -60,7 +60,7 @@ fn generation(disk: &MemoryDisk) -> u64 {
 fn post_until_checkpoint(disk: &MemoryDisk, ledger: &Ledger, mut id: u128) -> u128 {
     let before = generation(disk);
     // A thread beside writes it, which a busy machine may let wait.
-    let deadline = Instant::now() + CHECKPOINT_MAX;
+    let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
     while Instant::now() < deadline {
         post(ledger, id..id + 100, 10);
         id += 100;
@@ -72,7 +72,7 @@ fn post_until_checkpoint(disk: &MemoryDisk, ledger: &Ledger, mut id: u128) -> u1
 }
 
 #[test]
-fn a_checkpoint_that_met_a_full_disk_is_not_lost() {
+fn checkpoint_survives_a_full_disk() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk).unwrap();
     open_accounts(&ledger);
@@ -96,7 +96,7 @@ fn a_checkpoint_that_met_a_full_disk_is_not_lost() {
 }
 
 /// One command of transfers between two accounts; how it ended.
-fn try_post(ledger: &Ledger, first: u128) -> Result<CreateTransferStatus, Fault> {
+fn try_post(ledger: &Ledger, first: u128) -> Result<CreateTransferStatus, LedgerError> {
     let transfer = |id| Transfer {
         id: TransferId::new(id),
         debit_account_id: AccountId::new(1),
@@ -111,7 +111,7 @@ fn try_post(ledger: &Ledger, first: u128) -> Result<CreateTransferStatus, Fault>
 }
 
 #[test]
-fn a_full_disk_refuses_commands_answers_questions_and_takes_more_when_there_is_room() {
+fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let disk = MemoryDisk::new();
     let shared: Arc<dyn Disk> = Arc::new(disk.clone());
     let options = Options { checkpoint_bytes: 1 << 40, ..Options::default() };
@@ -119,15 +119,15 @@ fn a_full_disk_refuses_commands_answers_questions_and_takes_more_when_there_is_r
     open_accounts(&ledger);
     disk.set_capacity(Some(disk.used_bytes()));
     let mut next = 1;
-    let refused = loop {
+    let rejected = loop {
         match try_post(&ledger, next) {
             Ok(status) => assert_eq!(status, CreateTransferStatus::Created),
-            Err(fault) => break fault,
+            Err(error) => break error,
         }
         next += 8_000;
         assert!(next < 2_000_000, "history needs room long before that");
     };
-    assert!(matches!(refused, Fault::DiskFull(_)), "{refused}");
+    assert!(matches!(rejected, LedgerError::DiskFull(_)), "{rejected}");
     let payer = ledger.lookup_accounts(&[AccountId::new(1)]).unwrap()[0].unwrap();
     assert_eq!(
         payer.debits_posted,
@@ -135,11 +135,11 @@ fn a_full_disk_refuses_commands_answers_questions_and_takes_more_when_there_is_r
         "what was answered, and nothing of what was refused"
     );
     disk.set_capacity(None);
-    let deadline = Instant::now() + CHECKPOINT_MAX;
+    let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
     let status = loop {
         match try_post(&ledger, next) {
-            Err(Fault::DiskFull(_)) if Instant::now() < deadline => std::thread::yield_now(),
-            told => break told.unwrap(),
+            Err(LedgerError::DiskFull(_)) if Instant::now() < deadline => std::thread::yield_now(),
+            result => break result.unwrap(),
         }
     };
     assert_eq!(status, CreateTransferStatus::Created, "the same command is taken now");
@@ -163,16 +163,16 @@ fn a_ledger_closes_on_a_full_disk() {
 }
 
 /// Flips a bit of the first account page in the newest checkpoint, or in the one before.
-fn damage(disk: &MemoryDisk, generation: u64) {
+fn corrupt_checkpoint(disk: &MemoryDisk, generation: u64) {
     let shared: Arc<dyn Disk> = Arc::new(disk.clone());
     let mut store = PageStore::open_generation(shared, Path::new("checkpoint"), generation).unwrap();
     let current = store.current();
-    let (_, placed) = current.pages().next().unwrap();
-    assert!(disk.flip(Path::new("checkpoint/pages"), placed.offset() + 99, 2));
+    let (_, location) = current.pages().next().unwrap();
+    assert!(disk.flip(Path::new("checkpoint/pages"), location.offset() + 99, 2));
 }
 
 #[test]
-fn a_damaged_checkpoint_is_mended_from_the_one_before() {
+fn corrupt_checkpoint_falls_back_to_the_previous_one() {
     let disk = MemoryDisk::new();
     let mut ledger = open(&disk).unwrap();
     open_accounts(&ledger);
@@ -189,7 +189,7 @@ fn a_damaged_checkpoint_is_mended_from_the_one_before() {
         assert!(!ledger.recovery().newest_checkpoint_was_damaged);
     }
     drop(ledger);
-    damage(&disk, generation(&disk));
+    corrupt_checkpoint(&disk, generation(&disk));
     let ledger = open(&disk).unwrap();
     assert!(ledger.recovery().newest_checkpoint_was_damaged);
     assert_eq!(ledger.digest().unwrap(), digest);
@@ -204,14 +204,14 @@ fn a_damaged_checkpoint_is_mended_from_the_one_before() {
     drop(ledger);
 
     let newest = generation(&disk);
-    damage(&disk, newest);
-    damage(&disk, newest - 1);
-    let fault = open(&disk).err().unwrap().to_string();
-    assert!(fault.starts_with("cannot open the ledger: page 0 of table"), "{fault}");
+    corrupt_checkpoint(&disk, newest);
+    corrupt_checkpoint(&disk, newest - 1);
+    let error = open(&disk).err().unwrap().to_string();
+    assert!(error.starts_with("cannot open the ledger: page 0 of table"), "{error}");
 }
 
 #[test]
-fn a_bit_that_rots_in_the_last_command_is_not_taken_for_a_torn_write() {
+fn bit_rot_in_last_command_is_not_mistaken_for_a_torn_write() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk).unwrap();
     open_accounts(&ledger);
@@ -221,10 +221,10 @@ fn a_bit_that_rots_in_the_last_command_is_not_taken_for_a_torn_write() {
     let path = Path::new("log/00000000000000000001.wal");
     let mut head = vec![0; 1 << 20];
     disk.open(path).unwrap().read_at(&mut head, 0).unwrap();
-    let at = head.windows(16).position(|window| window == id.to_le_bytes()).unwrap();
-    assert!(disk.flip(path, at as u64, 0));
-    let fault = open(&disk).err().unwrap().to_string();
-    assert!(fault.contains("00000000000000000001.wal is damaged at byte"), "{fault}");
-    assert!(disk.flip(path, at as u64, 0));
+    let offset = head.windows(16).position(|window| window == id.to_le_bytes()).unwrap();
+    assert!(disk.flip(path, offset as u64, 0));
+    let error = open(&disk).err().unwrap().to_string();
+    assert!(error.contains("00000000000000000001.wal is damaged at byte"), "{error}");
+    assert!(disk.flip(path, offset as u64, 0));
     assert_eq!(open(&disk).unwrap().lookup_transfers(&[TransferId::new(id)]).unwrap().len(), 1);
 }

@@ -8,8 +8,8 @@ use fen_book::loan::product::{Band, Limits, Product};
 use fen_book::{Behaviour, Command};
 use fen_ledger::past::Past as _;
 use fen_ledger::{
-    Account, AccountId, Amount, Body, Code, CreateTransferStatus, Fault, Ledger, LedgerCode, LoanCommand,
-    Options, Stamp, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Body, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode, LoanCommand,
+    Options, Timestamp, SystemClock, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};
@@ -39,15 +39,15 @@ fn write_log(disk: &MemoryDisk, entries: &[(u16, Vec<u8>)]) {
     let (mut wal, _) =
         Wal::open(shared, Path::new("log"), &options, SegmentNumber::FIRST, &mut |_, _| Ok(())).unwrap();
     for (index, (kind, body)) in (1_u64..).zip(entries) {
-        let stamp = Stamp::new(index * 1_000_000);
+        let timestamp = Timestamp::new(index * 1_000_000);
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
-        wal.append(&Entry { group, index, term: 0, kind: *kind, stamp, body }).unwrap();
+        wal.append(&Entry { group, index, term: 0, kind: *kind, timestamp, body }).unwrap();
     }
     wal.commit().unwrap();
     wal.settle().unwrap();
 }
 
-fn logged(command: &Command<'_>) -> (u16, Vec<u8>) {
+fn encoded(command: &Command<'_>) -> (u16, Vec<u8>) {
     let (kind, body) = command.encode();
     (kind, body.to_vec())
 }
@@ -73,7 +73,7 @@ fn behaviour(ledger: &Ledger) -> Behaviour {
 }
 
 #[test]
-fn books_with_an_unreadable_entry_open_with_nothing_lost() {
+fn ledger_with_an_undecodable_entry_opens_without_loss() {
     let disk = MemoryDisk::new();
     let too_many = Product {
         id: 900,
@@ -81,30 +81,30 @@ fn books_with_an_unreadable_entry_open_with_nothing_lost() {
         limits: Limits { regions: (0..1_025).collect(), ..Limits::default() },
         ..Product::default()
     };
-    let ruined = LoanCommand::PutProduct(Box::new(too_many)).encode();
+    let undecodable = LoanCommand::PutProduct(Box::new(too_many)).encode();
     let entries = [
-        logged(&Command::CreateAccounts(&accounts())),
-        (kind::LOANS, ruined),
-        logged(&Command::CreateTransfers(&[transfer(7)])),
+        encoded(&Command::CreateAccounts(&accounts())),
+        (kind::LOANS, undecodable),
+        encoded(&Command::CreateTransfers(&[transfer(7)])),
     ];
     write_log(&disk, &entries);
-    for time in 0..2 {
+    for attempt in 0..2 {
         let ledger = open(&disk);
         let [entry] = ledger.unreadable_entries() else { panic!("one entry is named") };
         assert_eq!((entry.index, entry.kind), (2, kind::LOANS));
         assert!(entry.reason.contains("not a loan command"), "{}", entry.reason);
         assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
         let outcomes = ledger.create_transfers(&[transfer(7), transfer(8)]).unwrap();
-        let second = if time == 0 { CreateTransferStatus::Created } else { CreateTransferStatus::Exists };
+        let second = if attempt == 0 { CreateTransferStatus::Created } else { CreateTransferStatus::Exists };
         let statuses: Vec<_> = outcomes.iter().map(|outcome| outcome.status).collect();
         assert_eq!(statuses, [CreateTransferStatus::Exists, second]);
     }
 }
 
 #[test]
-fn new_rules_count_from_the_first_command_of_this_release_and_stay() {
+fn new_behaviour_starts_at_first_command_and_persists() {
     let disk = MemoryDisk::new();
-    write_log(&disk, &[logged(&Command::CreateAccounts(&accounts()))]);
+    write_log(&disk, &[encoded(&Command::CreateAccounts(&accounts()))]);
     let ledger = open(&disk);
     assert_eq!(behaviour(&ledger), Behaviour::FIRST);
     drop(ledger);
@@ -114,23 +114,23 @@ fn new_rules_count_from_the_first_command_of_this_release_and_stay() {
     assert_eq!(behaviour(&ledger), Behaviour::NEWEST);
     drop(ledger);
     assert_eq!(behaviour(&open(&disk)), Behaviour::NEWEST);
-    assert_eq!(behaviour(&Ledger::in_memory(Stamp::new(1))), Behaviour::NEWEST);
+    assert_eq!(behaviour(&Ledger::in_memory(Timestamp::new(1))), Behaviour::NEWEST);
 }
 
 #[test]
-fn what_is_no_command_is_turned_away_at_the_door_and_the_ledger_goes_on() {
+fn invalid_commands_are_rejected_before_the_log() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
     for body in [Body::Loans(vec![1, 2, 3]), Body::Batch(vec![1, 2, 3]), Body::Behave(Behaviour::new(99))] {
-        assert!(matches!(ledger.submit(body), Err(Fault::Unreadable(_))));
+        assert!(matches!(ledger.submit(body), Err(LedgerError::Unreadable(_))));
     }
     let large = Body::Loans(vec![0; 2 << 20]);
-    assert!(matches!(ledger.submit(large), Err(Fault::TooLarge { .. })));
+    assert!(matches!(ledger.submit(large), Err(LedgerError::TooLarge { .. })));
     let amount = Band { min: None, max: Some(Money::new(i128::MAX)) };
     let product = Product { id: 900, ledger: CNY, amount, ..Product::default() };
-    let told = ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
-    let LoanReply::Product(told) = told else { panic!("a product is answered as one") };
-    assert_eq!(told.status.name(), "amount_out_of_range");
+    let reply = ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
+    let LoanReply::Product(reply) = reply else { panic!("a product is answered as one") };
+    assert_eq!(reply.status.name(), "amount_out_of_range");
     ledger.create_accounts(&accounts()).unwrap();
     drop(ledger);
     let ledger = open(&disk);

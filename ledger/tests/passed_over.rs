@@ -3,13 +3,13 @@
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::planted::plant;
 use fen_ledger::{
-    Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, Fault, Ledger, LedgerCode,
-    Options, PassedOver, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode,
+    Options, SkippedCommand, SystemClock, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_terms::{Day, Percent, Period, PeriodUnit, Rate};
@@ -50,21 +50,21 @@ fn paid(ledger: &Ledger) -> u128 {
     ledger.lookup_accounts(&[AccountId::new(2)]).unwrap()[0].unwrap().credits_posted.get()
 }
 
-fn ops(listed: &[PassedOver]) -> Vec<&str> {
+fn ops(listed: &[SkippedCommand]) -> Vec<&str> {
     listed.iter().map(|listed| listed.op.as_str()).collect()
 }
 
 #[test]
-fn one_failure_stops_nobody_else_and_is_passed_over_for_ever() {
-    const FAILS: u128 = 0xfa11_0001;
+fn failing_command_is_skipped_without_affecting_others() {
+    const FAILING_ID: u128 = 0xfa11_0001;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     ledger.create_transfers(&[transfer(1)]).unwrap();
-    plant(FAILS);
+    plant(FAILING_ID);
     // They are under way together: those behind the one that fails hear what they asked.
-    let tickets = [2, FAILS, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
+    let tickets = [2, FAILING_ID, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
     let [before, failed, after, last] = tickets.map(fen_ledger::Ticket::wait);
-    let Err(Fault::Unreadable(reason)) = failed else {
+    let Err(LedgerError::Unreadable(reason)) = failed else {
         panic!("its sender hears that it failed: {failed:?}")
     };
     assert!(reason.contains("a planted failure"), "{reason}");
@@ -74,7 +74,7 @@ fn one_failure_stops_nobody_else_and_is_passed_over_for_ever() {
     assert_eq!(ops(&listed), ["create_transfers"]);
 
     // Sent again it does not reach the log, and stops nobody for a moment.
-    assert!(matches!(ledger.create_transfers(&[transfer(FAILS)]), Err(Fault::Unreadable(_))));
+    assert!(matches!(ledger.create_transfers(&[transfer(FAILING_ID)]), Err(LedgerError::Unreadable(_))));
     assert_eq!(ledger.passed_over(), listed);
     let digest = ledger.digest().unwrap();
     drop(ledger);
@@ -85,15 +85,15 @@ fn one_failure_stops_nobody_else_and_is_passed_over_for_ever() {
 }
 
 #[test]
-fn a_log_with_a_failure_that_no_list_names_opens_and_names_it() {
-    const FAILS: u128 = 0xfa11_0002;
+fn unlisted_failure_is_detected_during_replay() {
+    const FAILING_ID: u128 = 0xfa11_0002;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     // This release fails at what another one did.
-    ledger.create_transfers(&[transfer(FAILS)]).unwrap();
+    ledger.create_transfers(&[transfer(FAILING_ID)]).unwrap();
     ledger.create_transfers(&[transfer(2)]).unwrap();
     drop(ledger);
-    plant(FAILS);
+    plant(FAILING_ID);
     let ledger = open(&disk);
     assert_eq!(ops(&ledger.passed_over()), ["create_transfers"]);
     assert_eq!(paid(&ledger), 1);
@@ -102,11 +102,11 @@ fn a_log_with_a_failure_that_no_list_names_opens_and_names_it() {
 }
 
 #[test]
-fn checkpoints_go_on_behind_a_failure_in_the_midst_of_one() {
-    const FAILS: u128 = 0xfa11_0003;
+fn checkpoints_continue_after_a_failure_during_one() {
+    const FAILING_ID: u128 = 0xfa11_0003;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
-    plant(FAILS);
+    plant(FAILING_ID);
     let mut id = 0;
     let mut post = |ledger: &Ledger, count: u128| {
         for _ in 0..count {
@@ -117,14 +117,14 @@ fn checkpoints_go_on_behind_a_failure_in_the_midst_of_one() {
                     .create_transfers(&batch)
                     .unwrap()
                     .iter()
-                    .all(|one| one.status == CreateTransferStatus::Created)
+                    .all(|outcome| outcome.status == CreateTransferStatus::Created)
             );
         }
         id
     };
     // A checkpoint begins with each megabyte: two batches.
     post(&ledger, 5);
-    assert!(ledger.create_transfers(&[transfer(FAILS)]).is_err());
+    assert!(ledger.create_transfers(&[transfer(FAILING_ID)]).is_err());
     let count = post(&ledger, 12);
     assert_eq!(paid(&ledger), count);
     drop(ledger);
@@ -136,18 +136,18 @@ fn checkpoints_go_on_behind_a_failure_in_the_midst_of_one() {
 }
 
 #[test]
-fn a_day_ends_without_the_one_loan_at_which_it_fails() {
-    const FAILS: u128 = 0xfa11_0004;
+fn day_end_quarantines_only_the_failing_loan() {
+    const FAILING_ID: u128 = 0xfa11_0004;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     let product = Product {
         id: 7,
         ledger: CNY,
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::parse("12").unwrap())),
             periods: Some(2),
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         ..Product::default()
     };
@@ -156,10 +156,10 @@ fn a_day_ends_without_the_one_loan_at_which_it_fails() {
     let lend = |(id, loan_id)| {
         let opening =
             Opening { product_id: 7, account_id: BANK, amount: Amount::new(10_000), ..Opening::default() };
-        LoanOrder { id, loan_id, effective_on: date("2026-01-01"), act: LoanAct::Disburse(Box::new(opening)) }
+        LoanOrder { id, loan_id, effective_on: date("2026-01-01"), act: LoanAction::Disburse(Box::new(opening)) }
     };
-    ledger.loans(&LoanCommand::Orders([(21, 11), (22, FAILS), (23, 13)].map(lend).to_vec())).unwrap();
-    plant(FAILS);
+    ledger.loans(&LoanCommand::Orders([(21, 11), (22, FAILING_ID), (23, 13)].map(lend).to_vec())).unwrap();
+    plant(FAILING_ID);
     let through = date("2026-02-10");
     let closed = loop {
         let reply = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();
@@ -170,7 +170,7 @@ fn a_day_ends_without_the_one_loan_at_which_it_fails() {
     };
     assert_eq!((closed.outcome.status, closed.business_date), (LoanStatus::Created, date("2026-02-11")));
     let [listed] = &ledger.passed_over()[..] else { panic!("one loan is set aside") };
-    assert_eq!((listed.op.as_str(), listed.set_aside.map(|(_, id)| id)), ("day_end", Some(FAILS)));
+    assert_eq!((listed.op.as_str(), listed.set_aside.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
     // The others were billed on 1 February.
     let digest = ledger.digest().unwrap();
     drop(ledger);

@@ -5,7 +5,7 @@
 
 use fen_ledger::proof::Content;
 use fen_ledger::{
-    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Stamp, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Timestamp, SystemClock, Transfer, TransferId,
 };
 use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
@@ -57,7 +57,7 @@ fn open(disk: &MemoryDisk) -> Ledger {
 }
 
 #[test]
-fn every_record_is_proved_whether_sealed_or_young() {
+fn sealed_and_tail_records_have_valid_proofs() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
     ledger.create_accounts(&[account(1, 156), account(2, 156), account(3, 840)]).unwrap();
@@ -104,7 +104,7 @@ fn reopened(ledger: Ledger, disk: &MemoryDisk) -> Ledger {
 
 #[test]
 fn a_ledger_in_memory_has_the_same_tree() {
-    let ledger = Ledger::in_memory(Stamp::new(1_000));
+    let ledger = Ledger::in_memory(Timestamp::new(1_000));
     ledger.create_accounts(&[account(1, 156), account(2, 156)]).unwrap();
     post(&ledger, 1..66_001);
     let head = ledger.history_head(Content::TotalsAndBooks).unwrap();

@@ -11,8 +11,8 @@
 //!
 //! Tested below by runs whose truth is known.
 
-use crate::fault::{LoadFault, LoadResult};
-use crate::measure::{figure, ratio};
+use crate::error::{LoadError, LoadResult};
+use crate::measure::{to_f64, ratio};
 use crate::report::RunReport;
 use serde::Serialize;
 
@@ -35,13 +35,13 @@ impl CostLine {
 
     /// The line nearest to points of shards and measured values, of those that never fall and never lie below nought: nothing is
     /// cheaper with more shards, and the noise of small runs must not say so of large ones.
-    fn through(points: &[(f64, f64)]) -> Self {
-        let count = figure(points.len() as u64);
-        let mean = |of: fn(&(f64, f64)) -> f64| ratio(points.iter().map(of).sum(), count);
+    fn fit(points: &[(f64, f64)]) -> Self {
+        let count = to_f64(points.len() as u64);
+        let mean = |coordinate: fn(&(f64, f64)) -> f64| ratio(points.iter().map(coordinate).sum(), count);
         let (shards, value) = (mean(|point| point.0), mean(|point| point.1));
-        let spread: f64 = points.iter().map(|point| (point.0 - shards).powi(2)).sum();
-        let along: f64 = points.iter().map(|point| (point.0 - shards) * (point.1 - value)).sum();
-        let each_shard = ratio(along, spread).max(0.0);
+        let variance_sum: f64 = points.iter().map(|point| (point.0 - shards).powi(2)).sum();
+        let covariance_sum: f64 = points.iter().map(|point| (point.0 - shards) * (point.1 - value)).sum();
+        let each_shard = ratio(covariance_sum, variance_sum).max(0.0);
         let base = value - each_shard * shards;
         let mut line = if base >= 0.0 {
             Self { base, each_shard, farthest: 0.0 }
@@ -50,8 +50,8 @@ impl CostLine {
             let squares = points.iter().map(|point| point.0 * point.0).sum();
             Self { base: 0.0, each_shard: ratio(products, squares), farthest: 0.0 }
         };
-        let off = points.iter().map(|point| (point.1 - line.at(point.0)).abs());
-        line.farthest = ratio(off.fold(0.0, f64::max), value.abs());
+        let residuals = points.iter().map(|point| (point.1 - line.at(point.0)).abs());
+        line.farthest = ratio(residuals.fold(0.0, f64::max), value.abs());
         line
     }
 }
@@ -70,15 +70,15 @@ pub struct Mean {
 impl Mean {
     fn of(values: impl Iterator<Item = f64>) -> Self {
         let values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
-        let mean = ratio(values.iter().sum(), figure(values.len() as u64));
-        let least = values.iter().copied().fold(f64::INFINITY, f64::min);
-        let most = values.iter().copied().fold(0.0, f64::max);
-        Self { mean, least: if least.is_finite() { least } else { 0.0 }, most }
+        let mean = ratio(values.iter().sum(), to_f64(values.len() as u64));
+        let min = values.iter().copied().fold(f64::INFINITY, f64::min);
+        let max = values.iter().copied().fold(0.0, f64::max);
+        Self { mean, least: if min.is_finite() { min } else { 0.0 }, most: max }
     }
 
     /// The same figure with another mean.
     #[must_use]
-    pub fn times(self, factor: f64) -> Self {
+    pub fn scaled(self, factor: f64) -> Self {
         Self { mean: self.mean * factor, least: self.least * factor, most: self.most * factor }
     }
 }
@@ -110,7 +110,7 @@ pub struct Capacity {
 }
 
 /// Folders of a data directory that are recycled, so do not grow with history.
-const RECYCLED: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
+const RECYCLED_DIRS: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
 
 /// What a run says of one replica.
 struct Sample {
@@ -124,24 +124,24 @@ struct Sample {
 impl Sample {
     fn of(report: &RunReport) -> LoadResult<Self> {
         if !report.verified || report.per_second.is_none() || report.done == 0 || report.cpu_seconds <= 0.0 {
-            let words = "the report is not of a verified run of a release build with a rate; \
+            let message = "the report is not of a verified run of a release build with a rate; \
                          make one with `fen bench transfers --accounts 1000000 --json`";
-            return Err(LoadFault::Parameter(words.to_owned()));
+            return Err(LoadError::Parameter(message.to_owned()));
         }
         let replicas = f64::from(report.replicas.max(1));
-        let others = if report.replicas > 1 { report.cpu_client_seconds } else { 0.0 };
-        let accounts = report.rss_bytes_per_account * figure(report.accounts);
+        let client_cpu = if report.replicas > 1 { report.cpu_client_seconds } else { 0.0 };
+        let accounts = report.rss_bytes_per_account * to_f64(report.accounts);
         let disk = |is_recycled: bool| {
             let parts = report.disk_parts.iter();
-            let parts = parts.filter(|(name, _)| RECYCLED.contains(&name.as_str()) == is_recycled);
-            figure(parts.map(|(_, bytes)| bytes).sum()) / replicas
+            let parts = parts.filter(|(name, _)| RECYCLED_DIRS.contains(&name.as_str()) == is_recycled);
+            to_f64(parts.map(|(_, bytes)| bytes).sum()) / replicas
         };
         Ok(Self {
             shards: f64::from(report.shards.max(1)),
-            cpu_per_transfer: (report.cpu_seconds - others) / figure(report.done) / replicas,
-            memory: figure(report.rss_bytes) / replicas - accounts,
+            cpu_per_transfer: (report.cpu_seconds - client_cpu) / to_f64(report.done) / replicas,
+            memory: to_f64(report.rss_bytes) / replicas - accounts,
             recycled_disk: disk(true),
-            disk_per_transfer: ratio(disk(false), figure(report.done + report.warm_up)),
+            disk_per_transfer: ratio(disk(false), to_f64(report.done + report.warm_up)),
         })
     }
 }
@@ -153,19 +153,19 @@ impl Capacity {
     /// A report is not of a verified release run with transfers, or the runs are of different kinds.
     pub fn fitted(reports: &[RunReport]) -> LoadResult<Self> {
         let [first, ..] = reports else {
-            return Err(LoadFault::Parameter("no run is given".to_owned()));
+            return Err(LoadError::Parameter("no run is given".to_owned()));
         };
         let kind = |report: &RunReport| (report.scenario.clone(), report.replicas);
         if let Some(other) = reports.iter().find(|report| kind(report) != kind(first)) {
-            return Err(LoadFault::Parameter(format!(
+            return Err(LoadError::Parameter(format!(
                 "runs of {} with {} replicas and of {} with {} are given: one model is of one kind",
                 first.scenario, first.replicas, other.scenario, other.replicas
             )));
         }
         let samples: Vec<Sample> = reports.iter().map(Sample::of).collect::<LoadResult<_>>()?;
-        let line = |of: fn(&Sample) -> f64| {
-            let points: Vec<(f64, f64)> = samples.iter().map(|sample| (sample.shards, of(sample))).collect();
-            CostLine::through(&points)
+        let line = |metric: fn(&Sample) -> f64| {
+            let points: Vec<(f64, f64)> = samples.iter().map(|sample| (sample.shards, metric(sample))).collect();
+            CostLine::fit(&points)
         };
         let shards = reports.iter().map(|report| report.shards);
         let accounts = reports.iter().map(|report| report.accounts);
@@ -192,15 +192,15 @@ pub(crate) mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn nothing_is_cheaper_with_more_shards() {
-        let falls = CostLine::through(&[(1.0, 3.0), (2.0, 1.0)]);
+    fn fitted_slope_and_intercept_are_not_negative() {
+        let decreasing = CostLine::fit(&[(1.0, 3.0), (2.0, 1.0)]);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-9;
         assert!(
-            near(falls.base, 2.0) && near(falls.each_shard, 0.0),
+            near(decreasing.base, 2.0) && near(decreasing.each_shard, 0.0),
             "the mean, however many shards there are"
         );
         // 1 and 4 lie on a line that begins at -2; the nearest one from nought takes (1 x 1 + 2 x 4) / (1 + 4) = 1.8 a shard.
-        let steep = CostLine::through(&[(1.0, 1.0), (2.0, 4.0)]);
+        let steep = CostLine::fit(&[(1.0, 1.0), (2.0, 4.0)]);
         assert!(near(steep.base, 0.0) && near(steep.each_shard, 1.8), "{steep:?}");
     }
 
@@ -232,10 +232,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_runs_are_made_of_is_found_again() {
+    fn fit_recovers_known_costs() {
         let runs = [run(1, 10_000), run(2, 20_000), run(4, 1_000_000), run(8, 10_000)];
         let model = Capacity::fitted(&runs).unwrap();
-        let near = |found: f64, true_value: f64| (found / true_value - 1.0).abs() < 1e-6;
+        let near = |actual: f64, true_value: f64| (actual / true_value - 1.0).abs() < 1e-6;
         assert!(near(model.cpu_per_transfer.base, 1e-6) && near(model.cpu_per_transfer.each_shard, 1e-7));
         assert!(near(model.memory_of_node.base, 1e8) && near(model.memory_of_node.each_shard, 1e7));
         assert!(near(model.memory_per_account.mean, 150.0) && near(model.disk_per_transfer.mean, 50.0));
@@ -244,13 +244,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn one_run_is_a_model_without_a_slope() {
+    fn single_run_yields_zero_slope() {
         let model = Capacity::fitted(&[run(4, 10_000)]).unwrap();
         assert!(model.cpu_per_transfer.each_shard.abs() < 1e-12 && model.cpu_per_transfer.base > 1.3e-6);
     }
 
     #[test]
-    fn runs_of_two_kinds_are_no_model() {
+    fn mixed_or_invalid_runs_are_rejected() {
         let other = RunReport { replicas: 1, ..run(1, 10) };
         assert!(Capacity::fitted(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas"));
         assert!(Capacity::fitted(&[RunReport::default()]).is_err() && Capacity::fitted(&[]).is_err());

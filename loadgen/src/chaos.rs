@@ -16,39 +16,39 @@
 //! lines that lose and reorder, which the simulator has (`cluster/testing/sim`).
 
 pub mod sandbox;
-mod trouble;
+mod faults;
 
-pub use trouble::ChaosFault;
+pub use faults::ChaosFault;
 
 use crate::ProgressWatch;
 use crate::check::Expected;
-use crate::drive::{Load, drive, open_accounts};
-use crate::fault::{LoadFault, LoadResult};
-use crate::place::RunFolder;
+use crate::drive::{LoadConfig, drive, open_accounts};
+use crate::error::{LoadError, LoadResult};
+use crate::run_dir::RunDir;
 use crate::target::Cluster;
-use crate::workload::{Hot, Ids, Kinds, Workload};
+use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
 use fen_cluster::local::{Hosts, Layout, LocalCluster};
 use sandbox::Sandbox;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use trouble::{Dice, Ground};
+use faults::{Rng, FaultInjector};
 
 /// Nodes, and copies of each shard.
 const NODES: u16 = 3;
 /// What a cluster may take to answer again, or to come to one place of its log.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// Answers before a trouble strikes, and after it is over.
-const ANSWERS: u64 = 300;
+const RESPONSES_PER_PHASE: u64 = 300;
 /// How often conditions are looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What to run.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ChaosConfig {
     /// Rounds begin for so long.
-    pub lasts: Duration,
+    pub duration: Duration,
     /// And no more of them than this.
     pub rounds_max: u64,
     /// Of the troubles and the payments.
@@ -63,11 +63,11 @@ pub struct Plan {
 
 /// One kind of trouble, over all rounds.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Struck {
+pub struct FaultStats {
     /// How often.
     pub count: u64,
     /// The longest time without any answer in its rounds.
-    pub silence: Duration,
+    pub longest_outage: Duration,
 }
 
 /// How it ended.
@@ -78,44 +78,44 @@ pub struct ChaosOutcome {
     /// Transfers acknowledged, all of them found again.
     pub acknowledged: u64,
     /// By kind.
-    pub struck: BTreeMap<ChaosFault, Struck>,
+    pub fault_stats: BTreeMap<ChaosFault, FaultStats>,
     /// What was wrong after the last round; nothing where all is right.
     pub faults: Vec<String>,
 }
 
 /// Counts answers, and the longest time without one.
-struct Silence {
+struct OutageMonitor {
     start: Instant,
     last_us: AtomicU64,
     longest_us: AtomicU64,
-    answers: AtomicU64,
+    responses: AtomicU64,
 }
 
-impl Silence {
+impl OutageMonitor {
     fn now(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
     fn wait_for(&self, more: u64) -> LoadResult<()> {
-        let (goal, deadline) = (self.answers.load(Ordering::Relaxed) + more, Instant::now() + PATIENCE);
-        while self.answers.load(Ordering::Relaxed) < goal {
+        let (target, deadline) = (self.responses.load(Ordering::Relaxed) + more, Instant::now() + TIMEOUT);
+        while self.responses.load(Ordering::Relaxed) < target {
             if Instant::now() > deadline {
-                return Err(LoadFault::Process("the cluster does not answer any more".to_owned()));
+                return Err(LoadError::Process("the cluster does not answer any more".to_owned()));
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
 }
 
-impl ProgressWatch for Silence {
+impl ProgressWatch for OutageMonitor {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
-    fn answered(&self, _batch: u64) {
+    fn batch_completed(&self, _batch: u64) {
         let now = self.now();
         let gap = now.saturating_sub(self.last_us.swap(now, Ordering::Relaxed));
         self.longest_us.fetch_max(gap, Ordering::Relaxed);
-        self.answers.fetch_add(1, Ordering::Relaxed);
+        self.responses.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -124,67 +124,67 @@ impl ProgressWatch for Silence {
 ///
 /// # Errors
 /// The place or a process breaks, or the cluster stops answering for good.
-pub fn run(plan: &Plan, program: &Path, tell: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
-    let mut place = RunFolder::open(plan.data.as_deref())?;
-    let ended = torment(plan, program, place.path(), tell);
-    if !ended.as_ref().is_ok_and(|outcome| outcome.faults.is_empty()) {
-        place.keep();
-        tell(&format!("the nodes' files, and what they had to tell, stay in {}", place.path().display()));
+pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
+    let mut run_dir = RunDir::open(config.data.as_deref())?;
+    let result = runner(config, program, run_dir.path(), report);
+    if !result.as_ref().is_ok_and(|outcome| outcome.faults.is_empty()) {
+        run_dir.keep();
+        report(&format!("the nodes' files, and what they had to tell, stay in {}", run_dir.path().display()));
     }
-    ended
+    result
 }
 
-fn torment(
-    plan: &Plan,
+fn runner(
+    config: &ChaosConfig,
     program: &Path,
-    place: &Path,
-    tell: &mut dyn FnMut(&str),
+    run_dir: &Path,
+    report: &mut dyn FnMut(&str),
 ) -> LoadResult<ChaosOutcome> {
     // The node at the first place has the small disk.
-    let small = place.join("node-1");
-    let sandbox = plan.is_sandboxed.then(|| Sandbox::new(NODES, &small)).transpose()?;
-    let port = Layout::free_port(NODES).map_err(|error| LoadFault::Process(format!("no port: {error}")))?;
-    let hosts = sandbox.as_ref().map_or(Hosts::Loopback, |_| Hosts::From(sandbox::FIRST));
+    let small_disk_path = run_dir.join("node-1");
+    let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
+    let port = Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no port: {error}")))?;
+    let hosts = sandbox.as_ref().map_or(Hosts::Loopback, |_| Hosts::From(sandbox::FIRST_NODE_ADDRESS));
     let layout = Layout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
     let launchers = sandbox.as_ref().map(Sandbox::launchers).unwrap_or_default();
-    let processes = LocalCluster::start_by(launchers, program, &layout.files(place)?)?;
+    let processes = LocalCluster::start_with_launchers(launchers, program, &layout.files(run_dir)?)?;
     let workload = Workload {
-        seed: plan.seed,
+        seed: config.seed,
         accounts: 1_000,
         batch: 20,
-        ids: Ids::Time,
-        hot: Hot::Uniform,
-        kinds: Kinds::Plain,
+        ids: IdScheme::Time,
+        hot: AccountDistribution::Uniform,
+        kinds: TransferMix::Plain,
         base: 0,
         crossing: None,
         refused_percent: 0,
     };
-    let cluster = Cluster::of(&processes)?;
-    cluster.block_on(processes.found(plan.shards))?;
-    open_accounts(&cluster, &workload, &crate::Unwatched)?;
+    let cluster = Cluster::connect_local(&processes)?;
+    cluster.block_on(processes.bootstrap(config.shards))?;
+    open_accounts(&cluster, &workload, &crate::NoProgress)?;
     drop(cluster);
     let (mut outcome, expected) = (ChaosOutcome::default(), Expected::new(workload));
-    let dice = Dice(plan.seed);
-    let mut torment = Torment { shards: plan.shards, processes, sandbox, expected, first: 0, dice };
-    let begun = Instant::now();
+    let rng = Rng(config.seed);
+    let mut runner = ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch: 0, rng };
+    let started = Instant::now();
     // Every kind once, in an order of the seed, then the next lap.
-    let mut lap: Vec<ChaosFault> = Vec::new();
-    while begun.elapsed() < plan.lasts && outcome.rounds < plan.rounds_max && outcome.faults.is_empty() {
-        if lap.is_empty() {
-            lap.extend(ChaosFault::all(plan.is_sandboxed));
+    let mut remaining_faults: Vec<ChaosFault> = Vec::new();
+    while started.elapsed() < config.duration && outcome.rounds < config.rounds_max && outcome.faults.is_empty() {
+        if remaining_faults.is_empty() {
+            remaining_faults.extend(ChaosFault::all(config.is_sandboxed));
         }
-        let trouble = lap.swap_remove(torment.dice.index(lap.len()));
-        let silence = torment.round(trouble)?;
-        outcome.faults = torment.settle(trouble)?;
+        let fault_kind = remaining_faults.swap_remove(runner.rng.index(remaining_faults.len()));
+        let outage = runner.round(fault_kind)?;
+        outcome.faults = runner.check_ledger(fault_kind)?;
         outcome.rounds += 1;
-        outcome.acknowledged = torment.expected.created();
-        let struck = outcome.struck.entry(trouble).or_default();
-        struck.count += 1;
-        struck.silence = struck.silence.max(silence);
-        let (rounds, words) = (outcome.rounds, trouble.words());
-        tell(&format!(
-            "round {rounds}: {words}; silent for {} ms; {} transfers acknowledged so far, {}",
-            silence.as_millis(),
+        outcome.acknowledged = runner.expected.created();
+        let stats = outcome.fault_stats.entry(fault_kind).or_default();
+        stats.count += 1;
+        stats.longest_outage = stats.longest_outage.max(outage);
+        let (rounds, description) = (outcome.rounds, fault_kind.description());
+        report(&format!(
+            "round {rounds}: {description}; silent for {} ms; {} transfers acknowledged so far, {}",
+            outage.as_millis(),
             outcome.acknowledged,
             if outcome.faults.is_empty() { "all there once" } else { "AND THE BOOKS ARE WRONG" }
         ));
@@ -193,7 +193,7 @@ fn torment(
 }
 
 /// A run between two rounds.
-struct Torment {
+struct ChaosRunner {
     shards: u32,
     // Before the networks, in which its processes are.
     processes: LocalCluster,
@@ -201,67 +201,67 @@ struct Torment {
     /// What all answers so far add up to.
     expected: Expected,
     /// The number of the next command.
-    first: u64,
-    dice: Dice,
+    next_batch: u64,
+    rng: Rng,
 }
 
-impl Torment {
+impl ChaosRunner {
     /// One round: the longest silence.
-    fn round(&mut self, trouble: ChaosFault) -> LoadResult<Duration> {
-        let cluster = Cluster::of(&self.processes)?;
+    fn round(&mut self, fault_kind: ChaosFault) -> LoadResult<Duration> {
+        let cluster = Cluster::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));
-        let load = Load {
+        let load = LoadConfig {
             stream: &workload,
             clients: 8,
-            under_way: 1,
-            first: self.first,
+            in_flight: 1,
+            first: self.next_batch,
             end: u64::MAX / 2,
             stride: 1,
             rate: None,
-            seconds_max: None,
+            duration_max: None,
             stop: Some(&stop),
             reads: false,
         };
-        let silence = Silence {
+        let monitor = OutageMonitor {
             start: Instant::now(),
             last_us: AtomicU64::new(0),
             longest_us: AtomicU64::new(0),
-            answers: AtomicU64::new(0),
+            responses: AtomicU64::new(0),
         };
-        let driven = std::thread::scope(|scope| {
-            let driving = scope.spawn(|| drive(&cluster, &load, &silence));
-            let struck = silence
-                .wait_for(ANSWERS)
+        let load_result = std::thread::scope(|scope| {
+            let load_thread = scope.spawn(|| drive(&cluster, &load, &monitor));
+            let injected = monitor
+                .wait_for(RESPONSES_PER_PHASE)
                 .and_then(|()| {
-                    silence.longest_us.store(0, Ordering::Relaxed);
-                    let shard = 1 + u32::try_from(self.dice.below(u64::from(self.shards))).unwrap_or(0);
-                    let (processes, dice) = (&mut self.processes, &mut self.dice);
-                    Ground { processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, dice }
-                        .strike(trouble, shard)
+                    monitor.longest_us.store(0, Ordering::Relaxed);
+                    let shard = 1 + u32::try_from(self.rng.below(u64::from(self.shards))).unwrap_or(0);
+                    let (processes, rng) = (&mut self.processes, &mut self.rng);
+                    FaultInjector { processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
+                        .inject(fault_kind, shard)
                 })
-                .and_then(|()| silence.wait_for(ANSWERS));
+                .and_then(|()| monitor.wait_for(RESPONSES_PER_PHASE));
             stop.store(true, Ordering::Relaxed);
-            let driven =
-                driving.join().map_err(|_| LoadFault::Process("a client thread panicked".to_owned()))?;
-            struck?;
-            driven
+            let load_result =
+                load_thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?;
+            injected?;
+            load_result
         })?;
-        for batch in driven.batches() {
-            self.expected.add(batch, &driven.answers);
+        for batch in load_result.batches() {
+            self.expected.add(batch, &load_result.outcomes);
         }
-        self.first = driven.sent.iter().map(|sent| sent.end).max().unwrap_or(self.first);
-        Ok(Duration::from_micros(silence.longest_us.load(Ordering::Relaxed)))
+        self.next_batch = load_result.sent.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
+        Ok(Duration::from_micros(monitor.longest_us.load(Ordering::Relaxed)))
     }
     /// What is wrong with the books after a round. Rot is found and repaired in its own time.
-    fn settle(&self, trouble: ChaosFault) -> LoadResult<Vec<String>> {
-        let cluster = Cluster::of(&self.processes)?;
-        let deadline = Instant::now() + PATIENCE;
+    fn check_ledger(&self, fault_kind: ChaosFault) -> LoadResult<Vec<String>> {
+        let cluster = Cluster::connect_local(&self.processes)?;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let faults = self.expected.compare(&cluster)?;
-            if faults.is_empty() || trouble != ChaosFault::Rot || Instant::now() > deadline {
+            if faults.is_empty() || fault_kind != ChaosFault::BitRot || Instant::now() > deadline {
                 return Ok(faults);
             }
-            std::thread::sleep(LOOK_EVERY * 100);
+            std::thread::sleep(POLL_INTERVAL * 100);
         }
     }
 }

@@ -44,7 +44,7 @@ pub fn short(value: f64) -> String {
     }
 }
 
-fn begin(title: &str) -> String {
+fn svg_header(title: &str) -> String {
     format!(
         "<svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{title}\"><title>{title}</title>\n"
     )
@@ -66,16 +66,16 @@ fn grid(svg: &mut String, top: f64, unit: &str) {
 pub fn line(chart: &ChartLine<'_>) -> String {
     let largest = chart.values.iter().copied().fold(0.0, f64::max);
     let top = ceiling(largest);
-    let mut svg = begin(chart.title);
+    let mut svg = svg_header(chart.title);
     grid(&mut svg, top, chart.unit);
-    let mut last = 0.0;
+    let mut index = 0.0;
     let mut points = String::new();
     let count = chart.values.iter().fold(0.0, |count, _| count + 1.0);
     for value in chart.values {
-        let x = LEFT + (last + 0.5) / f64::max(count, 1.0) * (WIDTH - LEFT);
+        let x = LEFT + (index + 0.5) / f64::max(count, 1.0) * (WIDTH - LEFT);
         let y = HEIGHT - BOTTOM - value / top * (HEIGHT - BOTTOM - TOP);
         let _infallible = write!(points, "{x:.1},{y:.1} ");
-        last += 1.0;
+        index += 1.0;
     }
     let base = HEIGHT - BOTTOM;
     let _infallible = writeln!(
@@ -96,24 +96,24 @@ pub fn line(chart: &ChartLine<'_>) -> String {
 /// Draws a bar for each name.
 pub fn bars(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = ceiling(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
-    let mut svg = begin(title);
+    let mut svg = svg_header(title);
     grid(&mut svg, top, unit);
     let count = values.iter().fold(0.0, |count, _| count + 1.0);
-    let room = (WIDTH - LEFT) / f64::max(count, 1.0);
+    let slot_width = (WIDTH - LEFT) / f64::max(count, 1.0);
     let mut x = LEFT;
     for (name, value) in values {
         let height = value / top * (HEIGHT - BOTTOM - TOP);
-        let (y, width) = (HEIGHT - BOTTOM - height, room * 0.5);
-        let (bar, middle) = (x + room * 0.25, x + room * 0.5);
+        let (y, width) = (HEIGHT - BOTTOM - height, slot_width * 0.5);
+        let (bar, middle) = (x + slot_width * 0.25, x + slot_width * 0.5);
         let (above, below) = (y.max(TOP + 10.0) - 3.0, HEIGHT - 8.0);
-        let figure = short(*value);
+        let label = short(*value);
         let _infallible = writeln!(
             svg,
             "<rect class=\"bar\" x=\"{bar:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"/>\
-             <text x=\"{middle:.1}\" y=\"{above:.1}\" class=\"mid\">{figure} {unit}</text>\
+             <text x=\"{middle:.1}\" y=\"{above:.1}\" class=\"mid\">{label} {unit}</text>\
              <text x=\"{middle:.1}\" y=\"{below}\" class=\"mid\">{name}</text>"
         );
-        x += room;
+        x += slot_width;
     }
     svg + "</svg>\n"
 }
@@ -123,13 +123,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn axes_end_at_round_figures() {
-        let ends = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(ceiling);
-        assert_eq!(ends.map(short), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
+    fn axes_end_at_round_numbers() {
+        let maxima = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(ceiling);
+        assert_eq!(maxima.map(short), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
     }
 
     #[test]
-    fn an_empty_series_is_an_empty_chart() {
+    fn empty_series_renders_an_empty_chart() {
         assert!(
             line(&ChartLine { title: "nothing", unit: "/s", values: &[], step: 0.1 }).ends_with("</svg>\n")
         );

@@ -6,23 +6,23 @@
 //! audit adds up its whole journal, and the count of transfers must be that of the answers: so nothing
 //! acknowledged is lost, and nothing is there twice.
 
-use crate::answers::RefusalCounts;
-use crate::fault::LoadResult;
+use crate::rejections::RejectionCounts;
+use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::{GeneratedTransfer, TransferKind, Workload};
 use fen_ledger::{Account, AccountId, Amount};
 
 /// How many faults are put into words.
-const FAULTS_MAX: usize = 20;
+const ERRORS_MAX: usize = 20;
 
 /// The first faults, and how many more there are.
-pub(crate) fn shortened(mut faults: Vec<String>) -> Vec<String> {
-    let more = faults.len().saturating_sub(FAULTS_MAX);
-    faults.truncate(FAULTS_MAX);
+pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
+    let more = errors.len().saturating_sub(ERRORS_MAX);
+    errors.truncate(ERRORS_MAX);
     if more > 0 {
-        faults.push(format!("and {more} more"));
+        errors.push(format!("and {more} more"));
     }
-    faults
+    errors
 }
 
 /// What one account must hold.
@@ -35,7 +35,7 @@ struct Sums {
 }
 
 impl Sums {
-    fn are_of(&self, account: &Account) -> bool {
+    fn matches(&self, account: &Account) -> bool {
         let amount = |sum: u64| Amount::new(u128::from(sum));
         account.debits_pending == amount(self.debits_pending)
             && account.debits_posted == amount(self.debits_posted)
@@ -50,7 +50,7 @@ pub struct Expected {
     workload: Workload,
     sums: Vec<Sums>,
     created: u64,
-    has_others: bool,
+    is_shared: bool,
 }
 
 fn index(number: u64) -> usize {
@@ -62,16 +62,16 @@ impl Expected {
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
-            sums: vec![Sums::default(); index(workload.population())],
+            sums: vec![Sums::default(); index(workload.account_count())],
             created: 0,
-            has_others: false,
+            is_shared: false,
         }
     }
 
     /// In books that others use, too: they hold more transfers than these.
     #[must_use]
-    pub fn among_others(self) -> Self {
-        Self { has_others: true, ..self }
+    pub fn in_shared_ledger(self) -> Self {
+        Self { is_shared: true, ..self }
     }
 
     /// Of which answers.
@@ -85,27 +85,27 @@ impl Expected {
     }
 
     /// Adds the acknowledged effects of a batch.
-    pub fn add(&mut self, batch: u64, answers: &RefusalCounts) {
-        let mut refused = answers.of_batch(batch).peekable();
-        for (position, (_, order)) in (0u32..).zip(self.workload.orders(batch)) {
-            if refused.next_if_eq(&position).is_none() {
+    pub fn add(&mut self, batch: u64, rejections: &RejectionCounts) {
+        let mut rejected = rejections.rejected_indices(batch).peekable();
+        for (position, (_, transfer)) in (0u32..).zip(self.workload.generate_batch(batch)) {
+            if rejected.next_if_eq(&position).is_none() {
                 self.created += 1;
-                self.add_order(&order);
+                self.add_transfer(&transfer);
             }
         }
     }
 
-    fn add_order(&mut self, order: &GeneratedTransfer) {
-        let (posted, reserved, released) = match order.kind {
-            TransferKind::Plain => (order.amount, 0, 0),
-            TransferKind::Pending => (0, order.amount, 0),
-            TransferKind::Post { reserved } => (order.amount, 0, reserved),
+    fn add_transfer(&mut self, transfer: &GeneratedTransfer) {
+        let (posted, reserved, released) = match transfer.kind {
+            TransferKind::Plain => (transfer.amount, 0, 0),
+            TransferKind::Pending => (0, transfer.amount, 0),
+            TransferKind::Post { reserved } => (transfer.amount, 0, reserved),
             TransferKind::Void { reserved } => (0, 0, reserved),
         };
-        let debit = &mut self.sums[index(order.debit)];
+        let debit = &mut self.sums[index(transfer.debit)];
         debit.debits_posted += posted;
         debit.debits_pending = debit.debits_pending + reserved - released;
-        let credit = &mut self.sums[index(order.credit)];
+        let credit = &mut self.sums[index(transfer.credit)];
         credit.credits_posted += posted;
         credit.credits_pending = credit.credits_pending + reserved - released;
     }
@@ -114,37 +114,37 @@ impl Expected {
     ///
     /// # Errors
     /// A fault of the ledger or the cluster.
-    pub fn compare(&self, books: &dyn Target) -> LoadResult<Vec<String>> {
-        let mut faults = self.of_accounts(books)?;
-        let held = books.audit(&mut faults)?;
+    pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+        let mut errors = self.check_accounts(target)?;
+        let transfer_count = target.audit(&mut errors)?;
         let is_wrong =
-            |held: &u64| if self.has_others { *held < self.created } else { *held != self.created };
-        if let Some(held) = held.filter(is_wrong) {
-            faults.push(format!("{} transfers were acknowledged, the books hold {held}", self.created));
+            |transfer_count: &u64| if self.is_shared { *transfer_count < self.created } else { *transfer_count != self.created };
+        if let Some(transfer_count) = transfer_count.filter(is_wrong) {
+            errors.push(format!("{} transfers were acknowledged, the books hold {transfer_count}", self.created));
         }
-        Ok(shortened(faults))
+        Ok(truncate_errors(errors))
     }
 
     /// The accounts that do not hold what they must.
     ///
     /// # Errors
     /// A fault of the ledger or the cluster.
-    pub fn of_accounts(&self, books: &dyn Target) -> LoadResult<Vec<String>> {
-        let mut faults = Vec::new();
+    pub fn check_accounts(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+        let mut errors = Vec::new();
         for numbers in self.workload.account_batches() {
             let ids: Vec<AccountId> =
                 numbers.clone().map(|number| self.workload.account_id(number)).collect();
-            for (number, found) in numbers.zip(books.accounts(&ids)?) {
-                faults.extend(self.fault_of(number, found));
+            for (number, found) in numbers.zip(target.accounts(&ids)?) {
+                errors.extend(self.check_account(number, found));
             }
         }
-        Ok(shortened(faults))
+        Ok(truncate_errors(errors))
     }
 
-    fn fault_of(&self, number: u64, found: Option<Account>) -> Option<String> {
+    fn check_account(&self, number: u64, found: Option<Account>) -> Option<String> {
         let sums = &self.sums[index(number)];
         match found {
-            Some(account) if sums.are_of(&account) => None,
+            Some(account) if sums.matches(&account) => None,
             Some(account) => Some(format!(
                 "account {number} holds {:?}, the answers add up to {sums:?}",
                 account.balances()
@@ -158,61 +158,61 @@ impl Expected {
 mod tests {
     use super::*;
     use crate::stream::CommandStream as _;
-    use crate::workload::{Hot, Ids, Kinds};
-    use fen_ledger::{Ledger, Stamp};
+    use crate::workload::{AccountDistribution, IdScheme, TransferMix};
+    use fen_ledger::{Ledger, Timestamp};
 
     fn ledger_with(workload: &Workload) -> Ledger {
-        let ledger = Ledger::in_memory(Stamp::new(1_000));
+        let ledger = Ledger::in_memory(Timestamp::new(1_000));
         let accounts: Vec<Account> = (0..workload.accounts).map(|number| workload.account(number)).collect();
         ledger.create_accounts(&accounts).unwrap();
         ledger
     }
 
     #[test]
-    fn the_books_hold_what_was_acknowledged_and_a_lost_or_doubled_batch_is_found() {
+    fn lost_or_unacknowledged_batches_are_detected() {
         let workload = Workload {
             seed: 3,
             accounts: 100,
             batch: 1_000,
-            ids: Ids::Random,
-            hot: Hot::Zipf,
-            kinds: Kinds::TwoPhase,
+            ids: IdScheme::Random,
+            hot: AccountDistribution::Zipf,
+            kinds: TransferMix::TwoPhase,
             base: 0,
             crossing: None,
             refused_percent: 0,
         };
         let ledger = ledger_with(&workload);
-        let (mut answers, mut expected) = (RefusalCounts::default(), Expected::new(workload));
+        let (mut rejections, mut expected) = (RejectionCounts::default(), Expected::new(workload));
         for batch in 0..5 {
             let reply = ledger.submit(workload.body(batch)).unwrap().wait().unwrap();
-            let mut refused = Vec::new();
-            assert_eq!(workload.judge(&reply, &mut refused).unwrap(), 1_000);
-            answers.keep(batch, refused);
-            expected.add(batch, &answers);
+            let mut rejected = Vec::new();
+            assert_eq!(workload.check_reply(&reply, &mut rejected).unwrap(), 1_000);
+            rejections.record(batch, rejected);
+            expected.add(batch, &rejections);
         }
         assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
         assert!(
-            answers.refused().contains_key("exceeds_credits"),
+            rejections.counts_by_status().contains_key("exceeds_credits"),
             "some are refused: {:?}",
-            answers.refused()
+            rejections.counts_by_status()
         );
 
         let mut lost = expected.clone();
-        lost.add(5, &answers);
+        lost.add(5, &rejections);
         assert!(!lost.compare(&ledger).unwrap().is_empty(), "an acknowledged batch is not in the books");
         ledger.create_transfers(&workload.transfers(6)).unwrap();
         assert!(!expected.compare(&ledger).unwrap().is_empty(), "a batch in the books nobody was told of");
     }
 
     #[test]
-    fn others_may_have_transfers_in_the_same_books() {
+    fn shared_ledger_may_hold_other_transfers() {
         let workload = |seed, base| Workload {
             seed,
             accounts: 100,
             batch: 1_000,
-            ids: Ids::Time,
-            hot: Hot::Uniform,
-            kinds: Kinds::Plain,
+            ids: IdScheme::Time,
+            hot: AccountDistribution::Uniform,
+            kinds: TransferMix::Plain,
             base,
             crossing: None,
             refused_percent: 0,
@@ -223,15 +223,15 @@ mod tests {
         ledger.create_accounts(&accounts).unwrap();
         let mut expected = Expected::new(ours);
         for workload in [&ours, &others] {
-            let (reply, mut refused) = (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
-            workload.judge(&reply, &mut refused).unwrap();
-            assert!(refused.is_empty(), "{refused:?}");
+            let (reply, mut rejected) = (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
+            workload.check_reply(&reply, &mut rejected).unwrap();
+            assert!(rejected.is_empty(), "{rejected:?}");
         }
-        expected.add(0, &RefusalCounts::default());
+        expected.add(0, &RejectionCounts::default());
         assert!(!expected.compare(&ledger).unwrap().is_empty());
-        let mut expected = expected.among_others();
+        let mut expected = expected.in_shared_ledger();
         assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
-        expected.add(1, &RefusalCounts::default());
+        expected.add(1, &RejectionCounts::default());
         assert!(!expected.compare(&ledger).unwrap().is_empty(), "an acknowledged batch is not in the books");
     }
 }

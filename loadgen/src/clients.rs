@@ -6,14 +6,14 @@
 //!
 //! **Invariants.** No number is sent by two processes. A process ends when its supervisor drops it.
 
-use crate::answers::RefusalCounts;
-use crate::drive::{self, Driven, Load, SentBatches};
-use crate::fault::{LoadFault, LoadResult};
-use crate::site::RunSite;
+use crate::rejections::RejectionCounts;
+use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
+use crate::error::{LoadError, LoadResult};
+use crate::deployment::Deployment;
 use crate::target::Cluster;
-use crate::timing::{Counted, Timing};
+use crate::timing::{TimingSnapshot, Timing};
 use crate::workload::Workload;
-use crate::{ProgressWatch, Unwatched};
+use crate::{ProgressWatch, NoProgress};
 use fen_api::Client;
 use fen_ledger::CreateTransferStatus;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// How often a process says how much is done.
-const TELL_EVERY: Duration = Duration::from_millis(200);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What a client process is to do.
 #[derive(Serialize, Deserialize, Debug)]
@@ -50,8 +50,8 @@ struct ClientReport {
     taken: Duration,
     client_cpu: Duration,
     refused: Vec<(u64, Vec<(u32, String)>)>,
-    timing: Counted,
-    reads: Counted,
+    timing: TimingSnapshot,
+    reads: TimingSnapshot,
 }
 
 /// A line of a client process.
@@ -64,39 +64,39 @@ enum ClientMessage {
 }
 
 impl ClientReport {
-    fn of(driven: &Driven) -> Self {
+    fn of(into_load_result: &DriveResult) -> Self {
         Self {
-            sent: driven.sent.clone(),
-            created: driven.created,
-            taken: driven.taken,
+            sent: into_load_result.sent.clone(),
+            created: into_load_result.created,
+            taken: into_load_result.elapsed,
             client_cpu: crate::measure::process_cpu(),
-            refused: driven
-                .answers
+            refused: into_load_result
+                .outcomes
                 .all()
-                .map(|(batch, refused)| {
-                    (batch, refused.iter().map(|(place, status)| (*place, (*status).to_owned())).collect())
+                .map(|(batch, rejected)| {
+                    (batch, rejected.iter().map(|(index, status)| (*index, (*status).to_owned())).collect())
                 })
                 .collect(),
-            timing: driven.timing.counted(),
-            reads: driven.reads.counted(),
+            timing: into_load_result.timing.snapshot(),
+            reads: into_load_result.reads.snapshot(),
         }
     }
 
-    fn driven(self) -> LoadResult<Driven> {
-        let mut answers = RefusalCounts::default();
-        for (batch, refused) in self.refused {
-            let known = |(place, name): (u32, String)| {
+    fn into_load_result(self) -> LoadResult<DriveResult> {
+        let mut rejections = RejectionCounts::default();
+        for (batch, rejected) in self.refused {
+            let parse_status = |(index, name): (u32, String)| {
                 let status = CreateTransferStatus::from_name(&name);
-                status.map(|status| (place, status.name()))
+                status.map(|status| (index, status.name()))
             };
-            let refused: Option<Vec<_>> = refused.into_iter().map(known).collect();
-            answers.keep(batch, refused.ok_or_else(|| garbled("a status that nobody knows"))?);
+            let rejected: Option<Vec<_>> = rejected.into_iter().map(parse_status).collect();
+            rejections.record(batch, rejected.ok_or_else(|| client_error("a status that nobody knows"))?);
         }
-        Ok(Driven {
-            answers,
-            timing: Timing::of(&self.timing),
-            reads: Timing::of(&self.reads),
-            taken: self.taken,
+        Ok(DriveResult {
+            outcomes: rejections,
+            timing: Timing::from_snapshot(&self.timing),
+            reads: Timing::from_snapshot(&self.reads),
+            elapsed: self.taken,
             sent: self.sent,
             created: self.created,
             client_cpu: self.client_cpu,
@@ -104,8 +104,8 @@ impl ClientReport {
     }
 }
 
-fn garbled(what: &str) -> LoadFault {
-    LoadFault::Process(format!("a client process said {what}"))
+fn client_error(message: &str) -> LoadError {
+    LoadError::Process(format!("a client process said {message}"))
 }
 
 /// Drives a load by `count` processes of `program`, each with the load's threads.
@@ -114,43 +114,43 @@ fn garbled(what: &str) -> LoadFault {
 /// The books are in this process, or a client process could not be started, or did not end well.
 pub fn drive(
     program: &Path,
-    site: &RunSite,
+    site: &Deployment,
     count: u32,
-    load: &Load<'_>,
+    load: &LoadConfig<'_>,
     workload: &Workload,
     watch: &dyn ProgressWatch,
-) -> LoadResult<Driven> {
+) -> LoadResult<DriveResult> {
     let Some((addresses, certificates)) = site.addresses() else {
-        return Err(LoadFault::Parameter("client processes need a cluster: say --replicas 3".to_owned()));
+        return Err(LoadError::Parameter("client processes need a cluster: say --replicas 3".to_owned()));
     };
     let count = u64::from(count);
-    let errand = |place: u64| ClientTask {
+    let task = |index: u64| ClientTask {
         addresses: addresses.clone(),
         certificates: certificates.map(Path::to_path_buf),
         workload: *workload,
         clients: load.clients,
-        under_way: load.under_way,
-        sent: SentBatches { first: load.first + place, end: load.end, stride: count },
+        under_way: load.in_flight,
+        sent: SentBatches { first: load.first + index, end: load.end, stride: count },
         rate: load.rate.map(|rate| rate.div_ceil(count)),
-        seconds_max: load.seconds_max,
+        seconds_max: load.duration_max,
         reads: load.reads,
     };
-    let began = Instant::now();
-    let mut all = Driven::default();
+    let started = Instant::now();
+    let mut merged = DriveResult::default();
     std::thread::scope(|scope| {
         let processes: Vec<_> = (0..count)
-            .map(|place| {
-                let errand = errand(place);
-                scope.spawn(move || Process::start(program, &errand)?.told(watch)?.driven())
+            .map(|index| {
+                let task = task(index);
+                scope.spawn(move || Process::start(program, &task)?.read_report(watch)?.into_load_result())
             })
             .collect();
         for process in processes {
-            all.merge(process.join().map_err(|_| garbled("nothing: its watcher panicked"))??);
+            merged.merge(process.join().map_err(|_| client_error("nothing: its watcher panicked"))??);
         }
-        Ok::<(), LoadFault>(())
+        Ok::<(), LoadError>(())
     })?;
-    all.taken = began.elapsed();
-    Ok(all)
+    merged.elapsed = started.elapsed();
+    Ok(merged)
 }
 
 /// A client process that is killed when its watcher lets go of it.
@@ -159,89 +159,89 @@ struct Process {
 }
 
 impl Process {
-    fn start(program: &Path, errand: &ClientTask) -> LoadResult<Self> {
-        let fault =
-            |error: std::io::Error| LoadFault::Process(format!("a client cannot be started: {error}"));
+    fn start(program: &Path, task: &ClientTask) -> LoadResult<Self> {
+        let error =
+            |error: std::io::Error| LoadError::Process(format!("a client cannot be started: {error}"));
         let mut command = Command::new(program);
         command.args(["bench", "transfers", "--part", "client"]);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(fault)?;
-        let line = serde_json::to_string(errand).map_err(|error| garbled(&error.to_string()))?;
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(error)?;
+        let line = serde_json::to_string(task).map_err(|error| client_error(&error.to_string()))?;
         let input = child.stdin.take();
         let process = Self { child };
-        let mut input = input.ok_or_else(|| garbled("nothing: it has no input"))?;
-        writeln!(input, "{line}").map_err(fault)?;
+        let mut input = input.ok_or_else(|| client_error("nothing: it has no input"))?;
+        writeln!(input, "{line}").map_err(error)?;
         Ok(process)
     }
 
-    fn told(mut self, watch: &dyn ProgressWatch) -> LoadResult<ClientReport> {
-        let output = self.child.stdout.take().ok_or_else(|| garbled("nothing: it has no output"))?;
+    fn read_report(mut self, watch: &dyn ProgressWatch) -> LoadResult<ClientReport> {
+        let output = self.child.stdout.take().ok_or_else(|| client_error("nothing: it has no output"))?;
         for line in BufReader::new(output).lines() {
-            let line = line.map_err(|error| garbled(&error.to_string()))?;
-            match serde_json::from_str(&line).map_err(|_| garbled(&line))? {
+            let line = line.map_err(|error| client_error(&error.to_string()))?;
+            match serde_json::from_str(&line).map_err(|_| client_error(&line))? {
                 ClientMessage::Done(count) => watch.done(count),
-                ClientMessage::All(told) => return Ok(*told),
+                ClientMessage::All(report) => return Ok(*report),
             }
         }
-        Err(garbled("nothing more before its end"))
+        Err(client_error("nothing more before its end"))
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
         // It may have ended by itself; either way it is waited for.
-        let _ended = self.child.kill();
+        let _killed = self.child.kill();
         let _status = self.child.wait();
     }
 }
 
 /// Says now and then how much is done.
-struct Teller(Mutex<(u64, Instant)>);
+struct ProgressReporter(Mutex<(u64, Instant)>);
 
-impl ProgressWatch for Teller {
+impl ProgressWatch for ProgressReporter {
     fn step(&self, _name: &'static str, _total: u64) {}
 
     fn done(&self, count: u64) {
-        let mut told = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        told.0 += count;
-        if told.1.elapsed() > TELL_EVERY {
+        let mut progress = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        progress.0 += count;
+        if progress.1.elapsed() > PROGRESS_INTERVAL {
             // Nobody reads any more: then the process is about to be ended.
-            let _gone = say(&ClientMessage::Done(told.0));
-            *told = (0, Instant::now());
+            let _ignored = write_message(&ClientMessage::Done(progress.0));
+            *progress = (0, Instant::now());
         }
     }
 }
 
-fn say(word: &ClientMessage) -> LoadResult<()> {
-    let line = serde_json::to_string(word).map_err(|error| garbled(&error.to_string()))?;
-    writeln!(std::io::stdout(), "{line}").map_err(|error| garbled(&error.to_string()))
+fn write_message(message: &ClientMessage) -> LoadResult<()> {
+    let line = serde_json::to_string(message).map_err(|error| client_error(&error.to_string()))?;
+    writeln!(std::io::stdout(), "{line}").map_err(|error| client_error(&error.to_string()))
 }
 
 /// Plays the part of a client process: reads its errand, carries it out, and says what it was answered.
 ///
 /// # Errors
 /// The errand cannot be read, or the cluster does not answer.
-pub fn play(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
+pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
     let mut line = String::new();
-    std::io::stdin().read_line(&mut line).map_err(|error| garbled(&error.to_string()))?;
-    let errand: ClientTask =
-        serde_json::from_str(&line).map_err(|error| garbled(&format!("that its errand is none: {error}")))?;
-    let cluster = Cluster::reached(&|| client(&errand))?;
-    let load = Load {
-        stream: &errand.workload,
-        clients: errand.clients,
-        under_way: errand.under_way,
-        first: errand.sent.first,
-        end: errand.sent.end,
-        stride: errand.sent.stride,
-        rate: errand.rate,
-        seconds_max: errand.seconds_max,
+    std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
+    let task: ClientTask =
+        serde_json::from_str(&line).map_err(|error| client_error(&format!("that its errand is none: {error}")))?;
+    let cluster = Cluster::connect(&|| client(&task))?;
+    let load = LoadConfig {
+        stream: &task.workload,
+        clients: task.clients,
+        in_flight: task.under_way,
+        first: task.sent.first,
+        end: task.sent.end,
+        stride: task.sent.stride,
+        rate: task.rate,
+        duration_max: task.seconds_max,
         stop: None,
-        reads: errand.reads,
+        reads: task.reads,
     };
-    let driven = if errand.sent.first < errand.sent.end {
-        drive::drive(&cluster, &load, &Teller(Mutex::new((0, Instant::now()))))?
+    let load_result = if task.sent.first < task.sent.end {
+        drive::drive(&cluster, &load, &ProgressReporter(Mutex::new((0, Instant::now()))))?
     } else {
-        drive::drive(&cluster, &Load { end: errand.sent.first, ..load }, &Unwatched)?
+        drive::drive(&cluster, &LoadConfig { end: task.sent.first, ..load }, &NoProgress)?
     };
-    say(&ClientMessage::All(Box::new(ClientReport::of(&driven))))
+    write_message(&ClientMessage::All(Box::new(ClientReport::of(&load_result))))
 }

@@ -3,8 +3,8 @@
 //! Deliberately absent: a verdict. Two runs on a shared machine differ by some hundredths; a comparison makes
 //! three of each.
 
-use crate::fault::{LoadFault, LoadResult};
-use crate::report::{RunReport, grouped, things};
+use crate::error::{LoadError, LoadResult};
+use crate::report::{RunReport, with_separators, rate_unit};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use std::path::Path;
 /// # Errors
 /// [`LoadFault::File`] where there is none.
 pub fn read(path: &Path) -> LoadResult<RunReport> {
-    let fault = |error| LoadFault::File { path: path.to_owned(), error };
+    let fault = |error| LoadError::File { path: path.to_owned(), error };
     let text = std::fs::read_to_string(path).map_err(fault)?;
     let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| fault(std::io::Error::other(format!("no report: {error}"))))
@@ -21,7 +21,7 @@ pub fn read(path: &Path) -> LoadResult<RunReport> {
 
 /// One figure of both runs.
 #[derive(Clone, PartialEq, Debug)]
-pub struct ComparedFigure {
+pub struct ComparedMetric {
     /// What it is, with its unit.
     pub name: String,
     /// Of the first run.
@@ -30,7 +30,7 @@ pub struct ComparedFigure {
     pub second: f64,
 }
 
-impl ComparedFigure {
+impl ComparedMetric {
     /// The second over the first; nothing where the first is nothing.
     pub fn ratio(&self) -> Option<f64> {
         (self.first > 0.0).then(|| self.second / self.first)
@@ -38,22 +38,22 @@ impl ComparedFigure {
 }
 
 /// A figure of a report, where it has it.
-type Figure = fn(&RunReport) -> Option<f64>;
+type MetricFn = fn(&RunReport) -> Option<f64>;
 
 /// The figures that are compared.
-fn figures() -> [(&'static str, Figure); 15] {
+fn metrics() -> [(&'static str, MetricFn); 15] {
     [
-        ("per second", |report| report.per_second.map(crate::measure::figure)),
+        ("per second", |report| report.per_second.map(crate::measure::to_f64)),
         ("p50 ms", |report| report.latency_ms.map(|latency| latency.p50)),
         ("p90 ms", |report| report.latency_ms.map(|latency| latency.p90)),
         ("p99 ms", |report| report.latency_ms.map(|latency| latency.p99)),
         ("max ms", |report| report.latency_ms.map(|latency| latency.max)),
-        ("processor us each", cpu_each),
-        ("of it the clients us", client_each),
+        ("processor us each", cpu_us_per_event),
+        ("of it the clients us", client_cpu_us_per_event),
         ("disk bytes each", |report| above_zero(report.disk_bytes_per_record)),
         ("written bytes each", |report| report.written_bytes_per_record),
         ("network bytes each", |report| report.network_bytes_per_record),
-        ("memory MiB", |report| above_zero(crate::measure::figure(report.rss_bytes) / 1_048_576.0)),
+        ("memory MiB", |report| above_zero(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
         ("memory bytes an account", |report| above_zero(report.rss_bytes_per_account)),
         ("gap ms", |report| report.gap_ms),
         ("ready ms", |report| report.ready_ms),
@@ -65,18 +65,18 @@ fn above_zero(value: f64) -> Option<f64> {
     (value > 0.0).then_some(value)
 }
 
-fn cpu_each(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio(report.cpu_seconds * 1e6, crate::measure::figure(report.done)))
+fn cpu_us_per_event(report: &RunReport) -> Option<f64> {
+    above_zero(crate::measure::ratio(report.cpu_seconds * 1e6, crate::measure::to_f64(report.done)))
 }
 
-fn client_each(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio(report.cpu_client_seconds * 1e6, crate::measure::figure(report.done)))
+fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
+    above_zero(crate::measure::ratio(report.cpu_client_seconds * 1e6, crate::measure::to_f64(report.done)))
 }
 
 /// Every figure that both reports have.
-pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedFigure> {
-    let both = figures().into_iter().filter_map(|(name, figure)| {
-        Some(ComparedFigure { name: name.to_owned(), first: figure(first)?, second: figure(second)? })
+pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
+    let both = metrics().into_iter().filter_map(|(name, metric)| {
+        Some(ComparedMetric { name: name.to_owned(), first: metric(first)?, second: metric(second)? })
     });
     both.collect()
 }
@@ -85,7 +85,7 @@ pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedFigure> {
 pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
     let machine =
         |report: &RunReport| format!("{} x {}", report.machine.processors, report.machine.processor);
-    let words: [(&'static str, String, String); 14] = [
+    let parameters: [(&'static str, String, String); 14] = [
         ("scenario", first.scenario.clone(), second.scenario.clone()),
         ("commit", first.commit.clone(), second.commit.clone()),
         ("build", first.build.clone(), second.build.clone()),
@@ -93,8 +93,8 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
         ("seed", first.seed.to_string(), second.seed.to_string()),
         ("replicas", first.replicas.to_string(), second.replicas.to_string()),
         ("shards", first.shards.to_string(), second.shards.to_string()),
-        ("accounts", grouped(first.accounts), grouped(second.accounts)),
-        ("loans", grouped(first.loans), grouped(second.loans)),
+        ("accounts", with_separators(first.accounts), with_separators(second.accounts)),
+        ("loans", with_separators(first.loans), with_separators(second.loans)),
         ("batch", first.batch.to_string(), second.batch.to_string()),
         ("clients", first.clients.to_string(), second.clients.to_string()),
         ("under way", first.under_way.to_string(), second.under_way.to_string()),
@@ -105,7 +105,7 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
         ),
         ("machine", machine(first), machine(second)),
     ];
-    words.into_iter().filter(|(_, first, second)| first != second).collect()
+    parameters.into_iter().filter(|(_, first, second)| first != second).collect()
 }
 
 /// Why two reports cannot be compared, if they cannot.
@@ -113,15 +113,15 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
 /// # Errors
 /// [`LoadFault::Parameter`], in words.
 pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
-    for (place, report) in [("first", first), ("second", second)] {
+    for (ordinal, report) in [("first", first), ("second", second)] {
         if !report.verified {
-            let words = format!("the {place} report is of a run whose check failed, which has no figures");
-            return Err(LoadFault::Parameter(words));
+            let message = format!("the {ordinal} report is of a run whose check failed, which has no figures");
+            return Err(LoadError::Parameter(message));
         }
     }
-    if things(first) != things(second) {
-        let words = format!("one report counts {}, the other {}", things(first), things(second));
-        return Err(LoadFault::Parameter(words));
+    if rate_unit(first) != rate_unit(second) {
+        let message = format!("one report counts {}, the other {}", rate_unit(first), rate_unit(second));
+        return Err(LoadError::Parameter(message));
     }
     Ok(())
 }
@@ -135,14 +135,14 @@ pub fn text(first: &RunReport, second: &RunReport) -> String {
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
     for row in rows(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let ComparedFigure { name, first, second } = row;
-        let _infallible = writeln!(out, "  {name:<24}{:>14}{:>14}{ratio:>9}", short(first), short(second));
+        let ComparedMetric { name, first, second } = row;
+        let _infallible = writeln!(out, "  {name:<24}{:>14}{:>14}{ratio:>9}", format_value(first), format_value(second));
     }
     out
 }
 
 /// A figure with as many decimals as say something.
-pub(crate) fn short(value: f64) -> String {
+pub(crate) fn format_value(value: f64) -> String {
     if value >= 1_000.0 {
         return format!("{value:.0}");
     }
@@ -165,10 +165,10 @@ mod tests {
     }
 
     #[test]
-    fn ratios_are_the_second_over_the_first() {
+    fn ratio_divides_second_by_first() {
         let (first, second) = (report(1_000_000, 50.0), RunReport { clients: 8, ..report(1_500_000, 25.0) });
         let rows = rows(&first, &second);
-        let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(ComparedFigure::ratio);
+        let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(ComparedMetric::ratio);
         assert_eq!((ratio("per second"), ratio("p99 ms")), (Some(1.5), Some(0.5)));
         assert_eq!(differences(&first, &second), [("clients", "0".to_owned(), "8".to_owned())]);
         let text = text(&first, &second);
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_run_is_compared_with_nothing() {
+    fn failed_or_mismatched_runs_are_not_comparable() {
         let failed = RunReport { verified: false, ..report(1, 1.0) };
         assert!(check(&failed, &report(1, 1.0)).is_err());
         assert!(
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_is_the_last_line_of_its_file() {
+    fn report_is_read_from_the_last_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("run.json");
         std::fs::write(&path, format!("a word before\n{}\n\n", report(7, 1.0).json().unwrap())).unwrap();

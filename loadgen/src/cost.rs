@@ -10,14 +10,14 @@
 //! for the whole.
 
 use crate::capacity::{Capacity, CostLine};
-use crate::fault::{LoadFault, LoadResult};
+use crate::error::{LoadError, LoadResult};
 use crate::measure::ratio;
 use crate::report::RunReport;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
 /// What a bank's IT has beside the core ledger's hardware, none of it counted here.
-pub const NOT_COUNTED: [&str; 8] = [
+pub const EXCLUDED_COSTS: [&str; 8] = [
     "channels: apps, web, branches, call centre, card and payment network fees",
     "risk, fraud, anti-money-laundering, credit bureaus, regulatory reporting",
     "data warehouse, general ledger, archives, backups beyond the replicas",
@@ -148,30 +148,30 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
-    let taken = usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
-    let memory_of_a_node = (node.memory_gibibytes * GIBIBYTE - taken).max(0.0) * usage.fill;
-    let nodes_for_memory = ratio(memory, memory_of_a_node);
+    let reserved_memory = usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
+    let usable_memory = (node.memory_gibibytes * GIBIBYTE - reserved_memory).max(0.0) * usage.fill;
+    let nodes_for_memory = ratio(memory, usable_memory);
     let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
     let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * overhead;
     let nodes_for_processor = ratio(peak_per_second * usage.replicas * cpu, node.processors * usage.fill);
     // A replica is a machine of its own, and nobody sells a part of one.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
-    let transfers_a_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
-    let kept = transfers_a_year * usage.retention_years;
-    let disk_gigabytes = kept * capacity.disk_per_transfer.mean * usage.replicas / 1e9;
-    let disk_of_a_node =
+    let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
+    let retained_transfers = transfers_per_year * usage.retention_years;
+    let disk_gigabytes = retained_transfers * capacity.disk_per_transfer.mean * usage.replicas / 1e9;
+    let usable_disk =
         (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
-    let nodes_for_disk = ratio(disk_gigabytes, disk_of_a_node);
-    let bought = (disk_gigabytes - nodes * disk_of_a_node).max(0.0);
-    let sent = match capacity.network_per_transfer.mean {
+    let nodes_for_disk = ratio(disk_gigabytes, usable_disk);
+    let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
+    let bytes_per_transfer = match capacity.network_per_transfer.mean {
         measured if measured > 0.0 => measured,
         _ => WIRE_BYTES * (usage.replicas - 1.0).max(0.0),
     };
-    let wire = transfers_a_year * sent / 1e9;
+    let network_gigabytes = transfers_per_year * bytes_per_transfer / 1e9;
     let per_account = |yuan: f64| ratio(yuan, usage.accounts);
     let nodes_yuan = per_account(nodes * node.yuan_per_year);
-    let disk_yuan = per_account(bought * prices.disk_yuan_per_gigabyte_month * 12.0);
-    let network_yuan = per_account(wire * prices.network_yuan_per_gigabyte);
+    let disk_yuan = per_account(extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month * 12.0);
+    let network_yuan = per_account(network_gigabytes * prices.network_yuan_per_gigabyte);
     Cost {
         yuan_per_account_year: nodes_yuan + disk_yuan + network_yuan,
         nodes_yuan,
@@ -209,27 +209,27 @@ pub struct BankScale {
 
 /// The same bank with 10 million, 100 million and a billion accounts.
 pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
-    let of = |accounts: f64| {
+    let scale_for = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
         let cost = cost(capacity, &Prices { usage, ..prices.clone() });
-        let asked = [
+        let requirements = [
             ("memory", cost.nodes_for_memory),
             ("processor", cost.nodes_for_processor),
             ("disk", cost.nodes_for_disk),
         ];
-        let (first, nodes_for_first) =
-            asked.into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).unwrap_or(("nothing", 0.0));
+        let (bottleneck, nodes_for_bottleneck) =
+            requirements.into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).unwrap_or(("nothing", 0.0));
         BankScale {
             accounts,
             nodes: cost.nodes,
             nodes_per_million: ratio(cost.nodes, accounts / 1e6),
             shards: (cost.nodes * prices.usage.shards_per_node / prices.usage.replicas).floor(),
-            first,
-            nodes_for_first,
+            first: bottleneck,
+            nodes_for_first: nodes_for_bottleneck,
             yuan_per_account_year: cost.yuan_per_account_year,
         }
     };
-    [1e7, 1e8, 1e9].map(of).to_vec()
+    [1e7, 1e8, 1e9].map(scale_for).to_vec()
 }
 
 /// An assumption, and the result if it were twice as large.
@@ -246,7 +246,7 @@ pub struct Assumption {
 /// A figure that can be doubled.
 type Doubler = fn(&mut Capacity, &mut Prices);
 
-fn twice(line: CostLine) -> CostLine {
+fn doubled_line(line: CostLine) -> CostLine {
     CostLine { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
 }
 
@@ -256,13 +256,13 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
     let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * 1e6;
     let mut all: Vec<(&'static str, f64, Doubler)> = vec![
         ("measured: memory bytes per account", capacity.memory_per_account.mean, |m, _| {
-            m.memory_per_account = m.memory_per_account.times(2.0);
+            m.memory_per_account = m.memory_per_account.scaled(2.0);
         }),
         ("measured: disk bytes per transfer", capacity.disk_per_transfer.mean, |m, _| {
-            m.disk_per_transfer = m.disk_per_transfer.times(2.0);
+            m.disk_per_transfer = m.disk_per_transfer.scaled(2.0);
         }),
         ("measured: processor microseconds per transfer and replica", cpu, |m, _| {
-            m.cpu_per_transfer = twice(m.cpu_per_transfer);
+            m.cpu_per_transfer = doubled_line(m.cpu_per_transfer);
         }),
         ("price: node, yuan per year", prices.node.yuan_per_year, |_, p| p.node.yuan_per_year *= 2.0),
         ("price: disk, yuan per gigabyte and month", prices.disk_yuan_per_gigabyte_month, |_, p| {
@@ -297,7 +297,7 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
 }
 
 fn read(path: &Path) -> LoadResult<String> {
-    std::fs::read_to_string(path).map_err(|error| LoadFault::File { path: path.to_owned(), error })
+    std::fs::read_to_string(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
 }
 
 /// Reads a file of prices.
@@ -306,9 +306,9 @@ fn read(path: &Path) -> LoadResult<String> {
 /// It cannot be read, or a field is missing, unknown or no positive figure.
 pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let text = fen_tabular::read_document_file(path)
-        .map_err(|error| LoadFault::File { path: path.to_owned(), error })?;
-    let wrong = |what: String| LoadFault::Parameter(format!("{}: {what}", path.display()));
-    let prices: Prices = fen_tabular::from_toml(&text).map_err(wrong)?;
+        .map_err(|error| LoadError::File { path: path.to_owned(), error })?;
+    let invalid = |message: String| LoadError::Parameter(format!("{}: {message}", path.display()));
+    let prices: Prices = fen_tabular::from_toml(&text).map_err(invalid)?;
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),
@@ -320,7 +320,7 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     ];
     for (name, value) in positive {
         if value.is_nan() || value <= 0.0 {
-            return Err(wrong(format!("{name} must be above zero (memory above what is reserved)")));
+            return Err(invalid(format!("{name} must be above zero (memory above what is reserved)")));
         }
     }
     Ok(prices)
@@ -334,7 +334,7 @@ pub fn read_report(path: &Path) -> LoadResult<RunReport> {
     let text = read(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
-        LoadFault::Parameter(format!(
+        LoadError::Parameter(format!(
             "{}: the last line is not a report of `fen bench --json`: {error}",
             path.display()
         ))
@@ -381,25 +381,25 @@ mod tests {
     }
 
     #[test]
-    fn three_replicas_of_a_node_full_of_accounts_are_three_nodes() {
+    fn one_full_node_with_three_replicas_needs_three_nodes() {
         let cost = cost(&capacity(), &prices());
         assert!((cost.nodes - 3.0).abs() < 1e-9, "{cost:?}");
-        let kept = 3.0 * 365.0 * 5.0;
-        assert!((cost.disk_yuan - kept * 100.0 * 3.0 / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
+        let retained_transfers = 3.0 * 365.0 * 5.0;
+        assert!((cost.disk_yuan - retained_transfers * 100.0 * 3.0 / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
         let sum = cost.nodes_yuan + cost.disk_yuan + cost.network_yuan;
         assert!((cost.yuan_per_account_year - sum).abs() < 1e-12);
     }
 
     #[test]
-    fn each_assumption_is_shown_with_its_weight() {
+    fn each_assumption_reports_its_sensitivity() {
         let all = assumptions(&capacity(), &prices());
-        let now = cost(&capacity(), &prices()).yuan_per_account_year;
-        let of = |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().doubled;
-        assert!(of("disk bytes") > now && of("node, yuan") > now && of("node: memory") <= now);
+        let baseline = cost(&capacity(), &prices()).yuan_per_account_year;
+        let doubled_cost = |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().doubled;
+        assert!(doubled_cost("disk bytes") > baseline && doubled_cost("node, yuan") > baseline && doubled_cost("node: memory") <= baseline);
     }
 
     #[test]
-    fn what_is_used_up_first_is_named() {
+    fn bottleneck_resource_is_reported() {
         let scales = scales(&capacity(), &prices());
         assert!(scales.iter().all(|scale| scale.first == "memory" && scale.nodes >= scale.nodes_for_first));
         let disk = Node { disk_gigabytes: 100.0, ..prices().node };

@@ -5,14 +5,14 @@
 //!
 //! **Invariants.** A case is a pure function of its number, so the loans that must be there are reckoned from the answers alone.
 
-use crate::check::shortened;
-use crate::fault::LoadResult;
+use crate::check::truncate_errors;
+use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::{Random, YUAN, account_id};
-use fen_book::loan::product::{Product, ProductId, StatedTerms};
+use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_connection::question;
-use fen_credit::sample::{self, Numbers};
-use fen_credit::{Decider, FileFault, Model, Policy};
+use fen_credit::sample::{self, SampleRng};
+use fen_credit::{Decider, FileError, Model, Policy};
 use fen_ledger::{AccountId, EVENTS_MAX};
 use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode};
 use fen_workflows::credit::case::Case;
@@ -23,7 +23,7 @@ const FEATURES: u64 = 1_200;
 const TREES: u64 = 300;
 
 /// Different people, as far as the model sees them; so many that processors cannot learn their way through the trees.
-const PEOPLE: u64 = 256;
+const PROFILES: u64 = 256;
 
 /// Loans that are looked up at once.
 const LOANS_MAX: usize = 256;
@@ -49,14 +49,14 @@ pub struct Applicants {
     base: u64,
     accounts: u64,
     /// The features of some people, in JSON.
-    people: Vec<String>,
+    profiles: Vec<String>,
 }
 
 impl Applicants {
     /// Those of a seed, with so many accounts from a base on.
     pub fn new(seed: u64, base: u64, accounts: u64) -> Self {
-        let mut numbers = Numbers::new(seed);
-        let person = |_| {
+        let mut numbers = SampleRng::new(seed);
+        let profile = |_| {
             let mut json = String::new();
             for number in 0..FEATURES {
                 let comma = if number == 0 { "" } else { ", " };
@@ -66,25 +66,25 @@ impl Applicants {
             }
             json
         };
-        Self { seed, base, accounts, people: (0..PEOPLE).map(person).collect() }
+        Self { seed, base, accounts, profiles: (0..PROFILES).map(profile).collect() }
     }
 
     /// The policy with its model.
     ///
     /// # Errors
     /// Neither is refused, unless `fen-credit` has changed.
-    pub fn decider(&self) -> Result<Decider, FileFault> {
-        let model = sample::model(&mut Numbers::new(self.seed), FEATURES, TREES);
+    pub fn decider(&self) -> Result<Decider, FileError> {
+        let model = sample::model(&mut SampleRng::new(self.seed), FEATURES, TREES);
         Decider::new(Policy::read(POLICY.as_bytes())?, |_| Model::read(model.as_bytes()))
     }
 
     /// What they are paid out under.
     pub fn product() -> Product {
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualInstalment),
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         };
         Product { id: PRODUCT, ledger: YUAN, terms, ..Product::default() }
     }
@@ -99,18 +99,18 @@ impl Applicants {
 
     /// What is asked for, in fen.
     fn amount(&self, case: u64) -> u64 {
-        100_000 + Random::of_batch(self.seed, case).below(2_900_001)
+        100_000 + Random::for_batch(self.seed, case).below(2_900_001)
     }
 
     /// A case, as a lender's system sends it.
     pub fn line(&self, case: u64) -> String {
-        let person = usize::try_from(case % PEOPLE).unwrap_or_default();
+        let profile = usize::try_from(case % PROFILES).unwrap_or_default();
         format!(
             "{{\"id\": \"{}\", \"account\": \"{}\", \"amount\": \"{}\", \"features\": {{{}}}}}",
             self.id(case),
             self.account(case),
             self.amount(case),
-            self.people[person]
+            self.profiles[profile]
         )
     }
 
@@ -118,16 +118,16 @@ impl Applicants {
     ///
     /// # Errors
     /// A fault of the ledger or the cluster.
-    pub fn compare(&self, books: &dyn Target, cases: impl Iterator<Item = u64>) -> LoadResult<Vec<String>> {
+    pub fn compare(&self, target: &dyn Target, cases: impl Iterator<Item = u64>) -> LoadResult<Vec<String>> {
         let cases: Vec<u64> = cases.collect();
-        let mut faults = Vec::new();
-        for some in cases.chunks(LOANS_MAX) {
-            let ids = some.iter().map(|case| Case::name(&self.id(*case), "loan")).collect();
-            for (case, found) in some.iter().zip(books.books().ask(question::Loans(ids))?) {
-                let held = found.map(|loan| (loan.account_id, loan.drawn.0));
-                if held != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {
-                    faults.push(format!(
-                        "the loan of case {} is not as it was approved: {held:?}",
+        let mut mismatches = Vec::new();
+        for chunk in cases.chunks(LOANS_MAX) {
+            let ids = chunk.iter().map(|case| Case::derive_id(&self.id(*case), "loan")).collect();
+            for (case, found) in chunk.iter().zip(target.connection().run_report(question::Loans(ids))?) {
+                let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
+                if actual != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {
+                    mismatches.push(format!(
+                        "the loan of case {} is not as it was approved: {actual:?}",
                         self.id(*case)
                     ));
                 }
@@ -135,19 +135,19 @@ impl Applicants {
         }
         let mut sums = vec![0_u128; usize::try_from(self.accounts).unwrap_or_default()];
         for case in &cases {
-            let place = usize::try_from(case % self.accounts).unwrap_or_default();
-            sums[place] += u128::from(self.amount(*case));
+            let index = usize::try_from(case % self.accounts).unwrap_or_default();
+            sums[index] += u128::from(self.amount(*case));
         }
         for (first, sums) in (0..self.accounts).step_by(EVENTS_MAX).zip(sums.chunks(EVENTS_MAX)) {
             let ids: Vec<AccountId> =
                 (first..).take(sums.len()).map(|number| account_id(self.base + number)).collect();
-            for ((id, sum), found) in ids.iter().zip(sums).zip(books.accounts(&ids)?) {
-                let held = found.map(|account| (account.credits_posted.get(), account.debits_posted.get()));
-                if held != Some((*sum, 0)) {
-                    faults.push(format!("account {id} has {held:?}, and its loans come to {sum}"));
+            for ((id, sum), found) in ids.iter().zip(sums).zip(target.accounts(&ids)?) {
+                let actual = found.map(|account| (account.credits_posted.get(), account.debits_posted.get()));
+                if actual != Some((*sum, 0)) {
+                    mismatches.push(format!("account {id} has {actual:?}, and its loans come to {sum}"));
                 }
             }
         }
-        Ok(shortened(faults))
+        Ok(truncate_errors(mismatches))
     }
 }

@@ -10,14 +10,14 @@
 //! **At a rate.** Each command has a moment at which it is due, and its latency runs from then, whether or not it
 //! could be handed over at that moment: a ledger that stalls is charged for everybody who would have come meanwhile.
 
-use crate::answers::RefusalCounts;
-use crate::fault::{LoadFault, LoadResult};
+use crate::rejections::RejectionCounts;
+use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
 use crate::stream::CommandStream;
 use crate::target::{Pending, Target};
 use crate::timing::Timing;
 use crate::workload::Workload;
-use crate::{ProgressWatch, Unwatched};
+use crate::{ProgressWatch, NoProgress};
 use fen_ledger::{Account, AccountFilter, Body, CreateAccountStatus, Reply};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -30,13 +30,13 @@ const THREADS_MAX: u32 = 4;
 
 /// What to send, and how.
 #[derive(Clone, Copy)]
-pub struct Load<'a> {
+pub struct LoadConfig<'a> {
     /// What the commands are.
     pub stream: &'a dyn CommandStream,
     /// Who sends.
     pub clients: u32,
     /// Commands that each client keeps under way; at a rate, any number.
-    pub under_way: u32,
+    pub in_flight: u32,
     /// The number of the first command.
     pub first: u64,
     /// The number after the last one.
@@ -46,7 +46,7 @@ pub struct Load<'a> {
     /// Commands a second, if not as many as go.
     pub rate: Option<u64>,
     /// No command is handed over later than this.
-    pub seconds_max: Option<Duration>,
+    pub duration_max: Option<Duration>,
     /// Nor after this was set.
     pub stop: Option<&'a AtomicBool>,
     /// Whether each client looks up accounts and reads a statement after every command.
@@ -66,15 +66,15 @@ pub struct SentBatches {
 
 /// How it went.
 #[derive(Clone, Default, Debug)]
-pub struct Driven {
+pub struct DriveResult {
     /// Every answer.
-    pub answers: RefusalCounts,
+    pub outcomes: RejectionCounts,
     /// Of the batches.
     pub timing: Timing,
     /// Of the reads.
     pub reads: Timing,
     /// From the first batch to the last answer.
-    pub taken: Duration,
+    pub elapsed: Duration,
     /// Which batches were sent.
     pub sent: Vec<SentBatches>,
     /// Transfers that were created.
@@ -83,16 +83,16 @@ pub struct Driven {
     pub client_cpu: Duration,
 }
 
-impl Driven {
+impl DriveResult {
     /// Adds what another driver did at the same time.
     pub fn merge(&mut self, other: Self) {
-        self.answers.merge(other.answers);
+        self.outcomes.merge(other.outcomes);
         self.timing.merge(&other.timing);
         self.reads.merge(&other.reads);
         self.created += other.created;
         self.client_cpu += other.client_cpu;
         self.sent.extend(other.sent);
-        self.taken = self.taken.max(other.taken);
+        self.elapsed = self.elapsed.max(other.elapsed);
     }
 
     /// The numbers of all batches that were sent.
@@ -106,41 +106,41 @@ impl Driven {
 ///
 /// # Errors
 /// A fault of the ledger, or an account that it refuses.
-pub fn open_accounts(books: &dyn Target, workload: &Workload, watch: &dyn ProgressWatch) -> LoadResult<()> {
-    watch.step("accounts", workload.accounts);
+pub fn open_accounts(target: &dyn Target, workload: &Workload, progress: &dyn ProgressWatch) -> LoadResult<()> {
+    progress.step("accounts", workload.accounts);
     let batches = workload.account_batches();
-    open_all(books, batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()), watch)
+    open_all(target, batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()), progress)
 }
 
 /// Opens accounts, batch by batch.
 pub(crate) fn open_all(
-    books: &dyn Target,
+    target: &dyn Target,
     batches: impl Iterator<Item = Vec<Account>>,
-    watch: &dyn ProgressWatch,
+    progress: &dyn ProgressWatch,
 ) -> LoadResult<()> {
-    let mut under_way: VecDeque<Pending> = VecDeque::new();
+    let mut in_flight: VecDeque<Pending> = VecDeque::new();
     for accounts in batches {
-        under_way.push_back(books.submit(Body::Accounts(accounts))?);
-        if under_way.len() > 4 {
-            opened(under_way.pop_front(), watch)?;
+        in_flight.push_back(target.submit(Body::Accounts(accounts))?);
+        if in_flight.len() > 4 {
+            await_opened(in_flight.pop_front(), progress)?;
         }
     }
-    while let Some(ticket) = under_way.pop_front() {
-        opened(Some(ticket), watch)?;
+    while let Some(pending) = in_flight.pop_front() {
+        await_opened(Some(pending), progress)?;
     }
     Ok(())
 }
 
-fn opened(ticket: Option<Pending>, watch: &dyn ProgressWatch) -> LoadResult<()> {
-    let Some(ticket) = ticket else { return Ok(()) };
-    let Reply::Accounts(outcomes) = ticket.wait()? else {
-        return Err(LoadFault::Accounts("the answer is not one to accounts".to_owned()));
+fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadResult<()> {
+    let Some(pending) = pending else { return Ok(()) };
+    let Reply::Accounts(outcomes) = pending.wait()? else {
+        return Err(LoadError::Accounts("the answer is not one to accounts".to_owned()));
     };
-    let refused = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
-    if let Some(outcome) = refused {
-        return Err(LoadFault::Accounts(format!("one of them was answered {}", outcome.status.name())));
+    let rejected = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
+    if let Some(outcome) = rejected {
+        return Err(LoadError::Accounts(format!("one of them was answered {}", outcome.status.name())));
     }
-    watch.done(u64::try_from(outcomes.len()).unwrap_or(u64::MAX));
+    progress.done(u64::try_from(outcomes.len()).unwrap_or(u64::MAX));
     Ok(())
 }
 
@@ -148,39 +148,39 @@ fn opened(ticket: Option<Pending>, watch: &dyn ProgressWatch) -> LoadResult<()> 
 ///
 /// # Errors
 /// A fault of the ledger.
-pub fn drive(books: &dyn Target, load: &Load<'_>, watch: &dyn ProgressWatch) -> LoadResult<Driven> {
-    assert!(load.clients > 0 && load.under_way > 0 && load.stride > 0, "somebody sends something");
-    let drive = &Drive { books, load, watch, next: AtomicU64::new(load.first), start: Instant::now() };
-    let mut all = Driven::default();
+pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn ProgressWatch) -> LoadResult<DriveResult> {
+    assert!(load.clients > 0 && load.in_flight > 0 && load.stride > 0, "somebody sends something");
+    let drive = &Driver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
+    let mut total = DriveResult::default();
     std::thread::scope(|scope| {
         let count = load.clients.min(THREADS_MAX);
         let threads: Vec<_> = (0..count)
             .map(|thread| (load.clients - thread).div_ceil(count))
-            .map(|clients| scope.spawn(move || drive.play(clients)))
+            .map(|clients| scope.spawn(move || drive.run_clients(clients)))
             .collect();
         for thread in threads {
-            all.merge(thread.join().map_err(|_| LoadFault::Process("a client thread panicked".to_owned()))??);
+            total.merge(thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))??);
         }
-        Ok::<(), LoadFault>(())
+        Ok::<(), LoadError>(())
     })?;
-    all.taken = drive.start.elapsed();
+    total.elapsed = drive.start.elapsed();
     let end = drive.next.load(Ordering::Relaxed).min(load.end).max(load.first);
-    all.sent = vec![SentBatches { first: load.first, end, stride: load.stride }];
-    Ok(all)
+    total.sent = vec![SentBatches { first: load.first, end, stride: load.stride }];
+    Ok(total)
 }
 
 /// As [`drive`], watched by nobody.
 ///
 /// # Errors
 /// As [`drive`].
-pub fn drive_unwatched(books: &dyn Target, load: &Load<'_>) -> LoadResult<Driven> {
-    drive(books, load, &Unwatched)
+pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> LoadResult<DriveResult> {
+    drive(target, load, &NoProgress)
 }
 
-struct Drive<'a> {
-    books: &'a dyn Target,
-    load: &'a Load<'a>,
-    watch: &'a dyn ProgressWatch,
+struct Driver<'a> {
+    target: &'a dyn Target,
+    load: &'a LoadConfig<'a>,
+    progress: &'a dyn ProgressWatch,
     next: AtomicU64,
     start: Instant,
 }
@@ -188,15 +188,15 @@ struct Drive<'a> {
 struct PendingBatch {
     batch: u64,
     /// When it was handed over; at a rate, when it was due.
-    since: Instant,
-    ticket: Pending,
+    started: Instant,
+    pending: Pending,
 }
 
-impl Drive<'_> {
+impl Driver<'_> {
     /// The next command's number. The thread that gets one sends it, so that the numbers have no gaps.
-    fn take(&self) -> Option<u64> {
-        let is_late = self.load.seconds_max.is_some_and(|max| self.start.elapsed() >= max);
-        if is_late || self.load.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
+    fn claim_next(&self) -> Option<u64> {
+        let is_past_deadline = self.load.duration_max.is_some_and(|max| self.start.elapsed() >= max);
+        if is_past_deadline || self.load.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return None;
         }
         let batch = self.next.fetch_add(self.load.stride, Ordering::Relaxed);
@@ -204,65 +204,65 @@ impl Drive<'_> {
     }
 
     /// Plays some of the clients.
-    fn play(&self, clients: u32) -> LoadResult<Driven> {
-        let mut driven = Driven::default();
+    fn run_clients(&self, clients: u32) -> LoadResult<DriveResult> {
+        let mut result = DriveResult::default();
         match self.load.rate {
-            None => self.closed_loop(clients * self.load.under_way, &mut driven)?,
-            Some(rate) => self.at_rate(rate.max(1), &mut driven)?,
+            None => self.closed_loop(clients * self.load.in_flight, &mut result)?,
+            Some(rate) => self.at_rate(rate.max(1), &mut result)?,
         }
-        driven.client_cpu = thread_cpu();
-        Ok(driven)
+        result.client_cpu = thread_cpu();
+        Ok(result)
     }
 
-    fn closed_loop(&self, under_way_max: u32, driven: &mut Driven) -> LoadResult<()> {
-        let mut under_way: VecDeque<PendingBatch> = VecDeque::new();
-        let under_way_max = usize::try_from(under_way_max).unwrap_or(usize::MAX);
+    fn closed_loop(&self, in_flight_max: u32, result: &mut DriveResult) -> LoadResult<()> {
+        let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
+        let in_flight_max = usize::try_from(in_flight_max).unwrap_or(usize::MAX);
         loop {
-            while under_way.len() < under_way_max
-                && let Some(batch) = self.take()
+            while in_flight.len() < in_flight_max
+                && let Some(batch) = self.claim_next()
             {
                 let body = self.load.stream.body(batch);
-                let since = Instant::now();
-                let ticket = self.books.submit(body)?;
-                under_way.push_back(PendingBatch { batch, since, ticket });
+                let started = Instant::now();
+                let pending = self.target.submit(body)?;
+                in_flight.push_back(PendingBatch { batch, started, pending });
             }
-            let Some(PendingBatch { batch, since, ticket }) = under_way.pop_front() else { return Ok(()) };
-            self.answered(driven, batch, since, &ticket.wait()?)?;
+            let Some(PendingBatch { batch, started, pending }) = in_flight.pop_front() else { return Ok(()) };
+            self.record_reply(result, batch, started, &pending.wait()?)?;
         }
     }
 
-    fn at_rate(&self, rate: u64, driven: &mut Driven) -> LoadResult<()> {
-        let mut under_way: VecDeque<PendingBatch> = VecDeque::new();
-        while let Some(batch) = self.take() {
-            let since = self.start + due_after((batch - self.load.first) / self.load.stride, rate);
-            while let Some(first) = under_way.front()
-                && let Some(reply) = first.ticket.wait_until(since)?
+    fn at_rate(&self, rate: u64, result: &mut DriveResult) -> LoadResult<()> {
+        let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
+        while let Some(batch) = self.claim_next() {
+            let started = self.start + scheduled_offset((batch - self.load.first) / self.load.stride, rate);
+            while let Some(first) = in_flight.front()
+                && let Some(reply) = first.pending.wait_until(started)?
             {
-                self.answered(driven, first.batch, first.since, &reply)?;
-                under_way.pop_front();
+                self.record_reply(result, first.batch, first.started, &reply)?;
+                in_flight.pop_front();
             }
-            std::thread::sleep(since.saturating_duration_since(Instant::now()));
-            let ticket = self.books.submit(self.load.stream.body(batch))?;
-            under_way.push_back(PendingBatch { batch, since, ticket });
+            std::thread::sleep(started.saturating_duration_since(Instant::now()));
+            let pending = self.target.submit(self.load.stream.body(batch))?;
+            in_flight.push_back(PendingBatch { batch, started, pending });
         }
-        for PendingBatch { batch, since, ticket } in under_way {
-            self.answered(driven, batch, since, &ticket.wait()?)?;
+        for PendingBatch { batch, started, pending } in in_flight {
+            self.record_reply(result, batch, started, &pending.wait()?)?;
         }
         Ok(())
     }
 
-    fn answered(&self, driven: &mut Driven, batch: u64, since: Instant, reply: &Reply) -> LoadResult<()> {
-        let (at, latency) = (self.start.elapsed(), since.elapsed());
-        let mut refused = Vec::new();
-        let events = self.load.stream.judge(reply, &mut refused)?;
-        let created = events - u64::try_from(refused.len()).unwrap_or(events);
-        driven.answers.keep(batch, refused);
-        driven.timing.record(at, latency, created);
-        driven.created += created;
-        self.watch.done(created);
-        self.watch.answered(batch);
+    fn record_reply(&self, result: &mut DriveResult, batch: u64, started: Instant, reply: &Reply) -> LoadResult<()> {
+        let (at, latency) = (self.start.elapsed(), started.elapsed());
+        let mut rejected = Vec::new();
+        let events = self.load.stream.check_reply(reply, &mut rejected)?;
+        let created = events - u64::try_from(rejected.len()).unwrap_or(events);
+        result.outcomes.record(batch, rejected);
+        result.timing.record(at, latency, created);
+        result.created += created;
+        self.progress.done(created);
+        self.progress.batch_completed(batch);
         if self.load.reads {
-            self.read(batch, &mut driven.reads)?;
+            self.read(batch, &mut result.reads)?;
         }
         Ok(())
     }
@@ -271,9 +271,9 @@ impl Drive<'_> {
     fn read(&self, batch: u64, timing: &mut Timing) -> LoadResult<()> {
         let ids = self.load.stream.accounts(batch);
         let Some(first) = ids.first() else { return Ok(()) };
-        let began = Instant::now();
-        self.books.accounts(&ids)?;
-        timing.record(self.start.elapsed(), began.elapsed(), 0);
+        let started = Instant::now();
+        self.target.accounts(&ids)?;
+        timing.record(self.start.elapsed(), started.elapsed(), 0);
         let filter = AccountFilter {
             account_id: *first,
             limit: 100,
@@ -282,15 +282,15 @@ impl Drive<'_> {
             reversed: true,
             ..AccountFilter::default()
         };
-        let began = Instant::now();
-        self.books.entries(&filter)?;
-        timing.record(self.start.elapsed(), began.elapsed(), 0);
+        let started = Instant::now();
+        self.target.entries(&filter)?;
+        timing.record(self.start.elapsed(), started.elapsed(), 0);
         Ok(())
     }
 }
 
 /// How long after the start the command of a place is due.
-pub(crate) fn due_after(place: u64, rate: u64) -> Duration {
-    let nanoseconds = u128::from(place) * 1_000_000_000 / u128::from(rate);
+pub(crate) fn scheduled_offset(index: u64, rate: u64) -> Duration {
+    let nanoseconds = u128::from(index) * 1_000_000_000 / u128::from(rate);
     Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))
 }

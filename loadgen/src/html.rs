@@ -2,8 +2,8 @@
 
 use crate::charts::{ChartLine, bars, line};
 use crate::compare;
-use crate::measure::figure;
-use crate::report::{RunReport, grouped, lines, things, verified};
+use crate::measure::to_f64;
+use crate::report::{RunReport, with_separators, lines, rate_unit, verified};
 use crate::timing::{Latency, SLICE, milliseconds};
 use std::fmt::Write as _;
 
@@ -29,7 +29,7 @@ fn escaped(text: &str) -> String {
 pub fn page(report: &RunReport) -> String {
     let name = escaped(&report.scenario);
     let mut page = head(&name);
-    page += &verdict(report);
+    page += &summary(report);
     if !report.slices.is_empty() {
         page += &over_time(report);
     }
@@ -46,20 +46,20 @@ pub fn page(report: &RunReport) -> String {
         let parts: Vec<(&str, f64)> = report
             .disk_parts
             .iter()
-            .map(|(name, bytes)| (name.as_str(), figure(*bytes) / 1_048_576.0))
+            .map(|(name, bytes)| (name.as_str(), to_f64(*bytes) / 1_048_576.0))
             .collect();
         page += "<h2>Disk after the run</h2>\n";
         page += &bars("Disk after the run", "MiB", &parts);
     }
     page += "<h2>Figures</h2>\n<table>\n";
-    for (name, words) in lines(report) {
-        let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escaped(&words));
+    for (name, value) in lines(report) {
+        let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escaped(&value));
     }
     page + "</table>\n</body></html>\n"
 }
 
 /// The page of two reports side by side.
-pub fn both(first: &RunReport, second: &RunReport) -> String {
+pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     let mut page = head(&format!("{} against {}", escaped(&first.scenario), escaped(&second.scenario)));
     let differences = compare::differences(first, second);
     if !differences.is_empty() {
@@ -73,7 +73,7 @@ pub fn both(first: &RunReport, second: &RunReport) -> String {
     page += "<h2>Figures</h2>\n<table><tr><th></th><th>first</th><th>second</th><th>ratio</th></tr>\n";
     for row in compare::rows(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let (name, first, second) = (&row.name, compare::short(row.first), compare::short(row.second));
+        let (name, first, second) = (&row.name, compare::format_value(row.first), compare::format_value(row.second));
         let _infallible = writeln!(
             page,
             "<tr><td>{name}</td><td class=\"figure\">{first}</td><td class=\"figure\">{second}</td>\
@@ -81,11 +81,11 @@ pub fn both(first: &RunReport, second: &RunReport) -> String {
         );
     }
     page += "</table>\n";
-    for (place, report) in [("first", first), ("second", second)] {
-        let series: Vec<f64> = report.per_second_series.iter().map(|done| figure(*done)).collect();
-        let title = format!("Done in each second, {place}");
-        let drawn = line(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
-        let _infallible = writeln!(page, "<h2>{title}</h2>\n{drawn}");
+    for (label, report) in [("first", first), ("second", second)] {
+        let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
+        let title = format!("Done in each second, {label}");
+        let chart = line(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
+        let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
     page + "</body></html>\n"
 }
@@ -98,17 +98,17 @@ fn head(name: &str) -> String {
     )
 }
 
-fn verdict(report: &RunReport) -> String {
+fn summary(report: &RunReport) -> String {
     if !report.verified {
-        let faults: Vec<String> = report.faults.iter().map(|fault| escaped(fault)).collect();
-        let items = faults.join("</li><li>");
+        let errors: Vec<String> = report.faults.iter().map(|error| escaped(error)).collect();
+        let items = errors.join("</li><li>");
         return format!(
             "<p class=\"bad\">The check failed, so there is no rate.</p><ul><li>{items}</li></ul>\n"
         );
     }
     let rate = match (report.per_second, report.ready_ms) {
         (_, Some(ready)) => format!("ready after {ready:.0} ms"),
-        (Some(rate), None) => format!("{} {}/s", grouped(rate), things(report)),
+        (Some(rate), None) => format!("{} {}/s", with_separators(rate), rate_unit(report)),
         (None, None) => "no rate: a debug build measures nothing".to_owned(),
     };
     format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verified(report))
@@ -117,11 +117,11 @@ fn verdict(report: &RunReport) -> String {
 fn over_time(report: &RunReport) -> String {
     let step = SLICE.as_secs_f64();
     // The last slice is rarely a whole one; its rate would say nothing.
-    let whole = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
-    let rates: Vec<f64> = whole.iter().map(|slice| figure(slice.done) / step).collect();
-    let longest: Vec<f64> = whole.iter().map(|slice| milliseconds(slice.latency_max)).collect();
+    let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
+    let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
+    let max_latencies: Vec<f64> = complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
     let rate = line(&ChartLine { title: "Transfers per second over time", unit: "/s", values: &rates, step });
-    let tail = line(&ChartLine { title: "Longest latency over time", unit: "ms", values: &longest, step });
+    let tail = line(&ChartLine { title: "Longest latency over time", unit: "ms", values: &max_latencies, step });
     format!(
         "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
          <h2>The longest latency in each tenth of a second</h2>\n{tail}"
@@ -133,23 +133,23 @@ fn phases(report: &RunReport) -> String {
     let rates: Vec<(&str, f64)> = report
         .phases
         .iter()
-        .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, figure)))
+        .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
     let mut table = "<h2>Done a second, part by part</h2>\n".to_owned();
     table += &bars("Done a second, part by part", "/s", &rates);
     table += "<table><tr><th></th><th>done</th><th>seconds</th><th>a second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
     for phase in &report.phases {
-        let latency = |at: fn(&Latency) -> f64| {
-            phase.latency_ms.as_ref().map_or(String::new(), |latency| format!("{:.2}", at(latency)))
+        let latency = |percentile: fn(&Latency) -> f64| {
+            phase.latency_ms.as_ref().map_or(String::new(), |latency| format!("{:.2}", percentile(latency)))
         };
         let _infallible = writeln!(
             table,
             "<tr><td>{}</td><td class=\"figure\">{}</td><td class=\"figure\">{:.2}</td>\
              <td class=\"figure\">{}</td><td class=\"figure\">{}</td><td class=\"figure\">{}</td></tr>",
             escaped(&phase.name),
-            grouped(phase.done),
+            with_separators(phase.done),
             phase.seconds,
-            phase.per_second.map_or(String::new(), grouped),
+            phase.per_second.map_or(String::new(), with_separators),
             latency(|latency| latency.p50),
             latency(|latency| latency.p99),
         );
@@ -169,7 +169,7 @@ mod tests {
     use crate::timing::Slice;
 
     #[test]
-    fn a_page_needs_nothing_from_elsewhere() {
+    fn page_is_self_contained() {
         let report = RunReport {
             scenario: "a<b".to_owned(),
             verified: true,
@@ -182,8 +182,8 @@ mod tests {
         assert!(
             page.contains("1,000,000 transfers/s") && page.contains("a&lt;b") && page.contains("<polyline")
         );
-        for outside in ["http", "src=", "<script", "@import", "url("] {
-            assert!(!page.contains(outside), "{outside}");
+        for external_reference in ["http", "src=", "<script", "@import", "url("] {
+            assert!(!page.contains(external_reference), "{external_reference}");
         }
     }
 
@@ -192,7 +192,7 @@ mod tests {
         let first =
             RunReport { scenario: "transfers".to_owned(), per_second: Some(100), ..RunReport::default() };
         let second = RunReport { per_second: Some(150), accounts: 7, ..first.clone() };
-        let page = both(&first, &second);
+        let page = comparison_page(&first, &second);
         assert!(page.contains("1.50") && page.contains("<td>accounts</td>") && !page.contains("http"));
     }
 

@@ -9,7 +9,7 @@
 //!
 //! Deliberately absent: client processes ([`clients`]) for the embedded ledger, which has none.
 
-pub mod answers;
+pub mod rejections;
 pub mod capacity;
 #[cfg(feature = "chaos")]
 pub mod chaos;
@@ -20,24 +20,24 @@ pub mod compare;
 pub mod cost;
 pub mod decisions;
 pub mod drive;
-mod fault;
+mod error;
 pub mod html;
 pub mod loans;
 pub mod machine;
 pub mod measure;
-pub mod place;
+pub mod run_dir;
 pub mod plan;
 pub mod receivables;
 pub mod report;
-pub mod room;
+pub mod sizing;
 pub mod scenario;
-pub mod site;
+pub mod deployment;
 pub mod stream;
 pub mod target;
 pub mod timing;
 pub mod workload;
 
-pub use fault::{LoadFault, LoadResult};
+pub use error::{LoadError, LoadResult};
 pub use report::RunReport;
 
 use std::process::Command;
@@ -48,22 +48,22 @@ static PROFILE: OnceLock<String> = OnceLock::new();
 
 /// Tells which commit this program was built from, and by which profile, for the reports. Said before the first report, by the program: a
 /// library that knew it would be compiled anew with every commit, and all that uses it.
-pub fn built_from(commit: &str, profile: &str) {
+pub fn set_build_info(commit: &str, profile: &str) {
     COMMIT.get_or_init(|| commit.to_owned());
     PROFILE.get_or_init(|| profile.to_owned());
 }
 
 /// The kind of build that this is: cargo's profile, where the program told it.
-pub fn build() -> &'static str {
+pub fn build_profile() -> &'static str {
     PROFILE.get_or_init(|| if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned())
 }
 
 /// The commit that this program was built from. What nobody told is the checkout's, as benches run in one; else `unknown`.
 pub fn commit() -> &'static str {
     COMMIT.get_or_init(|| {
-        let asked = Command::new("git").args(["rev-parse", "--short=12", "HEAD"]).output();
-        let told = asked.ok().filter(|output| output.status.success());
-        let commit = told.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
+        let git_result = Command::new("git").args(["rev-parse", "--short=12", "HEAD"]).output();
+        let git_output = git_result.ok().filter(|output| output.status.success());
+        let commit = git_output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
         commit.filter(|commit| !commit.is_empty()).unwrap_or_else(|| "unknown".to_owned())
     })
 }
@@ -77,16 +77,16 @@ pub trait ProgressWatch: Sync {
     fn done(&self, count: u64);
 
     /// A batch of transfers was answered.
-    fn answered(&self, batch: u64) {
+    fn batch_completed(&self, batch: u64) {
         let _ = batch;
     }
 }
 
 /// Watches nothing.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Unwatched;
+pub struct NoProgress;
 
-impl ProgressWatch for Unwatched {
+impl ProgressWatch for NoProgress {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
 }

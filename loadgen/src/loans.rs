@@ -11,11 +11,11 @@ mod check;
 mod stream;
 
 pub use check::Expected;
-pub use stream::{BorrowerAct, BorrowerOrders, Who};
+pub use stream::{BorrowerAction, BorrowerCommands, BorrowerRange};
 
 use crate::workload::{Random, YUAN};
 use fen_book::loan::order::LoanId;
-use fen_book::loan::product::{Product, ProductId, StatedTerms};
+use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_ledger::{Account, AccountFlags, AccountId, Code};
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
@@ -29,7 +29,7 @@ pub const DUE_DAYS: u64 = 30;
 const DEPOSIT: Code = Code::new(2);
 
 /// Whose money is elsewhere when the instalment falls due: one borrower in a hundred.
-const POOR_ONE_IN: u64 = 100;
+const UNFUNDED_ONE_IN: u64 = 100;
 
 /// The borrowers of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,15 +72,15 @@ impl Instalment {
 }
 
 /// The nearest whole number; half goes up.
-const fn nearest(numerator: u64, denominator: u64) -> u64 {
+const fn div_round_half_up(numerator: u64, denominator: u64) -> u64 {
     (numerator * 2 + denominator) / (denominator * 2)
 }
 
 impl Terms {
     /// What is owed on the first due day.
     pub fn first_instalment(self) -> Instalment {
-        let principal = nearest(self.principal, u64::from(self.periods));
-        let interest = nearest(self.principal * self.daily_rate * FIRST_PERIOD_DAYS, 10_000);
+        let principal = div_round_half_up(self.principal, u64::from(self.periods));
+        let interest = div_round_half_up(self.principal * self.daily_rate * FIRST_PERIOD_DAYS, 10_000);
         Instalment { principal, interest }
     }
 }
@@ -93,15 +93,15 @@ impl Borrowers {
 
     /// The terms of the loan that a borrower takes after so many others.
     pub fn terms_of(&self, number: u64, round: u64) -> Terms {
-        let mut random = Random::of_batch(self.seed ^ (round << 32), number);
+        let mut random = Random::for_batch(self.seed ^ (round << 32), number);
         let principal = 100_000 + random.below(2_900_001);
         let periods = [5, 10, 20][usize::try_from(random.below(3)).unwrap_or(0)];
         Terms { principal, periods, daily_rate: 2 + random.below(4) }
     }
 
     /// Whether the borrower has spent it all when the first instalment falls due.
-    pub const fn is_poor(number: u64) -> bool {
-        number % POOR_ONE_IN == 7
+    pub const fn is_unfunded(number: u64) -> bool {
+        number % UNFUNDED_ONE_IN == 7
     }
 
     /// The day of March on which a loan is paid out, counted from nought.
@@ -110,18 +110,18 @@ impl Borrowers {
     }
 
     /// How many loans are paid out on a day.
-    pub const fn on_day(&self, day: u64) -> u64 {
+    pub const fn count_on_day(&self, day: u64) -> u64 {
         (self.count + DUE_DAYS - 1 - day) / DUE_DAYS
     }
 
     /// The product of these loans.
     pub fn product(&self) -> Product {
         let percent = |numerator| Percent::new(numerator, 100);
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualPrincipal),
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         };
         Product {
             id: PRODUCT,
@@ -174,9 +174,9 @@ fn customer(number: u64) -> u128 {
 }
 
 /// A day of March 2026, counted from nought; the thirty-second is the first of April.
-pub fn day(of_march: u64) -> Day {
+pub fn day(march_offset: u64) -> Day {
     let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
-    first.plus_days(i64::try_from(of_march).unwrap_or(0)).expect("a day of that spring")
+    first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("a day of that spring")
 }
 
 /// The rate of a loan.
@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_published_first_interest() {
+    fn first_interest_matches_published_example() {
         // 2,500 yuan over 31 days at 0.05 % a day: 38.75.
         let terms = Terms { principal: 250_000, periods: 5, daily_rate: 5 };
         assert_eq!(terms.first_instalment(), Instalment { principal: 50_000, interest: 3_875 });
@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn loans_are_spread_over_the_due_days() {
         let borrowers = Borrowers { seed: 7, base: 0, count: 1_000, auto_debit: true };
-        assert_eq!((0..DUE_DAYS).map(|day| borrowers.on_day(day)).sum::<u64>(), 1_000);
+        assert_eq!((0..DUE_DAYS).map(|day| borrowers.count_on_day(day)).sum::<u64>(), 1_000);
         assert_eq!(borrowers.terms(3), borrowers.terms(3));
         for number in 0..1_000 {
             let terms = borrowers.terms(number);

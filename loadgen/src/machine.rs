@@ -25,27 +25,27 @@ fn read(path: &str) -> String {
 
 impl Machine {
     /// This machine, with its data in `place`.
-    pub fn this(place: &Path) -> Self {
-        let processor = read("/proc/cpuinfo")
+    pub fn detect(data_dir: &Path) -> Self {
+        let cpu_model = read("/proc/cpuinfo")
             .lines()
             .find(|line| line.starts_with("model name"))
             .and_then(|line| line.split_once(':'))
             .map_or_else(|| std::env::consts::ARCH.to_owned(), |(_, name)| name.trim().to_owned());
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let cpu_count = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            processor,
-            processors: u64::try_from(processors).unwrap_or(1),
+            processor: cpu_model,
+            processors: u64::try_from(cpu_count).unwrap_or(1),
             memory_bytes: kibibytes(&read("/proc/meminfo"), "MemTotal:"),
             kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
-            file_system: file_system(place).to_owned(),
+            file_system: file_system(data_dir).to_owned(),
         }
     }
 }
 
 /// The name of the file system under a path; the numbers are those of `statfs(2)`.
 pub fn file_system(path: &Path) -> &'static str {
-    let Ok(found) = rustix::fs::statfs(path) else { return "unknown" };
-    match u64::try_from(found.f_type).unwrap_or(0) {
+    let Ok(stats) = rustix::fs::statfs(path) else { return "unknown" };
+    match u64::try_from(stats.f_type).unwrap_or(0) {
         0xef53 => "ext4",
         0x5846_5342 => "xfs",
         0x9123_683e => "btrfs",

@@ -1,9 +1,9 @@
 //! What a run does: the scenarios by name, with what each takes where nothing is said.
 
-use crate::fault::{LoadFault, LoadResult};
+use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::report::RunReport;
-use crate::workload::{Crossing, Hot, Ids, Kinds, Workload};
+use crate::workload::{CrossShardMix, AccountDistribution, IdScheme, TransferMix, Workload};
 use fen_book::agreement::command::AGREEMENT_ORDERS_MAX;
 use fen_book::loan::command::ORDERS_MAX;
 use fen_ledger::EVENTS_MAX;
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The city's people without local registration in 2024.
-pub(crate) const PEOPLE: u64 = 11_679_400;
+pub(crate) const POPULATION: u64 = 11_679_400;
 
 /// What the file is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -90,7 +90,7 @@ impl Scenario {
     }
 
     /// Whether it is about loans.
-    pub const fn lends(self) -> bool {
+    pub const fn has_loans(self) -> bool {
         matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::Batch | Self::Shenzhen)
     }
 }
@@ -117,19 +117,19 @@ pub struct Plan {
     /// Client processes; with one, its threads are in the process that watches.
     pub processes: u32,
     /// Commands that each client keeps under way.
-    pub under_way: u32,
+    pub in_flight: u32,
     /// How ids are made.
-    pub ids: Ids,
+    pub ids: IdScheme,
     /// How accounts are drawn.
-    pub hot: Hot,
+    pub hot: AccountDistribution,
     /// How many transfers in a hundred go from one shard to another; as it comes, if nothing is said.
-    pub crossing_percent: Option<u8>,
+    pub cross_shard_percent: Option<u8>,
     /// How many transfers in a hundred are refused, since the payer has nothing.
-    pub refused_percent: u8,
+    pub rejected_percent: u8,
     /// Commands a second, counted from when each was due; as many as go, if nothing is said.
     pub rate: Option<u64>,
     /// Sending stops after so long, whatever is left.
-    pub seconds_max: Option<Duration>,
+    pub duration_max: Option<Duration>,
     /// What a payment file is, in the scenario of files.
     pub file: FileKind,
     /// Of the workload.
@@ -141,22 +141,22 @@ pub struct Plan {
 impl Plan {
     /// What a scenario does where nothing is said.
     pub fn of(scenario: Scenario) -> Self {
-        let (transfers, batch, clients, under_way) = match scenario {
+        let (transfers, batch, clients, in_flight) = match scenario {
             Scenario::Transfers | Scenario::Restart => (10_000_000, events_max(), 4, 4),
             Scenario::Singles => (200_000, 1, 32, 1),
             Scenario::Failover => (100_000, 1, 32, 1),
             Scenario::Mixed => (2_000_000, events_max(), 2, 2),
             Scenario::Disburse | Scenario::Repay | Scenario::DayEnd | Scenario::Shenzhen => {
-                (0, orders_max(), 2, 4)
+                (0, loan_operations_max(), 2, 4)
             }
-            Scenario::Batch => (0, orders_max(), 1, 1),
+            Scenario::Batch => (0, loan_operations_max(), 1, 1),
             Scenario::Receivables => (1_000_000, agreements_max(), 4, 4),
             Scenario::Interest => (0, events_max(), 2, 4),
             Scenario::Decisions => (20_000, 1, 8, 1),
         };
         let loans = if scenario == Scenario::Shenzhen {
-            PEOPLE / 100
-        } else if scenario.lends() {
+            POPULATION / 100
+        } else if scenario.has_loans() {
             1_000_000
         } else {
             0
@@ -171,13 +171,13 @@ impl Plan {
             batch,
             clients,
             processes: 1,
-            under_way,
-            ids: Ids::Time,
-            hot: Hot::Uniform,
-            crossing_percent: None,
-            refused_percent: 0,
+            in_flight,
+            ids: IdScheme::Time,
+            hot: AccountDistribution::Uniform,
+            cross_shard_percent: None,
+            rejected_percent: 0,
             rate: None,
-            seconds_max: None,
+            duration_max: None,
             file: FileKind::Csv,
             seed: 42,
             data: None,
@@ -186,11 +186,11 @@ impl Plan {
 
     /// What it sends.
     pub fn workload(&self) -> Workload {
-        let kinds = if self.scenario == Scenario::Mixed { Kinds::TwoPhase } else { Kinds::Plain };
-        let Self { seed, accounts, batch, ids, hot, refused_percent, shards, .. } = *self;
-        let crossing =
-            self.crossing_percent.filter(|_| shards > 1).map(|percent| Crossing { shards, percent });
-        Workload { seed, accounts, batch, ids, hot, kinds, base: self.base(), crossing, refused_percent }
+        let kinds = if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };
+        let Self { seed, accounts, batch, ids, hot, rejected_percent, shards, .. } = *self;
+        let cross_shard =
+            self.cross_shard_percent.filter(|_| shards > 1).map(|percent| CrossShardMix { shards, percent });
+        Workload { seed, accounts, batch, ids, hot, kinds, base: self.base(), crossing: cross_shard, refused_percent: rejected_percent }
     }
 
     /// What accounts are counted from: two runs with different seeds on one cluster do not meet.
@@ -213,89 +213,89 @@ impl Plan {
     /// # Errors
     /// [`LoadFault::Parameter`] names the one that is not.
     pub fn check(&self) -> LoadResult<()> {
-        let fault = |words: String| Err(LoadFault::Parameter(words));
-        let lends = self.scenario.lends();
-        let (batch, what) = if self.scenario == Scenario::Decisions {
+        let invalid = |message: String| Err(LoadError::Parameter(message));
+        let has_loans = self.scenario.has_loans();
+        let (batch, item_name) = if self.scenario == Scenario::Decisions {
             (1, "decision")
         } else if self.scenario == Scenario::Receivables {
             (agreements_max(), "orders about receivables")
-        } else if lends {
-            (orders_max(), "loan orders")
+        } else if has_loans {
+            (loan_operations_max(), "loan orders")
         } else {
             (events_max(), "transfers")
         };
         if self.batch == 0 || self.batch > batch {
-            return fault(format!("--batch {}: a command holds 1 to {batch} {what}", self.batch));
+            return invalid(format!("--batch {}: a command holds 1 to {batch} {item_name}", self.batch));
         }
-        if lends && self.loans < 30 {
-            return fault(format!("--loans {}: at least one for each of 30 due days", self.loans));
+        if has_loans && self.loans < 30 {
+            return invalid(format!("--loans {}: at least one for each of 30 due days", self.loans));
         }
         if self.loans > 1_000_000_000 {
-            return fault(format!("--loans {}: 1 to 1,000,000,000 can be driven", self.loans));
+            return invalid(format!("--loans {}: 1 to 1,000,000,000 can be driven", self.loans));
         }
         if !(2..=100_000_000).contains(&self.accounts) {
-            return fault(format!("--accounts {}: 2 to 100,000,000 can be driven", self.accounts));
+            return invalid(format!("--accounts {}: 2 to 100,000,000 can be driven", self.accounts));
         }
-        let sends_its_own = lends || self.scenario == Scenario::Interest;
-        if (self.transfers == 0 && !sends_its_own) || self.transfers > 100_000_000_000 {
-            return fault(format!("--transfers {}: 1 to 100,000,000,000 can be sent", self.transfers));
+        let generates_own_load = has_loans || self.scenario == Scenario::Interest;
+        if (self.transfers == 0 && !generates_own_load) || self.transfers > 100_000_000_000 {
+            return invalid(format!("--transfers {}: 1 to 100,000,000,000 can be sent", self.transfers));
         }
-        if self.refused_percent > 100 || self.crossing_percent.is_some_and(|percent| percent > 100) {
-            return fault("--refused and --crossing are per cent: 0 to 100".to_owned());
+        if self.rejected_percent > 100 || self.cross_shard_percent.is_some_and(|percent| percent > 100) {
+            return invalid("--refused and --crossing are per cent: 0 to 100".to_owned());
         }
-        if !(1..=1_024).contains(&self.clients) || !(1..=64).contains(&self.under_way) {
-            return fault("--clients is 1 to 1,024, --under-way 1 to 64".to_owned());
+        if !(1..=1_024).contains(&self.clients) || !(1..=64).contains(&self.in_flight) {
+            return invalid("--clients is 1 to 1,024, --under-way 1 to 64".to_owned());
         }
         if self.scenario == Scenario::Receivables && (!self.batch.is_multiple_of(2) || self.accounts < 30) {
-            return fault(
+            return invalid(
                 "receivables go on in pairs: --batch is even, and --accounts at least 30".to_owned(),
             );
         }
-        if self.scenario == Scenario::Decisions && self.under_way != 1 {
-            return fault("a client of decisions waits for each answer: leave --under-way out".to_owned());
+        if self.scenario == Scenario::Decisions && self.in_flight != 1 {
+            return invalid("a client of decisions waits for each answer: leave --under-way out".to_owned());
         }
         self.check_cluster()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
-            return fault("--rate: 1 to 10,000,000 commands a second".to_owned());
+            return invalid("--rate: 1 to 10,000,000 commands a second".to_owned());
         }
         if self.seed == 0 {
-            return fault("--seed 0: a seed is not zero".to_owned());
+            return invalid("--seed 0: a seed is not zero".to_owned());
         }
         Ok(())
     }
 
     fn check_cluster(&self) -> LoadResult<()> {
-        let fault = |words: &str| Err(LoadFault::Parameter(words.to_owned()));
+        let invalid = |message: &str| Err(LoadError::Parameter(message.to_owned()));
         if ![1, 3, 5].contains(&self.replicas) {
-            return fault("--replicas is 1, 3 or 5");
+            return invalid("--replicas is 1, 3 or 5");
         }
         if !(1..=64).contains(&self.shards) {
-            return fault("--shards: 1 to 64 can be started");
+            return invalid("--shards: 1 to 64 can be started");
         }
         if self.replicas == 1 && (self.shards > 1 || self.scenario == Scenario::Failover) {
-            return fault("shards and failover need a cluster: say --replicas 3");
+            return invalid("shards and failover need a cluster: say --replicas 3");
         }
-        if self.crossing_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
-            return fault("--crossing needs shards to cross between: say --replicas 3 --shards 2");
+        if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
+            return invalid("--crossing needs shards to cross between: say --replicas 3 --shards 2");
         }
         if !(1..=64).contains(&self.processes) {
-            return fault("--processes is 1 to 64");
+            return invalid("--processes is 1 to 64");
         }
-        let posts = matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
-        if self.processes > 1 && !posts {
-            return fault("client processes are for transfers, singles and mixed: leave --processes out");
+        let is_transfer_scenario = matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
+        if self.processes > 1 && !is_transfer_scenario {
+            return invalid("client processes are for transfers, singles and mixed: leave --processes out");
         }
         Ok(())
     }
 
     /// A report that has the parameters and the machine, and no figures yet.
-    pub(crate) fn report(&self, place: &Path) -> RunReport {
-        let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    pub(crate) fn report(&self, data_dir: &Path) -> RunReport {
+        let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         RunReport {
             scenario: self.scenario.name().to_owned(),
             commit: crate::commit().to_owned(),
-            build: crate::build().to_owned(),
-            began: began.as_secs(),
+            build: crate::build_profile().to_owned(),
+            began: started.as_secs(),
             seed: self.seed,
             replicas: u32::from(self.replicas),
             shards: self.shards,
@@ -303,14 +303,14 @@ impl Plan {
             loans: self.loans,
             clients: self.clients,
             processes: self.processes,
-            crossing_percent: self.crossing_percent,
-            refused_percent: self.refused_percent,
+            crossing_percent: self.cross_shard_percent,
+            refused_percent: self.rejected_percent,
             batch: self.batch,
-            under_way: self.under_way,
+            under_way: self.in_flight,
             rate: self.rate,
             ids: self.ids.name().to_owned(),
             hot: self.hot.name().to_owned(),
-            machine: Machine::this(place),
+            machine: Machine::detect(data_dir),
             ..RunReport::default()
         }
     }
@@ -324,6 +324,6 @@ fn agreements_max() -> u32 {
     u32::try_from(AGREEMENT_ORDERS_MAX).unwrap_or(u32::MAX)
 }
 
-fn orders_max() -> u32 {
+fn loan_operations_max() -> u32 {
     u32::try_from(ORDERS_MAX).unwrap_or(u32::MAX)
 }

@@ -165,8 +165,8 @@ pub struct FileRun {
 }
 
 /// So many things in so much time, a second; nothing in a debug build, which measures nothing.
-pub fn rate(done: u64, taken: std::time::Duration) -> Option<u64> {
-    let nanoseconds = taken.as_nanos();
+pub fn rate(done: u64, elapsed: std::time::Duration) -> Option<u64> {
+    let nanoseconds = elapsed.as_nanos();
     if cfg!(debug_assertions) || nanoseconds == 0 {
         return None;
     }
@@ -174,8 +174,8 @@ pub fn rate(done: u64, taken: std::time::Duration) -> Option<u64> {
 }
 
 /// One decimal is what a figure per record is good for.
-pub(crate) fn rounded(figure: f64) -> f64 {
-    (figure * 10.0).round() / 10.0
+pub(crate) fn rounded(value: f64) -> f64 {
+    (value * 10.0).round() / 10.0
 }
 
 impl RunReport {
@@ -189,7 +189,7 @@ impl RunReport {
 }
 
 /// `1234567` as `1,234,567`.
-pub fn grouped(number: u64) -> String {
+pub fn with_separators(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
@@ -202,8 +202,8 @@ pub fn grouped(number: u64) -> String {
 }
 
 /// Bytes as a reader likes them.
-pub fn size(bytes: u64) -> String {
-    let mebibytes = crate::measure::figure(bytes) / 1_048_576.0;
+pub fn format_size(bytes: u64) -> String {
+    let mebibytes = crate::measure::to_f64(bytes) / 1_048_576.0;
     if mebibytes >= 1_024.0 {
         format!("{:.2} GiB", mebibytes / 1_024.0)
     } else {
@@ -221,7 +221,7 @@ pub(crate) fn verified(report: &RunReport) -> &'static str {
 }
 
 /// What a scenario's rate counts.
-pub(crate) fn things(report: &RunReport) -> &'static str {
+pub(crate) fn rate_unit(report: &RunReport) -> &'static str {
     match report.scenario.as_str() {
         "disburse" | "day-end" | "decisions" => "loans",
         "repay" => "repayments",
@@ -239,7 +239,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
             format!(
                 "{}, batch {}, {}{} clients with {} under way{}, ids by {}, seed {}",
                 population(report),
-                grouped(u64::from(report.batch)),
+                with_separators(u64::from(report.batch)),
                 if report.processes > 1 {
                     format!("{} processes of ", report.processes)
                 } else {
@@ -247,7 +247,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
                 },
                 report.clients,
                 report.under_way,
-                report.rate.map_or(String::new(), |rate| format!(" at {} commands/s", grouped(rate))),
+                report.rate.map_or(String::new(), |rate| format!(" at {} commands/s", with_separators(rate))),
                 report.ids,
                 report.seed
             ),
@@ -255,67 +255,67 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
         ("setting", report.setting.clone()),
     ];
     if let Some(rate) = report.per_second {
-        let done = grouped(report.done);
-        let what = things(report);
-        lines.push(("rate", format!("{} {what}/s: {done} in {:.2} s", grouped(rate), report.seconds)));
+        let done = with_separators(report.done);
+        let unit = rate_unit(report);
+        lines.push(("rate", format!("{} {unit}/s: {done} in {:.2} s", with_separators(rate), report.seconds)));
     }
     if let Some(DayEnd { days, median_ms, max_ms, chunks, .. }) = report.day_end {
-        let each = format!("half of {days} days within {median_ms:.0} ms, the longest {max_ms:.0} ms");
-        lines.push(("day-end", format!("{each}; {} chunks", grouped(chunks))));
+        let durations = format!("half of {days} days within {median_ms:.0} ms, the longest {max_ms:.0} ms");
+        lines.push(("day-end", format!("{durations}; {} chunks", with_separators(chunks))));
     }
     if let Some(file) = &report.file {
         lines.extend(file_lines(file, report));
     }
     for phase in &report.phases {
-        lines.push(("of it", phase_words(phase)));
+        lines.push(("of it", format_phase(phase)));
     }
-    lines.extend(report.latency_ms.map(|latency| ("latency", latency_words(&latency))));
+    lines.extend(report.latency_ms.map(|latency| ("latency", format_latency(&latency))));
     if let Some(latency) = report.read_latency_ms {
-        lines.push(("reads", format!("{}: {}", grouped(report.reads), latency_words(&latency))));
+        lines.push(("reads", format!("{}: {}", with_separators(report.reads), format_latency(&latency))));
     }
     if let Some(ready) = report.ready_ms {
         let replayed =
-            report.replayed_entries.map(|entries| format!("{} entries replayed", grouped(entries)));
+            report.replayed_entries.map(|entries| format!("{} entries replayed", with_separators(entries)));
         let replayed = replayed.unwrap_or_else(|| "counted from the last answer before the kill".to_owned());
         lines.push(("ready", format!("{ready:.0} ms from start to first answer; {replayed}")));
     }
     if let Some(gap) = report.gap_ms {
         lines.push(("gap", format!("{gap:.0} ms without an answer after the leader was killed")));
     }
-    lines.push(("disk", disk_words(report)));
-    lines.push(("memory", memory_words(report)));
+    lines.push(("disk", format_disk(report)));
+    lines.push(("memory", format_memory(report)));
     if report.cpu_seconds > 0.0 {
-        let (all, client) = (report.cpu_seconds, report.cpu_client_seconds);
-        lines.push(("processor", format!("{all:.2} s, of which the clients {client:.2} s")));
+        let (total, client) = (report.cpu_seconds, report.cpu_client_seconds);
+        lines.push(("processor", format!("{total:.2} s, of which the clients {client:.2} s")));
     }
     for (status, count) in &report.refused {
-        lines.push(("refused", format!("{} {status}", grouped(*count))));
+        lines.push(("refused", format!("{} {status}", with_separators(*count))));
     }
-    lines.push(("machine", machine_words(&report.machine)));
+    lines.push(("machine", format_machine(&report.machine)));
     lines.push(("commit", format!("{} ({} build)", report.commit, report.build)));
     lines
 }
 
 fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
-    let beside = report.latency_ms.unwrap_or_default();
-    let alone = file.alone_ms;
-    let times = crate::measure::ratio(beside.p99, alone.p99);
-    let checked = file.check_seconds;
-    let whose =
+    let concurrent = report.latency_ms.unwrap_or_default();
+    let baseline = file.alone_ms;
+    let slowdown = crate::measure::ratio(concurrent.p99, baseline.p99);
+    let check_seconds = file.check_seconds;
+    let scope =
         if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the books" };
-    let rate = file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", grouped(rate)));
+    let rate = file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", with_separators(rate)));
     vec![
         (
             "file",
-            format!("{}, {}; copied and checked in {checked:.2} s of these", file.kind, size(file.bytes)),
+            format!("{}, {}; copied and checked in {check_seconds:.2} s of these", file.kind, format_size(file.bytes)),
         ),
-        ("file memory", format!("{} more at most, {whose}", size(file.memory_bytes))),
-        ("alone", latency_words(&alone)),
+        ("file memory", format!("{} more at most, {scope}", format_size(file.memory_bytes))),
+        ("alone", format_latency(&baseline)),
         (
             "online",
             format!(
-                "p99 {:.2} ms beside a file{rate}, {times:.1} times that of {:.2} ms alone",
-                beside.p99, alone.p99
+                "p99 {:.2} ms beside a file{rate}, {slowdown:.1} times that of {:.2} ms alone",
+                concurrent.p99, baseline.p99
             ),
         ),
     ]
@@ -323,62 +323,62 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
 
 fn population(report: &RunReport) -> String {
     if report.loans > 0 {
-        return format!("{} borrowers with an account and a loan each", grouped(report.loans));
+        return format!("{} borrowers with an account and a loan each", with_separators(report.loans));
     }
-    let crossing =
+    let cross_shard =
         report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % between shards"));
-    let refused = match report.refused_percent {
+    let rejected = match report.refused_percent {
         0 => String::new(),
         percent => format!(", {percent} % to be refused"),
     };
-    format!("{} accounts ({}){crossing}{refused}", grouped(report.accounts), report.hot)
+    format!("{} accounts ({}){cross_shard}{rejected}", with_separators(report.accounts), report.hot)
 }
 
-fn phase_words(phase: &Phase) -> String {
-    let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", grouped(rate)));
+fn format_phase(phase: &Phase) -> String {
+    let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", with_separators(rate)));
     let tail = phase
         .latency_ms
         .map_or(String::new(), |latency| format!("; p50 {:.2}, p99 {:.2} ms", latency.p50, latency.p99));
-    format!("{}: {} in {:.2} s{rate}{tail}", phase.name, grouped(phase.done), phase.seconds)
+    format!("{}: {} in {:.2} s{rate}{tail}", phase.name, with_separators(phase.done), phase.seconds)
 }
 
-fn latency_words(latency: &Latency) -> String {
+fn format_latency(latency: &Latency) -> String {
     let Latency { p50, p90, p99, p999, max } = latency;
     format!("p50 {p50:.2}, p90 {p90:.2}, p99 {p99:.2}, p99.9 {p999:.2}, max {max:.2} ms")
 }
 
-fn disk_words(report: &RunReport) -> String {
+fn format_disk(report: &RunReport) -> String {
     let parts: Vec<String> =
-        report.disk_parts.iter().map(|(name, bytes)| format!("{name} {}", size(*bytes))).collect();
-    let each = report.disk_bytes_per_record;
+        report.disk_parts.iter().map(|(name, bytes)| format!("{name} {}", format_size(*bytes))).collect();
+    let bytes_per_item = report.disk_bytes_per_record;
     let record = if report.loans > 0 { "a borrower" } else { "a transfer" };
-    let words = format!("{} ({}); {each} bytes {record}", size(report.disk_bytes), parts.join(", "));
+    let text = format!("{} ({}); {bytes_per_item} bytes {record}", format_size(report.disk_bytes), parts.join(", "));
     let written = report.written_bytes_per_record.map_or(String::new(), |bytes| format!(", {bytes} written"));
     let sent = report.network_bytes_per_record.map_or(String::new(), |bytes| format!("; {bytes} sent"));
-    words + &written + &sent
+    text + &written + &sent
 }
 
-fn memory_words(report: &RunReport) -> String {
-    let (now, peak) = (size(report.rss_bytes), size(report.rss_peak_bytes));
-    let words = format!("{now} resident, {peak} at most");
-    let each = report.rss_bytes_per_account;
-    match (each > 0.0, report.loans > 0) {
-        (true, true) => format!("{words}, {each} bytes a borrower"),
-        (true, false) => format!("{words}, {each} bytes an account when it is opened"),
-        (false, _) => words,
+fn format_memory(report: &RunReport) -> String {
+    let (current, peak) = (format_size(report.rss_bytes), format_size(report.rss_peak_bytes));
+    let text = format!("{current} resident, {peak} at most");
+    let bytes_per_item = report.rss_bytes_per_account;
+    match (bytes_per_item > 0.0, report.loans > 0) {
+        (true, true) => format!("{text}, {bytes_per_item} bytes a borrower"),
+        (true, false) => format!("{text}, {bytes_per_item} bytes an account when it is opened"),
+        (false, _) => text,
     }
 }
 
-fn machine_words(machine: &Machine) -> String {
+fn format_machine(machine: &Machine) -> String {
     let Machine { processor, processors, memory_bytes, kernel, file_system } = machine;
-    format!("{processors} x {processor}, {}, Linux {kernel}, {file_system}", size(*memory_bytes))
+    format!("{processors} x {processor}, {}, Linux {kernel}, {file_system}", format_size(*memory_bytes))
 }
 
 impl fmt::Display for RunReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.scenario)?;
-        for (name, words) in lines(self) {
-            writeln!(f, "  {name:<12}{words}")?;
+        for (name, text) in lines(self) {
+            writeln!(f, "  {name:<12}{text}")?;
         }
         if self.verified {
             writeln!(f, "  verified    {}", verified(self))?;
@@ -390,7 +390,7 @@ impl fmt::Display for RunReport {
             return Ok(());
         }
         writeln!(f, "  NOT VERIFIED, so there is no rate:")?;
-        self.faults.iter().try_for_each(|fault| writeln!(f, "    {fault}"))
+        self.faults.iter().try_for_each(|error| writeln!(f, "    {error}"))
     }
 }
 
@@ -399,15 +399,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_comes_back_from_its_json() {
+    fn report_round_trips_through_json() {
         let report = RunReport { scenario: "transfers".to_owned(), done: 7, ..RunReport::default() };
-        let read: RunReport = serde_json::from_str(&report.json().unwrap()).unwrap();
-        assert_eq!(read, report);
+        let decoded: RunReport = serde_json::from_str(&report.json().unwrap()).unwrap();
+        assert_eq!(decoded, report);
         assert!(report.to_string().contains("NOT VERIFIED"));
     }
 
     #[test]
-    fn counts_are_grouped() {
-        assert_eq!((grouped(0), grouped(1_234_567)), ("0".to_owned(), "1,234,567".to_owned()));
+    fn counts_have_thousands_separators() {
+        assert_eq!((with_separators(0), with_separators(1_234_567)), ("0".to_owned(), "1,234,567".to_owned()));
     }
 }

@@ -1,11 +1,11 @@
 //! What a driver sends: commands without end, each a pure function of its number.
 
-use crate::fault::{LoadFault, LoadResult};
+use crate::error::{LoadError, LoadResult};
 use crate::workload::Workload;
 use fen_ledger::{AccountId, Body, CreateTransferStatus, Reply};
 
 /// The place of an event in its command, and the status that refused it.
-pub type RefusedEvent = (u32, &'static str);
+pub type RejectedEvent = (u32, &'static str);
 
 /// A stream of commands.
 pub trait CommandStream: Sync {
@@ -16,7 +16,7 @@ pub trait CommandStream: Sync {
     ///
     /// # Errors
     /// Where the answer is one to something else.
-    fn judge(&self, reply: &Reply, refused: &mut Vec<RefusedEvent>) -> LoadResult<u64>;
+    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64>;
 
     /// Accounts that a client looks at after the command, where it reads as well.
     fn accounts(&self, _batch: u64) -> Vec<AccountId> {
@@ -25,13 +25,13 @@ pub trait CommandStream: Sync {
 }
 
 /// The refused among outcomes, and how many outcomes there are.
-pub(crate) fn sift<'a, T: 'a>(
+pub(crate) fn collect_rejections<'a, T: 'a>(
     outcomes: impl ExactSizeIterator<Item = &'a T>,
-    refused: &mut Vec<RefusedEvent>,
+    rejected: &mut Vec<RejectedEvent>,
     status: impl Fn(&T) -> Option<&'static str>,
 ) -> u64 {
     let count = u64::try_from(outcomes.len()).unwrap_or(u64::MAX);
-    refused.extend((0u32..).zip(outcomes).filter_map(|(index, outcome)| Some((index, status(outcome)?))));
+    rejected.extend((0u32..).zip(outcomes).filter_map(|(index, outcome)| Some((index, status(outcome)?))));
     count
 }
 
@@ -40,17 +40,17 @@ impl CommandStream for Workload {
         Body::Transfers(self.transfers(batch))
     }
 
-    fn judge(&self, reply: &Reply, refused: &mut Vec<RefusedEvent>) -> LoadResult<u64> {
+    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Transfers(outcomes) = reply else {
-            return Err(LoadFault::Process("the answer is not one to transfers".to_owned()));
+            return Err(LoadError::Process("the answer is not one to transfers".to_owned()));
         };
         let created = CreateTransferStatus::Created;
-        Ok(sift(outcomes.iter(), refused, |outcome| {
+        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != created).then(|| outcome.status.name())
         }))
     }
 
     fn accounts(&self, batch: u64) -> Vec<AccountId> {
-        self.orders(batch).take(100).map(|(_, order)| self.account_id(order.debit)).collect()
+        self.generate_batch(batch).take(100).map(|(_, order)| self.account_id(order.debit)).collect()
     }
 }

@@ -4,7 +4,7 @@
 //! until it has an answer, so `exists` means that the first asking was done: it counts as created, and the check
 //! proves that it was done once.
 
-use crate::fault::{LoadFault, LoadResult};
+use crate::error::{LoadError, LoadResult};
 use fen_api::{Client, Network, wire};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
@@ -21,8 +21,8 @@ use std::time::{Duration, Instant};
 const CONNECTIONS: usize = 4;
 
 /// How long members of a cluster may take to come to one place of their log, and how often they are asked.
-const PATIENCE: Duration = Duration::from_mins(1);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An answer on its way.
 pub struct Pending(fen_connection::PendingReply);
@@ -33,9 +33,9 @@ impl Pending {
     /// # Errors
     /// A fault of the ledger or the cluster.
     pub fn wait(self) -> LoadResult<Reply> {
-        let may_repeat = self.may_repeat();
+        let may_be_retried = self.may_be_retried();
         let reply = self.0.wait()?;
-        Ok(if may_repeat { done_before(reply) } else { reply })
+        Ok(if may_be_retried { exists_as_created(reply) } else { reply })
     }
 
     /// The answer, if it comes until `deadline`. It comes once: do not ask again after it.
@@ -44,18 +44,18 @@ impl Pending {
     /// As [`Pending::wait`].
     pub fn wait_until(&self, deadline: Instant) -> LoadResult<Option<Reply>> {
         let reply = self.0.wait_until(deadline)?;
-        Ok(if self.may_repeat() { reply.map(done_before) } else { reply })
+        Ok(if self.may_be_retried() { reply.map(exists_as_created) } else { reply })
     }
 
     /// Whether the command may have been sent more than once.
-    fn may_repeat(&self) -> bool {
-        matches!(self.0, fen_connection::PendingReply::Coming(_))
+    fn may_be_retried(&self) -> bool {
+        matches!(self.0, fen_connection::PendingReply::Remote(_))
     }
 }
 
 /// Done at an earlier asking is done.
-fn done_before(reply: Reply) -> Reply {
-    fn told<S: PartialEq + Copy>(mut outcomes: Vec<Outcome<S>>, exists: S, created: S) -> Vec<Outcome<S>> {
+fn exists_as_created(reply: Reply) -> Reply {
+    fn map_statuses<S: PartialEq + Copy>(mut outcomes: Vec<Outcome<S>>, exists: S, created: S) -> Vec<Outcome<S>> {
         for outcome in outcomes.iter_mut().filter(|outcome| outcome.status == exists) {
             outcome.status = created;
         }
@@ -63,18 +63,18 @@ fn done_before(reply: Reply) -> Reply {
     }
     match reply {
         Reply::Transfers(outcomes) => {
-            Reply::Transfers(told(outcomes, CreateTransferStatus::Exists, CreateTransferStatus::Created))
+            Reply::Transfers(map_statuses(outcomes, CreateTransferStatus::Exists, CreateTransferStatus::Created))
         }
         Reply::Accounts(outcomes) => {
-            Reply::Accounts(told(outcomes, CreateAccountStatus::Exists, CreateAccountStatus::Created))
+            Reply::Accounts(map_statuses(outcomes, CreateAccountStatus::Exists, CreateAccountStatus::Created))
         }
         Reply::Loans(LoanReply::Orders(outcomes)) => {
-            Reply::Loans(LoanReply::Orders(told(outcomes, LoanStatus::Exists, LoanStatus::Created)))
+            Reply::Loans(LoanReply::Orders(map_statuses(outcomes, LoanStatus::Exists, LoanStatus::Created)))
         }
         Reply::Agreements(outcomes) => {
             let [exists, created] =
                 [ReceivableStatus::Exists, ReceivableStatus::Created].map(AgreementStatus::Receivable);
-            Reply::Agreements(told(outcomes, exists, created))
+            Reply::Agreements(map_statuses(outcomes, exists, created))
         }
         Reply::Loans(LoanReply::Product(_) | LoanReply::DayEnd(_))
         | Reply::Receipts(_)
@@ -89,20 +89,20 @@ fn done_before(reply: Reply) -> Reply {
 /// See the module.
 pub trait Target: Sync {
     /// The books, by the one interface to them.
-    fn books(&self) -> &dyn Connection;
+    fn connection(&self) -> &dyn Connection;
 
     /// The books' own audit: what it finds is added to `faults`. How many transfers they hold, where they can say.
     ///
     /// # Errors
     /// A fault of the ledger or the cluster; so with all that follow.
-    fn audit(&self, faults: &mut Vec<String>) -> LoadResult<Option<u64>>;
+    fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>>;
 
     /// Hands over a command without waiting.
     ///
     /// # Errors
     /// See above.
     fn submit(&self, body: Body) -> LoadResult<Pending> {
-        Ok(Pending(self.books().submit(body)?))
+        Ok(Pending(self.connection().submit(body)?))
     }
 
     /// Carries out a loan command and waits for the reply.
@@ -120,7 +120,7 @@ pub trait Target: Sync {
             | Reply::ChainEnds(_)
             | Reply::Agreements(_)
             | Reply::Batch(_)
-            | Reply::Done => Err(LoadFault::Process("a loan command had another kind of reply".to_owned())),
+            | Reply::Done => Err(LoadError::Process("a loan command had another kind of reply".to_owned())),
         }
     }
 
@@ -129,7 +129,7 @@ pub trait Target: Sync {
     /// # Errors
     /// See above.
     fn accounts(&self, ids: &[AccountId]) -> LoadResult<Vec<Option<Account>>> {
-        Ok(self.books().accounts(ids.to_vec())?)
+        Ok(self.connection().accounts(ids.to_vec())?)
     }
 
     /// Transfers by id.
@@ -137,7 +137,7 @@ pub trait Target: Sync {
     /// # Errors
     /// See above.
     fn transfers(&self, ids: &[TransferId]) -> LoadResult<Vec<Option<Transfer>>> {
-        Ok(self.books().transfers(ids.to_vec())?)
+        Ok(self.connection().transfers(ids.to_vec())?)
     }
 
     /// How many entries of one account a filter finds.
@@ -145,22 +145,22 @@ pub trait Target: Sync {
     /// # Errors
     /// See above.
     fn entries(&self, filter: &AccountFilter) -> LoadResult<usize> {
-        Ok(self.books().account_transfers(*filter)?.len())
+        Ok(self.connection().account_transfers(*filter)?.len())
     }
 }
 
 impl Target for Ledger {
-    fn books(&self) -> &dyn Connection {
+    fn connection(&self) -> &dyn Connection {
         self
     }
 
-    fn audit(&self, faults: &mut Vec<String>) -> LoadResult<Option<u64>> {
+    fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>> {
         let mut audit = Self::audit(self)?;
-        faults.append(&mut audit.faults);
+        findings.append(&mut audit.faults);
         for (code, totals) in &audit.ledgers {
             let posted = totals.debits_posted == totals.credits_posted;
             if !posted || totals.debits_pending != totals.credits_pending {
-                faults.push(format!("debits and credits of ledger {code} differ"));
+                findings.push(format!("debits and credits of ledger {code} differ"));
             }
         }
         Ok(Some(audit.transfers))
@@ -175,7 +175,7 @@ impl Cluster {
     ///
     /// # Errors
     /// No thread to run on, or what `client` says.
-    pub fn reached(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
+    pub fn connect(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
         Ok(Self(Network::reach(CONNECTIONS, client)?))
     }
 
@@ -183,13 +183,13 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::reached`], or certificates that cannot be read.
-    pub fn of(processes: &LocalCluster) -> LoadResult<Self> {
-        Self::reached(&|| Ok(processes.client()?))
+    pub fn connect_local(processes: &LocalCluster) -> LoadResult<Self> {
+        Self::connect(&|| Ok(processes.client()?))
     }
 
     /// Runs something that waits for the network.
-    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
-        self.0.block_on(work)
+    pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+        self.0.block_on(future)
     }
 
     /// One of the connections, in turn.
@@ -202,7 +202,7 @@ impl Cluster {
     /// # Errors
     /// None does, for long.
     pub(crate) fn leader(&self, group: u32) -> LoadResult<u64> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
             let status = self.block_on(self.client().status())?;
             let found = status.groups.iter().find(|found| found.group == group);
@@ -210,9 +210,9 @@ impl Cluster {
                 return Ok(leader);
             }
             if Instant::now() > deadline {
-                return Err(LoadFault::Process(format!("group {group} has no leader")));
+                return Err(LoadError::Process(format!("group {group} has no leader")));
             }
-            std::thread::sleep(LOOK_EVERY / 20);
+            std::thread::sleep(POLL_INTERVAL / 20);
         }
     }
 
@@ -220,54 +220,54 @@ impl Cluster {
     ///
     /// # Errors
     /// It does not answer, or was not founded.
-    pub(crate) fn shape(&self) -> LoadResult<(u32, u32)> {
+    pub(crate) fn topology(&self) -> LoadResult<(u32, u32)> {
         let status = self.block_on(self.client().status())?;
         let shards = status.groups.iter().filter(|group| group.group > 0);
-        let copies = shards.clone().map(|group| group.voters.len()).max().unwrap_or(0);
+        let replicas = shards.clone().map(|group| group.voters.len()).max().unwrap_or(0);
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         match shards.count() {
-            0 => Err(LoadFault::Parameter(
+            0 => Err(LoadError::Parameter(
                 "the cluster has no shards: found it with fen cluster init".to_owned(),
             )),
-            shards => Ok((count(shards), count(copies))),
+            shards => Ok((count(shards), count(replicas))),
         }
     }
 
     /// What all members found when they added their books up: nothing where all is right and every member of a shard
     /// has the same digest. One that lags behind is waited for.
-    pub(crate) fn verified(&self) -> LoadResult<wire::VerifyReply> {
-        let deadline = Instant::now() + PATIENCE;
+    pub(crate) fn verify(&self) -> LoadResult<wire::VerifyReply> {
+        let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
             let mut reply = self.block_on(self.client().verify(&|_loans| ()))?;
-            for member in &reply.members {
-                let (shard, node) = (member.group, member.node);
-                let words = member.faults.iter().map(|fault| format!("shard {shard}, node {node}: {fault}"));
-                reply.faults.extend(words);
+            for replica in &reply.members {
+                let (shard, node) = (replica.group, replica.node);
+                let messages = replica.faults.iter().map(|error| format!("shard {shard}, node {node}: {error}"));
+                reply.faults.extend(messages);
             }
             if reply.faults.is_empty() || Instant::now() > deadline {
                 return Ok(reply);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 impl Target for Cluster {
-    fn books(&self) -> &dyn Connection {
+    fn connection(&self) -> &dyn Connection {
         &self.0
     }
 
     /// Where transfers cross, each is there in parts: then their number is not told.
-    fn audit(&self, faults: &mut Vec<String>) -> LoadResult<Option<u64>> {
-        let reply = self.verified()?;
-        faults.extend(reply.faults);
-        for totals in reply.members.iter().flat_map(|member| &member.ledgers) {
+    fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>> {
+        let reply = self.verify()?;
+        findings.extend(reply.faults);
+        for totals in reply.members.iter().flat_map(|replica| &replica.ledgers) {
             let posted = totals.debits_posted == totals.credits_posted;
             if !posted || totals.debits_pending != totals.credits_pending {
-                faults.push(format!("debits and credits of ledger {} differ", totals.ledger));
+                findings.push(format!("debits and credits of ledger {} differ", totals.ledger));
             }
         }
-        let one_shard = reply.members.iter().all(|member| member.group == reply.members[0].group);
-        Ok(reply.members.first().filter(|_| one_shard).map(|member| member.transfers))
+        let one_shard = reply.members.iter().all(|replica| replica.group == reply.members[0].group);
+        Ok(reply.members.first().filter(|_| one_shard).map(|replica| replica.transfers))
     }
 }

@@ -28,7 +28,7 @@ pub struct Timing {
 
 /// The times of many answers, as another process tells them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Counted {
+pub struct TimingSnapshot {
     /// Microseconds, and how many answers took so long.
     values: Vec<(u64, u64)>,
     slices: Vec<Slice>,
@@ -43,15 +43,15 @@ impl Default for Timing {
 
 impl Timing {
     /// An answer for `done` transfers came `at` after the start and took `latency`.
-    pub fn record(&mut self, at: Duration, latency: Duration, done: u64) {
+    pub fn record(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
         let microseconds = u64::try_from(latency.as_micros()).unwrap_or(MICROSECONDS_MAX);
         self.histogram.saturating_record(microseconds);
-        let slice = usize::try_from(at.as_millis() / SLICE.as_millis()).unwrap_or(usize::MAX);
+        let slice = usize::try_from(elapsed.as_millis() / SLICE.as_millis()).unwrap_or(usize::MAX);
         if self.slices.len() <= slice {
             self.slices.resize(slice + 1, Slice::default());
         }
         let slice = &mut self.slices[slice];
-        slice.done += done;
+        slice.done += completed;
         slice.latency_max = slice.latency_max.max(microseconds);
     }
 
@@ -68,16 +68,16 @@ impl Timing {
     }
 
     /// To be told to another process.
-    pub fn counted(&self) -> Counted {
+    pub fn snapshot(&self) -> TimingSnapshot {
         let values = self.histogram.iter_recorded();
         let values = values.map(|value| (value.value_iterated_to(), value.count_at_value())).collect();
-        Counted { values, slices: self.slices.clone() }
+        TimingSnapshot { values, slices: self.slices.clone() }
     }
 
     /// As another process has told it.
-    pub fn of(counted: &Counted) -> Self {
-        let mut timing = Self { slices: counted.slices.clone(), ..Self::default() };
-        for (value, count) in &counted.values {
+    pub fn from_snapshot(snapshot: &TimingSnapshot) -> Self {
+        let mut timing = Self { slices: snapshot.slices.clone(), ..Self::default() };
+        for (value, count) in &snapshot.values {
             timing.histogram.saturating_record_n(*value, *count);
         }
         timing
@@ -98,12 +98,12 @@ impl Timing {
 
     /// The tail.
     pub fn latency(&self) -> Latency {
-        let at = |quantile: f64| milliseconds(self.histogram.value_at_quantile(quantile));
+        let at_quantile = |quantile: f64| milliseconds(self.histogram.value_at_quantile(quantile));
         Latency {
-            p50: at(0.5),
-            p90: at(0.9),
-            p99: at(0.99),
-            p999: at(0.999),
+            p50: at_quantile(0.5),
+            p90: at_quantile(0.9),
+            p99: at_quantile(0.99),
+            p999: at_quantile(0.999),
             max: milliseconds(self.histogram.max()),
         }
     }
@@ -144,14 +144,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_counted_where_they_came() {
+    fn responses_are_counted_in_their_arrival_interval() {
         let mut one = Timing::default();
         one.record(Duration::from_millis(50), Duration::from_millis(2), 10);
         let mut other = Timing::default();
         other.record(Duration::from_millis(1_950), Duration::from_millis(8), 5);
         other.record(Duration::from_millis(60), Duration::from_millis(1), 1);
         one.merge(&other);
-        let one = Timing::of(&one.counted());
+        let one = Timing::from_snapshot(&one.snapshot());
         assert_eq!((one.per_second(), one.count()), (vec![11, 5], 3));
         assert_eq!(one.slices()[0], Slice { done: 11, latency_max: 2_000 });
         assert!((one.latency().max - 8.0).abs() < 0.01);

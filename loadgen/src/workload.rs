@@ -31,7 +31,7 @@ impl Random {
     }
 
     /// The generator of the `number`-th batch under a seed; any two are unrelated.
-    pub fn of_batch(seed: u64, number: u64) -> Self {
+    pub fn for_batch(seed: u64, number: u64) -> Self {
         // SplitMix64's finisher: neighbouring numbers give distant states.
         let mut state = seed.wrapping_add(number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -40,7 +40,7 @@ impl Random {
     }
 
     /// The next 64 bits.
-    pub fn draw(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
         self.0 ^= self.0 >> 27;
@@ -49,20 +49,20 @@ impl Random {
 
     /// A number below `bound`, evenly.
     pub fn below(&mut self, bound: u64) -> u64 {
-        u64::try_from((u128::from(self.draw()) * u128::from(bound)) >> 64).unwrap_or(0)
+        u64::try_from((u128::from(self.next_u64()) * u128::from(bound)) >> 64).unwrap_or(0)
     }
 }
 
 /// How transfer ids are made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Ids {
+pub enum IdScheme {
     /// Rising with time, as from UUID version 7.
     Time,
     /// Random 128 bits.
     Random,
 }
 
-impl Ids {
+impl IdScheme {
     /// The word for it.
     pub const fn name(self) -> &'static str {
         match self {
@@ -74,7 +74,7 @@ impl Ids {
 
 /// How the accounts of a transfer are drawn.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Hot {
+pub enum AccountDistribution {
     /// Each as often as any other.
     Uniform,
     /// The k-th most popular about 1/k as often as the first (Zipf's law with exponent one). Each octave of ranks,
@@ -83,7 +83,7 @@ pub enum Hot {
     Zipf,
 }
 
-impl Hot {
+impl AccountDistribution {
     /// The word for it.
     pub const fn name(self) -> &'static str {
         match self {
@@ -92,7 +92,7 @@ impl Hot {
         }
     }
 
-    fn draw(self, random: &mut Random, accounts: u64) -> u64 {
+    fn sample(self, random: &mut Random, accounts: u64) -> u64 {
         match self {
             Self::Uniform => random.below(accounts),
             Self::Zipf => loop {
@@ -109,7 +109,7 @@ impl Hot {
 
 /// What a batch is made of.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Kinds {
+pub enum TransferMix {
     /// Transfers that post at once.
     Plain,
     /// Of twenty transfers, four reserve money, one of these reservations staying open; of the others one is posted
@@ -151,10 +151,10 @@ pub struct GeneratedTransfer {
 
 impl GeneratedTransfer {
     /// A plain order of 1 to [`AMOUNT_MAX`] between two different accounts.
-    pub fn draw(random: &mut Random, hot: Hot, accounts: u64) -> Self {
-        let debit = hot.draw(random, accounts);
-        let drawn = hot.draw(random, accounts);
-        let credit = if drawn == debit { (debit + 1) % accounts } else { drawn };
+    pub fn generate(random: &mut Random, hot: AccountDistribution, accounts: u64) -> Self {
+        let debit = hot.sample(random, accounts);
+        let candidate = hot.sample(random, accounts);
+        let credit = if candidate == debit { (debit + 1) % accounts } else { candidate };
         Self { debit, credit, amount: 1 + random.below(AMOUNT_MAX), kind: TransferKind::Plain }
     }
 
@@ -194,14 +194,14 @@ pub fn account(number: u64) -> Account {
 
 /// Which of the transfers go from one shard to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Crossing {
+pub struct CrossShardMix {
     /// How many shards there are; at least two.
     pub shards: u32,
     /// How many in a hundred cross; the rest stay.
     pub percent: u8,
 }
 
-impl Crossing {
+impl CrossShardMix {
     /// The shard of an account of a cluster as it is founded: equal runs of slots.
     fn shard_of(self, account: u64) -> u32 {
         let Home::Slot(slot) = home(account_id(account)) else { return 0 };
@@ -210,13 +210,13 @@ impl Crossing {
     }
 
     /// The next account after `credit` that lies where this transfer is to go.
-    fn place(self, random: &mut Random, debit: u64, credit: u64, accounts: u64, base: u64) -> u64 {
-        let crosses = random.below(100) < u64::from(self.percent);
+    fn pick_credit_account(self, random: &mut Random, debit: u64, credit: u64, accounts: u64, base: u64) -> u64 {
+        let is_cross_shard = random.below(100) < u64::from(self.percent);
         let from = self.shard_of(base + debit);
-        let mut places = (0..accounts).map(|step| (credit + step) % accounts);
-        let is_right = |place: &u64| *place != debit && (self.shard_of(base + *place) != from) == crosses;
+        let mut candidates = (0..accounts).map(|step| (credit + step) % accounts);
+        let is_suitable = |pick_credit_account: &u64| *pick_credit_account != debit && (self.shard_of(base + *pick_credit_account) != from) == is_cross_shard;
         // Of few accounts all may lie on one shard.
-        places.find(is_right).unwrap_or(credit)
+        candidates.find(is_suitable).unwrap_or(credit)
     }
 }
 
@@ -230,15 +230,15 @@ pub struct Workload {
     /// Transfers in a batch.
     pub batch: u32,
     /// How ids are made.
-    pub ids: Ids,
+    pub ids: IdScheme,
     /// How accounts are drawn.
-    pub hot: Hot,
+    pub hot: AccountDistribution,
     /// What the transfers do.
-    pub kinds: Kinds,
+    pub kinds: TransferMix,
     /// What the accounts' numbers are counted from, so that two runs on one cluster have accounts of their own.
     pub base: u64,
     /// Which transfers cross; as the accounts' places have it, if nothing is said.
-    pub crossing: Option<Crossing>,
+    pub crossing: Option<CrossShardMix>,
     /// How many plain transfers in a hundred are refused, since the payer has no money.
     pub refused_percent: u8,
 }
@@ -247,8 +247,8 @@ impl Workload {
     /// Account number `number` of this workload: where money is reserved, one account in eight may not be debited
     /// beyond what it was credited, so that some transfers are refused.
     pub fn account(&self, number: u64) -> Account {
-        let is_bounded = self.kinds == Kinds::TwoPhase && number.is_multiple_of(8);
-        let flags = if is_bounded || self.is_pauper(number) {
+        let is_bounded = self.kinds == TransferMix::TwoPhase && number.is_multiple_of(8);
+        let flags = if is_bounded || self.is_unfunded(number) {
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
         } else {
             AccountFlags::NONE
@@ -263,36 +263,36 @@ impl Workload {
 
     /// How many accounts there are: those that pay one another, and the one that has nothing, if transfers are to be
     /// refused.
-    pub fn population(&self) -> u64 {
+    pub fn account_count(&self) -> u64 {
         self.accounts + u64::from(self.refused_percent > 0)
     }
 
     /// Nobody ever pays this account, and it may not be overdrawn.
-    fn is_pauper(&self, number: u64) -> bool {
+    fn is_unfunded(&self, number: u64) -> bool {
         number == self.accounts
     }
 
     /// The numbers of all accounts, in pieces that one command may hold.
     pub fn account_batches(&self) -> impl Iterator<Item = Range<u64>> + use<> {
-        let (accounts, step) = (self.population(), EVENTS_MAX);
+        let (accounts, step) = (self.account_count(), EVENTS_MAX);
         (0..accounts).step_by(step).map(move |from| from..(from + step as u64).min(accounts))
     }
 
     /// The orders of a batch, with their ids.
-    pub fn orders(&self, number: u64) -> BatchOrders {
-        let random = Random::of_batch(self.seed, number);
-        BatchOrders { workload: *self, number, random, position: 0, previous: None }
+    pub fn generate_batch(&self, number: u64) -> BatchTransfers {
+        let random = Random::for_batch(self.seed, number);
+        BatchTransfers { workload: *self, number, random, position: 0, previous: None }
     }
 
     /// The records of a batch.
     pub fn transfers(&self, number: u64) -> Vec<Transfer> {
         let mut pending = TransferId::ZERO;
-        self.orders(number)
-            .map(|(id, order)| {
-                let GeneratedTransfer { debit, credit, .. } = order;
-                let placed =
-                    GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..order };
-                let transfer = placed.transfer(id, pending);
+        self.generate_batch(number)
+            .map(|(id, generated)| {
+                let GeneratedTransfer { debit, credit, .. } = generated;
+                let offset =
+                    GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..generated };
+                let transfer = offset.transfer(id, pending);
                 pending = id;
                 transfer
             })
@@ -301,13 +301,13 @@ impl Workload {
 
     /// The id of a batch's first transfer: a batch is in the books wholly or not at all.
     pub fn first_id(&self, number: u64) -> TransferId {
-        self.orders(number).next().map_or(TransferId::ZERO, |(id, _)| id)
+        self.generate_batch(number).next().map_or(TransferId::ZERO, |(id, _)| id)
     }
 }
 
 /// The orders of one batch; see [`Workload::orders`].
 #[derive(Clone, Debug)]
-pub struct BatchOrders {
+pub struct BatchTransfers {
     workload: Workload,
     number: u64,
     random: Random,
@@ -317,33 +317,33 @@ pub struct BatchOrders {
 
 /// A UUID of version 7, of a clock on which a thousand are made in a millisecond: milliseconds, a counter within
 /// each, and below them what tells machines apart.
-fn version_7(rising: u64, machine: u64) -> u128 {
-    let (millisecond, counter) = (u128::from(rising / 1_000), u128::from(rising % 1_000));
+fn uuid_v7(sequence: u64, machine: u64) -> u128 {
+    let (millisecond, counter) = (u128::from(sequence / 1_000), u128::from(sequence % 1_000));
     (millisecond << 80) | (7 << 76) | (counter << 64) | (2 << 62) | u128::from(machine & (u64::MAX >> 2))
 }
 
-impl BatchOrders {
+impl BatchTransfers {
     fn id(&mut self) -> TransferId {
         let id = match self.workload.ids {
-            Ids::Time => {
-                let rising = self.number * u64::from(self.workload.batch) + u64::from(self.position) + 1;
-                version_7(rising, self.workload.seed)
+            IdScheme::Time => {
+                let sequence = self.number * u64::from(self.workload.batch) + u64::from(self.position) + 1;
+                uuid_v7(sequence, self.workload.seed)
             }
-            Ids::Random => (u128::from(self.random.draw()) << 64) | u128::from(self.random.draw()),
+            IdScheme::Random => (u128::from(self.random.next_u64()) << 64) | u128::from(self.random.next_u64()),
         };
         TransferId::new(id)
     }
 
-    fn order(&mut self) -> GeneratedTransfer {
+    fn next_transfer(&mut self) -> GeneratedTransfer {
         let workload = self.workload;
-        let part = match workload.kinds {
-            Kinds::Plain => return self.plain(),
-            Kinds::TwoPhase => self.position % 20,
+        let slot = match workload.kinds {
+            TransferMix::Plain => return self.plain(),
+            TransferMix::TwoPhase => self.position % 20,
         };
-        match (part, self.previous) {
+        match (slot, self.previous) {
             (15 | 17 | 19, Some(previous)) => {
                 let reserved = previous.amount;
-                let (amount, kind) = match part {
+                let (amount, kind) = match slot {
                     15 => (reserved, TransferKind::Post { reserved }),
                     17 => ((reserved / 2).max(1), TransferKind::Post { reserved }),
                     _ => (reserved, TransferKind::Void { reserved }),
@@ -351,27 +351,27 @@ impl BatchOrders {
                 GeneratedTransfer { amount, kind, ..previous }
             }
             (13 | 14 | 16 | 18, _) => {
-                let order = GeneratedTransfer::draw(&mut self.random, workload.hot, workload.accounts);
-                GeneratedTransfer { kind: TransferKind::Pending, ..order }
+                let generated = GeneratedTransfer::generate(&mut self.random, workload.hot, workload.accounts);
+                GeneratedTransfer { kind: TransferKind::Pending, ..generated }
             }
             _ => self.plain(),
         }
     }
 
     fn plain(&mut self) -> GeneratedTransfer {
-        let Workload { hot, accounts, crossing, refused_percent, base, .. } = self.workload;
-        let mut order = GeneratedTransfer::draw(&mut self.random, hot, accounts);
+        let Workload { hot, accounts, crossing, refused_percent: rejected_percent, base, .. } = self.workload;
+        let mut generated = GeneratedTransfer::generate(&mut self.random, hot, accounts);
         if let Some(crossing) = crossing {
-            order.credit = crossing.place(&mut self.random, order.debit, order.credit, accounts, base);
+            generated.credit = crossing.pick_credit_account(&mut self.random, generated.debit, generated.credit, accounts, base);
         }
-        if refused_percent > 0 && self.random.below(100) < u64::from(refused_percent) {
-            order.debit = accounts;
+        if rejected_percent > 0 && self.random.below(100) < u64::from(rejected_percent) {
+            generated.debit = accounts;
         }
-        order
+        generated
     }
 }
 
-impl Iterator for BatchOrders {
+impl Iterator for BatchTransfers {
     type Item = (TransferId, GeneratedTransfer);
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -379,10 +379,10 @@ impl Iterator for BatchOrders {
             return None;
         }
         let id = self.id();
-        let order = self.order();
-        self.previous = Some(order);
+        let next_transfer = self.next_transfer();
+        self.previous = Some(next_transfer);
         self.position += 1;
-        Some((id, order))
+        Some((id, next_transfer))
     }
 }
 
@@ -396,9 +396,9 @@ mod tests {
             seed: 7,
             accounts: 1_000,
             batch: 500,
-            ids: Ids::Time,
-            hot: Hot::Uniform,
-            kinds: Kinds::Plain,
+            ids: IdScheme::Time,
+            hot: AccountDistribution::Uniform,
+            kinds: TransferMix::Plain,
             base: 0,
             crossing: None,
             refused_percent: 0,
@@ -406,8 +406,8 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_a_function_of_its_number() {
-        let random = Workload { ids: Ids::Random, kinds: Kinds::TwoPhase, ..workload() };
+    fn batches_are_deterministic() {
+        let random = Workload { ids: IdScheme::Random, kinds: TransferMix::TwoPhase, ..workload() };
         for workload in [workload(), random] {
             assert_eq!(workload.transfers(3), workload.transfers(3));
             assert_eq!(workload.transfers(3)[0].id, workload.first_id(3));
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_of_time_rise_from_batch_to_batch() {
+    fn time_ids_increase_across_batches() {
         let ids: Vec<u128> = (0..5)
             .flat_map(|number| workload().transfers(number))
             .map(|transfer| transfer.id.get())
@@ -427,11 +427,11 @@ mod tests {
     }
 
     #[test]
-    fn few_accounts_bear_most_of_a_zipf_workload() {
+    fn zipf_concentrates_load_on_few_accounts() {
         let mut random = Random::new(1);
         let mut counts = vec![0u32; 1_024];
         for _ in 0..110_000 {
-            counts[usize::try_from(Hot::Zipf.draw(&mut random, 1_024)).unwrap()] += 1;
+            counts[usize::try_from(AccountDistribution::Zipf.sample(&mut random, 1_024)).unwrap()] += 1;
         }
         counts.sort_unstable_by(|a, b| b.cmp(a));
         assert!(
@@ -444,22 +444,22 @@ mod tests {
     }
 
     #[test]
-    fn the_stated_share_crosses_and_is_refused() {
-        let crossing = Crossing { shards: 4, percent: 20 };
+    fn cross_shard_and_rejected_shares_match_config() {
+        let crossing = CrossShardMix { shards: 4, percent: 20 };
         let workload =
             Workload { crossing: Some(crossing), refused_percent: 10, base: 1 << 40, ..workload() };
-        let (mut crossed, mut refused) = (0, 0);
-        for (_, order) in (0..20).flat_map(|number| workload.orders(number)) {
-            assert_ne!(order.debit, order.credit);
-            if order.debit == workload.accounts {
-                refused += 1;
+        let (mut cross_shard_count, mut rejected) = (0, 0);
+        for (_, generated) in (0..20).flat_map(|number| workload.generate_batch(number)) {
+            assert_ne!(generated.debit, generated.credit);
+            if generated.debit == workload.accounts {
+                rejected += 1;
                 continue;
             }
             let shard = |account: u64| crossing.shard_of(workload.base + account);
-            crossed += u32::from(shard(order.debit) != shard(order.credit));
+            cross_shard_count += u32::from(shard(generated.debit) != shard(generated.credit));
         }
-        assert!((1_500..2_100).contains(&crossed), "a fifth of what is not refused: {crossed}");
-        assert!((850..1_150).contains(&refused), "a tenth: {refused}");
+        assert!((1_500..2_100).contains(&cross_shard_count), "a fifth of what is not refused: {cross_shard_count}");
+        assert!((850..1_150).contains(&rejected), "a tenth: {rejected}");
         let shards = (0..1_000).map(|number| crossing.shard_of(number)).collect::<HashSet<_>>();
         assert_eq!(shards.len(), 4);
     }

@@ -3,10 +3,10 @@
 use std::process::Command;
 
 #[test]
-fn what_it_cannot_run_is_named() {
+fn missing_program_is_reported() {
     let output = Command::new(env!("CARGO_BIN_EXE_fen-chaos")).args(["--program", "no/such/fen"]).output();
     let output = output.expect("it starts");
     assert_eq!(output.status.code(), Some(2));
-    let words = String::from_utf8_lossy(&output.stderr);
-    assert!(words.contains("--program"), "{words}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("--program"), "{stderr}");
 }

@@ -15,8 +15,8 @@ fn git(arguments: &[&str]) -> Option<String> {
 /// The profile by its name, which is that of the folder in which cargo builds: `PROFILE` has only `release` or `debug`.
 fn profile() -> String {
     let out = std::env::var("OUT_DIR").unwrap_or_default();
-    let folder = Path::new(&out).ancestors().skip_while(|folder| !folder.ends_with("build")).nth(1);
-    let name = folder.and_then(Path::file_name).and_then(|name| name.to_str());
+    let dir = Path::new(&out).ancestors().skip_while(|dir| !dir.ends_with("build")).nth(1);
+    let name = dir.and_then(Path::file_name).and_then(|name| name.to_str());
     name.map(str::to_owned).or_else(|| std::env::var("PROFILE").ok()).unwrap_or_default()
 }
 
@@ -24,16 +24,16 @@ fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-env-changed=FEN_COMMIT");
     // A package that is built from an archive of the sources can state it.
-    let told = std::env::var("FEN_COMMIT").ok().filter(|commit| !commit.is_empty());
+    let commit_override = std::env::var("FEN_COMMIT").ok().filter(|commit| !commit.is_empty());
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     // A crate that was unpacked inside of somebody else's repository is not of that repository.
-    let is_ours = git(&["ls-files", "build.rs"]).is_some();
-    let head = is_ours.then(|| git(&["rev-parse", "--short=12", "HEAD"])).flatten();
+    let is_tracked = git(&["ls-files", "build.rs"]).is_some();
+    let head = is_tracked.then(|| git(&["rev-parse", "--short=12", "HEAD"])).flatten();
     println!("cargo:rustc-env=FEN_PROFILE={}", profile());
-    let later = if is_release { "" } else { "+" };
-    let commit = told.or_else(|| head.map(|commit| commit + later)).unwrap_or_else(|| "unknown".to_owned());
+    let suffix = if is_release { "" } else { "+" };
+    let commit = commit_override.or_else(|| head.map(|commit| commit + suffix)).unwrap_or_else(|| "unknown".to_owned());
     println!("cargo:rustc-env=FEN_COMMIT={commit}");
-    if is_release && is_ours {
+    if is_release && is_tracked {
         // Every commit and checkout writes a line there.
         let log = git(&["rev-parse", "--path-format=absolute", "--git-path", "logs/HEAD"]);
         if let Some(path) = log.filter(|path| Path::new(path).exists()) {

@@ -8,25 +8,25 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// With a change of these, everything is built anew.
-const OF_ALL: &[&str] =
+const GLOBAL_FILES: &[&str] =
     &["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "clippy.toml", ".cargo/config.toml"];
 
 /// A package of the workspace.
 #[derive(Default)]
 struct Package {
     /// From the workspace.
-    folder: PathBuf,
+    directory: PathBuf,
     name: String,
     /// What it is built from.
-    needs: BTreeSet<String>,
+    dependencies: BTreeSet<String>,
     /// What its tests use besides.
-    tests_need: BTreeSet<String>,
+    dev_dependencies: BTreeSet<String>,
 }
 
 impl Package {
     /// From its `Cargo.toml`; none, where that describes a workspace alone.
-    fn read(folder: &Path, text: &str) -> Option<Self> {
-        let mut package = Self { folder: folder.to_owned(), ..Self::default() };
+    fn parse(directory: &Path, text: &str) -> Option<Self> {
+        let mut package = Self { directory: directory.to_owned(), ..Self::default() };
         let mut section = "";
         for line in text.lines() {
             if line.starts_with('[') {
@@ -36,10 +36,10 @@ impl Package {
             match section {
                 "[package]" if key == "name" => line.split('"').nth(1)?.clone_into(&mut package.name),
                 "[dev-dependencies]" if key.starts_with("fen-") => {
-                    package.tests_need.insert(key.to_owned());
+                    package.dev_dependencies.insert(key.to_owned());
                 }
                 _ if section.ends_with("dependencies]") && key.starts_with("fen-") => {
-                    package.needs.insert(key.to_owned());
+                    package.dependencies.insert(key.to_owned());
                 }
                 _ => {}
             }
@@ -49,38 +49,38 @@ impl Package {
 }
 
 /// The folders of the packages to test after these files have changed.
-fn touched<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
-    if files.iter().any(|file| OF_ALL.contains(file)) {
-        return packages.iter().map(|package| &*package.folder).collect();
+fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
+    if files.iter().any(|file| GLOBAL_FILES.contains(file)) {
+        return packages.iter().map(|package| &*package.directory).collect();
     }
     let owner = |file: &&str| {
-        let owners = packages.iter().filter(|package| Path::new(file).starts_with(&package.folder));
-        let nearest = owners.max_by_key(|package| package.folder.components().count());
+        let owners = packages.iter().filter(|package| Path::new(file).starts_with(&package.directory));
+        let nearest = owners.max_by_key(|package| package.directory.components().count());
         nearest.map_or("fen", |package| &package.name)
     };
-    let mut built: BTreeSet<&str> = files.iter().map(owner).collect();
+    let mut rebuilt: BTreeSet<&str> = files.iter().map(owner).collect();
     // Books of released versions are opened by the program's tests.
     if files.iter().any(|file| file.starts_with("compat/")) {
-        built.insert("fen");
+        rebuilt.insert("fen");
     }
     let uses =
-        |needs: &BTreeSet<String>, built: &BTreeSet<&str>| needs.iter().any(|name| built.contains(&**name));
+        |dependencies: &BTreeSet<String>, rebuilt: &BTreeSet<&str>| dependencies.iter().any(|name| rebuilt.contains(&**name));
     loop {
-        let more: Vec<&str> = packages
+        let dependents: Vec<&str> = packages
             .iter()
-            .filter(|package| !built.contains(&*package.name) && uses(&package.needs, &built))
+            .filter(|package| !rebuilt.contains(&*package.name) && uses(&package.dependencies, &rebuilt))
             .map(|package| &*package.name)
             .collect();
-        if more.is_empty() {
+        if dependents.is_empty() {
             break;
         }
-        built.extend(more);
+        rebuilt.extend(dependents);
     }
-    let is_touched = |package: &&Package| {
+    let is_affected = |package: &&Package| {
         let reads_sources = package.name == "fen-kept" && !files.is_empty();
-        reads_sources || built.contains(&*package.name) || uses(&package.tests_need, &built)
+        reads_sources || rebuilt.contains(&*package.name) || uses(&package.dev_dependencies, &rebuilt)
     };
-    packages.iter().filter(is_touched).map(|package| &*package.folder).collect()
+    packages.iter().filter(is_affected).map(|package| &*package.directory).collect()
 }
 
 /// What git prints.
@@ -111,26 +111,26 @@ pub(crate) fn packages(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode
     let manifests = git(&["ls-files", "*Cargo.toml"])?;
     let read = |manifest: &str| {
         let text = std::fs::read_to_string(manifest).ok()?;
-        Package::read(Path::new(manifest).parent()?, &text)
+        Package::parse(Path::new(manifest).parent()?, &text)
     };
     let packages: Vec<Package> = manifests.lines().filter_map(read).collect();
-    let touched = touched(&packages, &files);
+    let affected = affected(&packages, &files);
     let names: Vec<&str> = packages
         .iter()
-        .filter(|package| touched.contains(&*package.folder))
+        .filter(|package| affected.contains(&*package.directory))
         .map(|package| &*package.name)
         .collect();
     eprintln!("{} files differ from {base}; tested are: {}", files.len(), names.join(" "));
-    Ok(touched.into_iter().map(Path::to_owned).collect())
+    Ok(affected.into_iter().map(Path::to_owned).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn after(files: &[&str]) -> Vec<String> {
-        let package = |folder: &str, name: &str, rest: &str| {
-            Package::read(Path::new(folder), &format!("[package]\nname = \"{name}\"\n{rest}"))
+    fn affected_by(files: &[&str]) -> Vec<String> {
+        let package = |directory: &str, name: &str, rest: &str| {
+            Package::parse(Path::new(directory), &format!("[package]\nname = \"{name}\"\n{rest}"))
         };
         let packages: Vec<Package> = [
             package("ledger/core/terms", "fen-terms", "[dev-dependencies]\nfen-kept.workspace = true\n"),
@@ -143,27 +143,27 @@ mod tests {
         .into_iter()
         .flatten()
         .collect();
-        touched(&packages, files).iter().map(|folder| folder.display().to_string()).collect()
+        affected(&packages, files).iter().map(|directory| directory.display().to_string()).collect()
     }
 
     #[test]
-    fn tested_is_what_changed_and_what_is_built_from_it() {
+    fn changed_packages_and_dependents_are_tested() {
         assert_eq!(
-            after(&["ledger/core/book/src/lib.rs"]),
+            affected_by(&["ledger/core/book/src/lib.rs"]),
             ["compat", "ledger", "ledger/core/book", "ops/fen"]
         );
-        assert_eq!(after(&["ledger/storage/proof/src/lib.rs"]), ["compat", "ledger/storage/proof"]);
-        assert_eq!(after(&[]), Vec::<String>::new());
+        assert_eq!(affected_by(&["ledger/storage/proof/src/lib.rs"]), ["compat", "ledger/storage/proof"]);
+        assert_eq!(affected_by(&[]), Vec::<String>::new());
     }
 
     #[test]
-    fn pages_and_kept_books_are_read_by_the_tests_of_the_program() {
-        assert_eq!(after(&["docs/loans.md"]), ["compat", "ops/fen"]);
-        assert_eq!(after(&["compat/0.2.0/ledger.txt"]), ["compat", "ledger/core/terms", "ops/fen"]);
+    fn docs_and_compat_data_affect_the_cli_tests() {
+        assert_eq!(affected_by(&["docs/loans.md"]), ["compat", "ops/fen"]);
+        assert_eq!(affected_by(&["compat/0.2.0/ledger.txt"]), ["compat", "ledger/core/terms", "ops/fen"]);
     }
 
     #[test]
-    fn a_change_of_what_all_are_built_with_touches_all() {
-        assert_eq!(after(&["Cargo.lock"]).len(), 6);
+    fn global_file_change_affects_all_packages() {
+        assert_eq!(affected_by(&["Cargo.lock"]).len(), 6);
     }
 }

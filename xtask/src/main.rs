@@ -118,7 +118,7 @@ const BLESS: &[CargoStep] = &[
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
 fn lint() -> Result<(), ExitCode> {
     install_kafka_client()?;
-    take(LINT)
+    run_steps(LINT)
 }
 
 /// All tests, or those of what has changed.
@@ -145,11 +145,11 @@ fn test(arguments: &[String]) -> Result<(), ExitCode> {
 /// `cargo` and `cargo xtask`, and all that stands on them would be built again.
 fn command(program: &str) -> Command {
     let mut command = Command::new(program);
-    let of_this = |name: &OsStr| {
+    let is_package_variable = |name: &OsStr| {
         let name = name.to_string_lossy();
         name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
     };
-    for (name, _) in std::env::vars_os().filter(|(name, _)| of_this(name)) {
+    for (name, _) in std::env::vars_os().filter(|(name, _)| is_package_variable(name)) {
         command.env_remove(name);
     }
     command
@@ -179,47 +179,47 @@ fn cargo(arguments: &[&str]) -> Result<(), ExitCode> {
 }
 
 /// Where cargo puts a program that was built for tests.
-fn built(program: &str) -> PathBuf {
-    let folder = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
-    folder.join("debug").join(program)
+fn debug_binary(program: &str) -> PathBuf {
+    let target_directory = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
+    target_directory.join("debug").join(program)
 }
 
 /// The program behind `--program`, or `fen` once cargo has built it with these arguments; and the other arguments.
 fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<&'a OsStr>), ExitCode> {
-    let at = arguments.iter().position(|argument| argument == "--program");
-    let named = at.and_then(|at| arguments.get(at + 1));
-    let is_own = |place: &usize| at.is_none_or(|at| *place != at && *place != at + 1);
-    let own = arguments.iter().enumerate().filter(|(place, _)| is_own(place));
-    let own = own.map(|(_, argument)| OsStr::new(argument)).collect();
-    if let Some(named) = named {
-        return Ok((PathBuf::from(named), own));
+    let flag_index = arguments.iter().position(|argument| argument == "--program");
+    let specified = flag_index.and_then(|flag_index| arguments.get(flag_index + 1));
+    let is_passthrough = |index: &usize| flag_index.is_none_or(|flag_index| *index != flag_index && *index != flag_index + 1);
+    let passthrough = arguments.iter().enumerate().filter(|(index, _)| is_passthrough(index));
+    let passthrough = passthrough.map(|(_, argument)| OsStr::new(argument)).collect();
+    if let Some(specified) = specified {
+        return Ok((PathBuf::from(specified), passthrough));
     }
     cargo(&["build", "--locked", "--package", "fen"].iter().chain(build).copied().collect::<Vec<_>>())?;
-    Ok((built("fen"), own))
+    Ok((debug_binary("fen"), passthrough))
 }
 
 /// Runs a tool of the workspace, built with optimisation, with the arguments that are not for cargo.
 fn tool(package: &str, program: &str, features: &[&str], arguments: &[String]) -> Result<(), ExitCode> {
     let run = ["run", "--profile", "ci", "--locked", "--package", package, "--bin", program];
-    let own = arguments.iter().map(String::as_str);
-    cargo(&run.iter().chain(features).copied().chain(["--"]).chain(own).collect::<Vec<_>>())
+    let passthrough = arguments.iter().map(String::as_str);
+    cargo(&run.iter().chain(features).copied().chain(["--"]).chain(passthrough).collect::<Vec<_>>())
 }
 
 fn simulate(arguments: &[String]) -> Result<(), ExitCode> {
-    let plants = arguments.iter().any(|argument| argument == "--planted");
-    let features: &[&str] = if plants { &["--features", "planted"] } else { &[] };
+    let with_mutations = arguments.iter().any(|argument| argument == "--planted");
+    let features: &[&str] = if with_mutations { &["--features", "planted"] } else { &[] };
     tool("fen-sim", "fen-sim", features, arguments)
 }
 
 /// Torments real processes, after building the `fen` that they run.
-fn torment(arguments: &[String]) -> Result<(), ExitCode> {
+fn chaos(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&["build", "--profile", "ci", "--locked", "--package", "fen", "--bin", "fen"])?;
     tool("fen-loadgen", "fen-chaos", &["--features", "chaos"], arguments)
 }
 
 /// Searches for bytes that bring a decoder down.
 fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
-    const FOLDER: &str = "cluster/testing/fuzz";
+    const FUZZ_DIRECTORY: &str = "cluster/testing/fuzz";
     const CORPUS: &str = "target/fuzz/corpus";
     if !arguments.iter().any(|argument| argument == "--coverage") {
         return tool("fen-fuzz", "fen-fuzz", &[], arguments);
@@ -229,23 +229,23 @@ fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     let seconds = arguments.iter().skip_while(|argument| *argument != "--seconds").nth(1);
     let time = format!("-max_total_time={}", seconds.map_or("600", String::as_str));
     let run =
-        ["fuzz", "run", "--fuzz-dir", FOLDER, "--features", "libfuzzer", "--dev", "--sanitizer", "none"];
+        ["fuzz", "run", "--fuzz-dir", FUZZ_DIRECTORY, "--features", "libfuzzer", "--dev", "--sanitizer", "none"];
     // Marks of what code is reached are a matter of the compiler's own, on any release of it. Without more optimisation than
     // tests have, it is built in a third of the time; there is no unsafe code here that asks for a sanitizer.
     call(env!("CARGO"), run.into_iter().chain(["decoders", CORPUS, "--", &time]), [("RUSTC_BOOTSTRAP", "1")])
 }
 
 /// Installs the tools of others into `target/python`.
-fn install_tools(needs: &str) -> Result<(), ExitCode> {
+fn install_tools(requirements: &str) -> Result<(), ExitCode> {
     // CI installs for several checks at the same time.
     let lock = std::fs::create_dir_all("target").and_then(|()| std::fs::File::create("target/python.lock"));
-    let _held = lock.and_then(|lock| lock.lock().map(|()| lock));
+    let _lock_guard = lock.and_then(|lock| lock.lock().map(|()| lock));
     call("python3", ["-m", "venv", "target/python"], None)?;
-    call("target/python/bin/pip", ["install", "--quiet", "-r", needs], None)
+    call("target/python/bin/pip", ["install", "--quiet", "-r", requirements], None)
 }
 
 /// Holds the messages that banks get against their schemas, and lets the libraries of others read them.
-fn read_messages() -> Result<(), ExitCode> {
+fn check_messages() -> Result<(), ExitCode> {
     install_tools("ledger/banking/payments/check/requirements.txt")?;
     let (program, _) = program(&[], &[])?;
     let check = [OsStr::new("ledger/banking/payments/check/check.py"), program.as_os_str()];
@@ -254,71 +254,71 @@ fn read_messages() -> Result<(), ExitCode> {
 
 /// Installs Debian's browser, and Chinese letters for what is printed, where there are none.
 fn install_browser() -> Result<(), ExitCode> {
-    let asked = command("chromium").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    let has_browser = asked.is_ok_and(|status| status.success());
+    let probe = command("chromium").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let has_browser = probe.is_ok_and(|status| status.success());
     let fonts = command("fc-list").arg(":lang=zh").output();
-    let has_letters = fonts.is_ok_and(|fonts| !fonts.stdout.is_empty());
-    let packages = [("chromium", has_browser), ("fonts-noto-cjk", has_letters)];
-    let lacking: Vec<&str> =
-        packages.iter().filter(|(_, is_there)| !is_there).map(|(name, _)| *name).collect();
-    if lacking.is_empty() { Ok(()) } else { install_packages(&lacking) }
+    let has_fonts = fonts.is_ok_and(|fonts| !fonts.stdout.is_empty());
+    let packages = [("chromium", has_browser), ("fonts-noto-cjk", has_fonts)];
+    let missing: Vec<&str> =
+        packages.iter().filter(|(_, is_installed)| !is_installed).map(|(name, _)| *name).collect();
+    if missing.is_empty() { Ok(()) } else { install_packages(&missing) }
 }
 
 /// Installs the library by which `fen-relay` speaks to Apache Kafka, where there is none.
 fn install_kafka_client() -> Result<(), ExitCode> {
-    let asked = command("pkg-config").args(["--exists", "rdkafka"]).status();
-    if asked.is_ok_and(|status| status.success()) {
+    let probe = command("pkg-config").args(["--exists", "rdkafka"]).status();
+    if probe.is_ok_and(|status| status.success()) {
         return Ok(());
     }
     install_packages(&["librdkafka-dev", "pkg-config"])
 }
 
 fn install_packages(names: &[&str]) -> Result<(), ExitCode> {
-    let quietly = [("DEBIAN_FRONTEND", "noninteractive")];
-    call("apt-get", ["update", "--quiet"], quietly)?;
+    let noninteractive = [("DEBIAN_FRONTEND", "noninteractive")];
+    call("apt-get", ["update", "--quiet"], noninteractive)?;
     let install = ["install", "--quiet", "--yes", "--no-install-recommends"];
-    call("apt-get", install.iter().chain(names), quietly)
+    call("apt-get", install.iter().chain(names), noninteractive)
 }
 
 /// Goes through the console as people do.
-fn browse(arguments: &[String]) -> Result<(), ExitCode> {
+fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     if arguments.iter().any(|argument| argument == "--install") {
         install_browser()?;
     }
     install_tools("cluster/console/check/requirements.txt")?;
-    let (program, mut own) = program(arguments, &[])?;
-    own.retain(|argument| *argument != "--install");
+    let (program, mut passthrough) = program(arguments, &[])?;
+    passthrough.retain(|argument| *argument != "--install");
     for check in ["browser.py", "day.py"] {
         let check = PathBuf::from("cluster/console/check").join(check);
-        let named = [check.as_os_str(), program.as_os_str()];
-        call("target/python/bin/python", named.into_iter().chain(own.iter().copied()), None)?;
+        let check_arguments = [check.as_os_str(), program.as_os_str()];
+        call("target/python/bin/python", check_arguments.into_iter().chain(passthrough.iter().copied()), None)?;
     }
     Ok(())
 }
 
 /// Has the client libraries pay.
-fn try_clients(arguments: &[String]) -> Result<(), ExitCode> {
+fn test_clients(arguments: &[String]) -> Result<(), ExitCode> {
     let (program, _) = program(arguments, &[])?;
     call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)
 }
 
 /// Has the relay deliver while what it needs is killed.
-fn try_relay(arguments: &[String]) -> Result<(), ExitCode> {
+fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
     install_tools("ops/relay/check/requirements.txt")?;
     if !arguments.iter().any(|argument| argument == "--program") {
         install_kafka_client()?;
     }
-    let (program, own) = program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
+    let (program, passthrough) = program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
     let check = [OsStr::new("ops/relay/check/check.py"), OsStr::new("--fen"), program.as_os_str()];
-    let check = check.into_iter().chain(own);
+    let check = check.into_iter().chain(passthrough);
     call("target/python/bin/python", check, None)
 }
 
 /// Lets the tools of others read what is exported.
-fn read_exports() -> Result<(), ExitCode> {
+fn check_exports() -> Result<(), ExitCode> {
     install_tools("ops/export/check/requirements.txt")?;
     cargo(&["build", "--locked", "--package", "fen", "--package", "fen-parquet"])?;
-    let (fen, parquet) = (built("fen"), built("fen-parquet"));
+    let (fen, parquet) = (debug_binary("fen"), debug_binary("fen-parquet"));
     let check = ["ops/export/check/tools.py", "--fen"].map(OsStr::new);
     let tools = [fen.as_os_str(), OsStr::new("--parquet"), parquet.as_os_str()];
     call("target/python/bin/python", check.into_iter().chain(tools), None)
@@ -326,8 +326,8 @@ fn read_exports() -> Result<(), ExitCode> {
 
 /// Packs one binary; the one of the profile `dist` where none is named.
 fn pack(arguments: &[String]) -> Result<(), ExitCode> {
-    let named = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
-    if named.is_none() {
+    let specified = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
+    if specified.is_none() {
         cargo(&[
             "build",
             "--profile",
@@ -341,14 +341,14 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
             "traces",
         ])?;
     }
-    let program = named.map_or("target/dist/fen", String::as_str);
-    let is_trial = arguments.iter().any(|argument| argument == "--try");
+    let program = specified.map_or("target/dist/fen", String::as_str);
+    let smoke_test_requested = arguments.iter().any(|argument| argument == "--try");
     let run = ["run", "--locked", "--package", "fen-dist", "--", program, "target/packages"];
-    cargo(&run.into_iter().chain(is_trial.then_some("--try")).collect::<Vec<_>>())
+    cargo(&run.into_iter().chain(smoke_test_requested.then_some("--try")).collect::<Vec<_>>())
 }
 
 /// Keeps what this release promises: see compat/README.md.
-fn keep(arguments: &[String]) -> Result<(), ExitCode> {
+fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
     let Some(version) = arguments.first() else {
         eprintln!("{USAGE}");
         return Err(ExitCode::from(2));
@@ -375,12 +375,12 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 /// Plants faults that cost a bank money, and looks who notices.
-fn plant(arguments: &[String]) -> Result<(), ExitCode> {
-    let own = arguments.iter().map(OsStr::new);
-    call("python3", [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(own), None)
+fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
+    let passthrough = arguments.iter().map(OsStr::new);
+    call("python3", [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough), None)
 }
 
-fn take(steps: &[CargoStep]) -> Result<(), ExitCode> {
+fn run_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {
     steps.iter().try_for_each(|step| {
         eprintln!("cargo {}", step.arguments.join(" "));
         call(env!("CARGO"), step.arguments, step.variable)
@@ -389,30 +389,30 @@ fn take(steps: &[CargoStep]) -> Result<(), ExitCode> {
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let (habit, rest) = arguments.split_first().map_or(("", &[][..]), |(first, rest)| (first.as_str(), rest));
-    let done = match habit {
+    let (task, rest) = arguments.split_first().map_or(("", &[][..]), |(first, rest)| (first.as_str(), rest));
+    let result = match task {
         "test" => test(rest),
         "lint" => lint(),
         "check" => lint().and_then(|()| tests::run(TEST, None)),
-        "fix" => take(FIX),
-        "bless" => take(BLESS),
+        "fix" => run_steps(FIX),
+        "bless" => run_steps(BLESS),
         "proto" => cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
         "dist" => pack(rest),
-        "keep" => keep(rest),
+        "keep" => record_release(rest),
         "mutants" => mutate(rest),
-        "planted" => plant(rest),
+        "planted" => inject_bugs(rest),
         "sim" => simulate(rest),
-        "chaos" => torment(rest),
+        "chaos" => chaos(rest),
         "fuzz" => fuzz(rest),
-        "clients" => try_clients(rest),
-        "relay" => try_relay(rest),
-        "browser" => browse(rest),
-        "exports" => read_exports(),
-        "messages" => read_messages(),
+        "clients" => test_clients(rest),
+        "relay" => test_relay(rest),
+        "browser" => test_browser(rest),
+        "exports" => check_exports(),
+        "messages" => check_messages(),
         _ => {
             eprintln!("{USAGE}");
             Err(ExitCode::from(2))
         }
     };
-    done.err().unwrap_or(ExitCode::SUCCESS)
+    result.err().unwrap_or(ExitCode::SUCCESS)
 }

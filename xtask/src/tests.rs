@@ -16,18 +16,18 @@ use std::time::Instant;
 /// changed is there already.
 pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Result<(), ExitCode> {
     let queue = Queue::default();
-    let take = |kind| {
+    let worker = |kind| {
         while let Some(program) = queue.next(kind) {
             queue.run(&program, kind);
         }
     };
     let built = std::thread::scope(|scope| {
-        scope.spawn(|| take(Kind::OfClusters));
+        scope.spawn(|| worker(Kind::Cluster));
         let built = build(arguments, only, &queue);
-        queue.end(built.is_ok());
+        queue.close(built.is_ok());
         built?;
-        scope.spawn(|| take(Kind::Other));
-        scope.spawn(|| take(Kind::Other));
+        scope.spawn(|| worker(Kind::Other));
+        scope.spawn(|| worker(Kind::Other));
         crate::cargo(&[arguments, &["--doc"]].concat())
     });
     let failed = queue.state().failed.clone();
@@ -41,14 +41,14 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
 /// and all else beside them at a lower priority.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    OfClusters,
+    Cluster,
     Other,
 }
 
 impl Kind {
-    fn of(folder: &Path) -> Self {
-        let starts_nodes = ["cluster", "loadgen", "ops/fen"].iter().any(|name| folder.ends_with(name));
-        if starts_nodes { Self::OfClusters } else { Self::Other }
+    fn for_package(directory: &Path) -> Self {
+        let starts_nodes = ["cluster", "loadgen", "ops/fen"].iter().any(|name| directory.ends_with(name));
+        if starts_nodes { Self::Cluster } else { Self::Other }
     }
 }
 
@@ -64,7 +64,7 @@ struct QueueState {
     /// Those whose package has all programs that they may start.
     ready: Vec<Artifact>,
     /// Whether no more will come.
-    is_whole: bool,
+    is_closed: bool,
     failed: Vec<PathBuf>,
 }
 
@@ -79,9 +79,9 @@ impl Queue {
     }
 
     /// All is built; or nothing more is to be run, as something can't be.
-    fn end(&self, is_built: bool) {
+    fn close(&self, is_built: bool) {
         let mut state = self.state();
-        state.is_whole = true;
+        state.is_closed = true;
         if !is_built {
             state.ready.clear();
         }
@@ -92,10 +92,10 @@ impl Queue {
     fn next(&self, kind: Kind) -> Option<Artifact> {
         let mut state = self.state();
         loop {
-            if let Some(at) = state.ready.iter().position(|program| Kind::of(&program.folder) == kind) {
-                return Some(state.ready.remove(at));
+            if let Some(index) = state.ready.iter().position(|program| Kind::for_package(&program.directory) == kind) {
+                return Some(state.ready.remove(index));
             }
-            if state.is_whole {
+            if state.is_closed {
                 return None;
             }
             state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
@@ -111,59 +111,59 @@ impl Queue {
 }
 
 /// Whether a program tests one of these packages.
-fn is_of(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
+fn belongs_to(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new(""));
-    packages.iter().any(|package| workspace.join(package) == test.folder)
+    packages.iter().any(|package| workspace.join(package) == test.directory)
 }
 
 /// Has cargo build all tests, and hands each over once its package has the programs that it may start.
 fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) -> Result<(), ExitCode> {
-    let unable = |error: std::io::Error| {
+    let spawn_error = |error: std::io::Error| {
         eprintln!("cargo cannot be run: {error}");
         ExitCode::from(3)
     };
     let metadata = ["metadata", "--locked", "--no-deps", "--format-version=1"];
-    let metadata = crate::command(env!("CARGO")).args(metadata).output().map_err(unable)?;
-    let mut lacking = programs(&String::from_utf8_lossy(&metadata.stdout));
+    let metadata = crate::command(env!("CARGO")).args(metadata).output().map_err(spawn_error)?;
+    let mut missing = programs(&String::from_utf8_lossy(&metadata.stdout));
     let messages = ["--no-run", "--message-format=json-render-diagnostics"];
     let mut cargo = crate::command("nice");
     let cargo = cargo.arg(env!("CARGO")).args(arguments).args(messages).stdout(Stdio::piped());
-    let mut cargo = cargo.spawn().map_err(unable)?;
+    let mut cargo = cargo.spawn().map_err(spawn_error)?;
     let mut waiting = Vec::new();
     for line in
-        cargo.stdout.take().into_iter().flat_map(|told| BufReader::new(told).lines()).map_while(Result::ok)
+        cargo.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).lines()).map_while(Result::ok)
     {
-        match Artifact::read(&line) {
+        match Artifact::parse(&line) {
             Some(test) if test.is_test => {
-                waiting.extend(Some(test).filter(|test| only.is_none_or(|only| is_of(test, only))));
+                waiting.extend(Some(test).filter(|test| only.is_none_or(|only| belongs_to(test, only))));
             }
-            Some(Artifact { folder, name, .. }) => _ = lacking.remove(&(folder, name)),
+            Some(Artifact { directory, name, .. }) => _ = missing.remove(&(directory, name)),
             None => {}
         }
-        let is_ready = |test: &mut Artifact| !lacking.iter().any(|(folder, _)| *folder == test.folder);
+        let is_ready = |test: &mut Artifact| !missing.iter().any(|(directory, _)| *directory == test.directory);
         queue.add(waiting.extract_if(.., is_ready));
     }
     queue.add(waiting);
-    if cargo.wait().map_err(unable)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
+    if cargo.wait().map_err(spawn_error)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
 }
 
-fn passes(test: &Artifact, yields: bool) -> bool {
-    let Artifact { folder, program, .. } = test;
-    let begun = Instant::now();
-    let mut command = Command::new(if yields { Path::new("nice") } else { program });
-    if yields {
+fn passes(test: &Artifact, is_low_priority: bool) -> bool {
+    let Artifact { directory, program, .. } = test;
+    let started_at = Instant::now();
+    let mut command = Command::new(if is_low_priority { Path::new("nice") } else { program });
+    if is_low_priority {
         command.arg(program);
     }
-    let ended = command.current_dir(folder).env("CARGO_MANIFEST_DIR", folder).stdin(Stdio::null()).output();
-    let Ok(ended) = ended else {
+    let output = command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory).stdin(Stdio::null()).output();
+    let Ok(output) = output else {
         eprintln!("{} cannot be started", program.display());
         return false;
     };
     let mut out = std::io::stdout().lock();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
-    let head = format!("\n     Ran {name} of {} in {} s\n", folder.display(), begun.elapsed().as_secs());
-    let told = [head.as_bytes(), &ended.stdout, &ended.stderr].concat();
+    let header = format!("\n     Ran {name} of {} in {} s\n", directory.display(), started_at.elapsed().as_secs());
+    let report = [header.as_bytes(), &output.stdout, &output.stderr].concat();
     // Who closed it reads no more; the outcome counts all the same.
-    drop(out.write_all(&told).and_then(|()| out.flush()));
-    ended.status.success()
+    drop(out.write_all(&report).and_then(|()| out.flush()));
+    output.status.success()
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 /// The disk has settled when the machine writes less than this within a look.
-const QUIET_KIB: u64 = 1 << 10;
-const LOOK: Duration = Duration::from_secs(2);
+const IDLE_KIB: u64 = 1 << 10;
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// On a machine that never comes to rest, a run begins after so many looks.
-const LOOKS_MAX: u32 = 30;
+const POLLS_MAX: u32 = 30;
 
 /// What the machine has written to its disks since it was started.
 fn written_kib() -> Option<u64> {
@@ -15,12 +15,12 @@ fn written_kib() -> Option<u64> {
 }
 
 /// Has all that waits written, and comes back when nothing more is.
-pub(crate) fn wait_until_settled() {
+pub(crate) fn wait_until_idle() {
     rustix::fs::sync();
-    for _look in 0..LOOKS_MAX {
+    for _poll in 0..POLLS_MAX {
         let before = written_kib();
-        std::thread::sleep(LOOK);
-        if before.zip(written_kib()).is_none_or(|(before, now)| now - before < QUIET_KIB) {
+        std::thread::sleep(POLL_INTERVAL);
+        if before.zip(written_kib()).is_none_or(|(before, now)| now - before < IDLE_KIB) {
             return;
         }
     }

@@ -8,19 +8,19 @@
 
 mod day_end;
 mod disk;
-mod fault;
+mod error;
 mod server;
 mod tigerbeetle;
 mod transfers;
 
 use clap::{Parser, ValueEnum};
 use comfy_table::{CellAlignment, Table, presets};
-use fault::{Fault, Run};
-use fen_loadgen::Unwatched;
+use error::{Error, CompareResult};
+use fen_loadgen::NoProgress;
 use fen_loadgen::loans::Borrowers;
-use fen_loadgen::place::RunFolder;
+use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::site::RunHost;
+use fen_loadgen::deployment::RunHost;
 use serde::Serialize;
 use server::{SETTINGS, Server};
 use std::path::{Path, PathBuf};
@@ -45,7 +45,7 @@ be started."
 struct Arguments {
     /// Only this.
     #[arg(long, value_enum)]
-    only: Option<Question>,
+    only: Option<Benchmark>,
     /// Rounds of each, Fen and PostgreSQL by turns.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     rounds: u16,
@@ -74,7 +74,7 @@ struct Arguments {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Question {
+enum Benchmark {
     /// Transfers in batches of 8,189 from 4 clients.
     Transfers,
     /// Transfers one by one from 32 clients.
@@ -85,7 +85,7 @@ enum Question {
 
 /// One question's answers.
 #[derive(Serialize, Debug)]
-struct ComparedAnswer {
+struct Comparison {
     question: &'static str,
     unit: &'static str,
     fen: Spread,
@@ -102,13 +102,13 @@ struct Spread {
 }
 
 impl Spread {
-    fn of(mut figures: Vec<f64>) -> Self {
-        figures.sort_by(f64::total_cmp);
-        let at = |place: usize| figures.get(place).copied().unwrap_or(f64::NAN);
-        Self { min: at(0), median: at(figures.len() / 2), max: at(figures.len().saturating_sub(1)) }
+    fn of(mut samples: Vec<f64>) -> Self {
+        samples.sort_by(f64::total_cmp);
+        let sample_at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
+        Self { min: sample_at(0), median: sample_at(samples.len() / 2), max: sample_at(samples.len().saturating_sub(1)) }
     }
 
-    fn words(&self, decimals: usize) -> String {
+    fn format(&self, decimals: usize) -> String {
         let Self { min, median, max } = self;
         format!("{median:.decimals$} ({min:.decimals$} to {max:.decimals$})")
     }
@@ -120,39 +120,39 @@ fn main() -> ExitCode {
         eprintln!("fen-compare: this is a debug build, its figures say nothing; use --release");
     }
     if let Some(program) = &arguments.tigerbeetle {
-        return ended(beside_tigerbeetle(&arguments, program));
+        return exit_code(compare_with_tigerbeetle(&arguments, program));
     }
-    let Some(programs) = server::programs() else {
+    let Some(programs) = server::bin_dir() else {
         eprintln!(
             "fen-compare: PostgreSQL is not installed (Debian: apt install postgresql); nothing to compare with"
         );
         return ExitCode::SUCCESS;
     };
-    ended(compare(&arguments, &programs))
+    exit_code(compare(&arguments, &programs))
 }
 
-fn ended(run: Run<()>) -> ExitCode {
-    match run {
+fn exit_code(result: CompareResult<()>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(fault) => {
-            eprintln!("fen-compare: {fault}");
-            ExitCode::from(match fault {
-                Fault::Books(_) => 1,
-                Fault::Load(_) | Fault::Postgres(_) | Fault::Server(_) => 3,
+        Err(error) => {
+            eprintln!("fen-compare: {error}");
+            ExitCode::from(match error {
+                Error::Verification(_) => 1,
+                Error::Load(_) | Error::Postgres(_) | Error::Server(_) => 3,
             })
         }
     }
 }
 
-fn beside_tigerbeetle(arguments: &Arguments, program: &Path) -> Run<()> {
-    let here = |error: std::io::Error| Fault::Server(format!("{}: {error}", program.display()));
-    let program = std::fs::canonicalize(program).map_err(here)?;
-    let beside = || std::env::current_exe().map(|own| own.with_file_name("fen"));
-    let fen = arguments.fen.clone().map_or_else(beside, Ok).and_then(std::fs::canonicalize);
+fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareResult<()> {
+    let program_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
+    let program = std::fs::canonicalize(program).map_err(program_error)?;
+    let sibling_fen = || std::env::current_exe().map(|current_exe| current_exe.with_file_name("fen"));
+    let fen = arguments.fen.clone().map_or_else(sibling_fen, Ok).and_then(std::fs::canonicalize);
     let fen = fen.map_err(|error| {
-        Fault::Server(format!("fen: {error}; build it (cargo build --release -p fen) or name it with --fen"))
+        Error::Server(format!("fen: {error}; build it (cargo build --release -p fen) or name it with --fen"))
     })?;
-    tigerbeetle::compare(&tigerbeetle::Asked {
+    tigerbeetle::compare(&tigerbeetle::CompareOptions {
         program: &program,
         fen: &fen,
         rounds: arguments.rounds,
@@ -161,30 +161,30 @@ fn beside_tigerbeetle(arguments: &Arguments, program: &Path) -> Run<()> {
     })
 }
 
-fn compare(arguments: &Arguments, programs: &Path) -> Run<()> {
-    let asked = |question| arguments.only.is_none_or(|only| only == question);
-    let mut answers = Vec::new();
+fn compare(arguments: &Arguments, programs: &Path) -> CompareResult<()> {
+    let is_selected = |benchmark| arguments.only.is_none_or(|only| only == benchmark);
+    let mut results = Vec::new();
     let mut version = String::new();
-    for question in [Question::Transfers, Question::Singles, Question::DayEnd] {
-        if !asked(question) {
+    for benchmark in [Benchmark::Transfers, Benchmark::Singles, Benchmark::DayEnd] {
+        if !is_selected(benchmark) {
             continue;
         }
         let (mut fen, mut postgresql) = (Vec::new(), Vec::new());
         for round in 1..=arguments.rounds {
-            eprintln!("{}: round {round} of {}", question.name(), arguments.rounds);
-            fen.push(question.ask_fen(arguments)?);
-            let place = RunFolder::open(None)?;
-            let server = Server::start(programs, place.path())?;
+            eprintln!("{}: round {round} of {}", benchmark.name(), arguments.rounds);
+            fen.push(benchmark.measure_fen(arguments)?);
+            let dir = RunDir::open(None)?;
+            let server = Server::start(programs, dir.path())?;
             version.clone_from(&server.version);
-            postgresql.push(question.ask_postgresql(arguments, &server)?);
+            postgresql.push(benchmark.measure_postgresql(arguments, &server)?);
         }
-        answers.push(question.answer(Spread::of(fen), Spread::of(postgresql)));
+        results.push(benchmark.comparison(Spread::of(fen), Spread::of(postgresql)));
     }
-    show(arguments, &version, &answers);
+    print_results(arguments, &version, &results);
     Ok(())
 }
 
-impl Question {
+impl Benchmark {
     const fn name(self) -> &'static str {
         match self {
             Self::Transfers => "transfers",
@@ -199,24 +199,24 @@ impl Question {
             Self::Singles => (Scenario::Singles, arguments.singles),
             Self::DayEnd => (Scenario::DayEnd, 0),
         };
-        let usual = Plan::of(scenario);
-        let loans = if self == Self::DayEnd { arguments.loans } else { usual.loans };
-        Plan { transfers, loans, accounts: arguments.accounts, ..usual }
+        let defaults = Plan::of(scenario);
+        let loans = if self == Self::DayEnd { arguments.loans } else { defaults.loans };
+        Plan { transfers, loans, accounts: arguments.accounts, ..defaults }
     }
 
-    fn ask_fen(self, arguments: &Arguments) -> Run<f64> {
+    fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // One replica runs in this process: no other program is started.
-        let host = RunHost { program: Path::new("fen"), elsewhere: None };
-        let report = scenario::run(&self.plan(arguments), host, &Unwatched)?;
+        let host = RunHost { program: Path::new("fen"), external: None };
+        let report = scenario::run(&self.plan(arguments), host, &NoProgress)?;
         if !report.verified {
-            return Err(Fault::Books(format!("Fen's books: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!("Fen's books: {}", report.faults.join("; "))));
         }
         #[allow(clippy::cast_precision_loss, reason = "counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;
         Ok(report.day_end.map_or(per_second, |day| day.median_ms))
     }
 
-    fn ask_postgresql(self, arguments: &Arguments, server: &Server) -> Run<f64> {
+    fn measure_postgresql(self, arguments: &Arguments, server: &Server) -> CompareResult<f64> {
         let plan = self.plan(arguments);
         match self {
             Self::Transfers | Self::Singles => {
@@ -232,19 +232,19 @@ impl Question {
         }
     }
 
-    fn answer(self, fen: Spread, postgresql: Spread) -> ComparedAnswer {
+    fn comparison(self, fen: Spread, postgresql: Spread) -> Comparison {
         let (unit, ratio) = match self {
             Self::Transfers | Self::Singles => ("transfers/s", fen.median / postgresql.median),
             Self::DayEnd => ("ms a day", postgresql.median / fen.median),
         };
-        ComparedAnswer { question: self.name(), unit, fen, postgresql, ratio }
+        Comparison { question: self.name(), unit, fen, postgresql, ratio }
     }
 }
 
-fn show(arguments: &Arguments, version: &str, answers: &[ComparedAnswer]) {
+fn print_results(arguments: &Arguments, version: &str, results: &[Comparison]) {
     let settings: Vec<String> = SETTINGS.iter().map(|(name, value)| format!("{name}={value}")).collect();
     if arguments.json {
-        let whole = serde_json::json!({
+        let document = serde_json::json!({
             "commit": fen_loadgen::commit(),
             "rounds": arguments.rounds,
             "transfers": arguments.transfers,
@@ -253,22 +253,22 @@ fn show(arguments: &Arguments, version: &str, answers: &[ComparedAnswer]) {
             "loans": arguments.loans,
             "postgresql_version": version,
             "postgresql_settings": settings,
-            "answers": answers,
+            "answers": results,
         });
-        println!("{whole}");
+        println!("{document}");
         return;
     }
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN);
     table.set_header(["", "unit", "Fen", "PostgreSQL", "times"]);
-    for answer in answers {
-        let decimals = usize::from(answer.question == Question::DayEnd.name());
+    for result in results {
+        let decimals = usize::from(result.question == Benchmark::DayEnd.name());
         table.add_row([
-            answer.question.to_owned(),
-            answer.unit.to_owned(),
-            answer.fen.words(decimals),
-            answer.postgresql.words(decimals),
-            format!("{:.1}", answer.ratio),
+            result.question.to_owned(),
+            result.unit.to_owned(),
+            result.fen.format(decimals),
+            result.postgresql.format(decimals),
+            format!("{:.1}", result.ratio),
         ]);
     }
     for column in table.column_iter_mut().skip(2) {

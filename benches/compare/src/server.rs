@@ -4,7 +4,7 @@
 //! `synchronous_commit` and `full_page_writes` are on); it is stopped by its own process id. It never runs as root:
 //! started by root, it gets the user that Debian's package makes for it.
 
-use crate::fault::{Fault, Run};
+use crate::error::{Error, CompareResult};
 use postgres::{Client, Config, NoTls};
 use rustix::process::{Pid, Signal, kill_process};
 use std::os::unix::fs::chown;
@@ -29,17 +29,17 @@ pub(crate) const SETTINGS: &[(&str, &str)] = &[
 ];
 
 /// How long it may take to be there.
-const START_MAX: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Where Debian's packages put each major version.
-const DEBIAN: &str = "/usr/lib/postgresql";
+const DEBIAN_POSTGRESQL_DIR: &str = "/usr/lib/postgresql";
 
 /// The folder with `initdb` and `postgres`: that of `$PATH`, else the newest of Debian's packages.
-pub(crate) fn programs() -> Option<PathBuf> {
+pub(crate) fn bin_dir() -> Option<PathBuf> {
     let on_path = std::env::var_os("PATH")
         .map(|path| std::env::split_paths(&path).collect::<Vec<_>>())
         .unwrap_or_default();
-    let packaged = std::fs::read_dir(DEBIAN).into_iter().flatten().flatten().map(|entry| entry.path());
+    let packaged = std::fs::read_dir(DEBIAN_POSTGRESQL_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut packaged: Vec<PathBuf> = packaged.collect();
     packaged.sort_by_key(|path| {
         path.file_name().and_then(|name| name.to_str()).and_then(|name| name.parse::<u32>().ok())
@@ -48,7 +48,7 @@ pub(crate) fn programs() -> Option<PathBuf> {
     on_path
         .into_iter()
         .chain(packaged)
-        .find(|folder| folder.join("initdb").is_file() && folder.join("postgres").is_file())
+        .find(|dir| dir.join("initdb").is_file() && dir.join("postgres").is_file())
 }
 
 /// A running server.
@@ -69,19 +69,19 @@ struct User {
 }
 
 /// The user that the server runs as: the one who runs this, unless that is root.
-fn user() -> Run<User> {
+fn user() -> CompareResult<User> {
     if !rustix::process::geteuid().is_root() {
         let name = std::env::var("USER").unwrap_or_else(|_| "bank".to_owned());
         return Ok(User { name, ids: None });
     }
-    let list = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let found = list.lines().find_map(|line| {
+    let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let postgres_ids = passwd.lines().find_map(|line| {
         let mut fields = line.split(':');
         (fields.next() == Some("postgres")).then_some(())?;
         Some((fields.nth(1)?.parse().ok()?, fields.next()?.parse().ok()?))
     });
-    let ids = found.ok_or_else(|| {
-        Fault::Server(
+    let ids = postgres_ids.ok_or_else(|| {
+        Error::Server(
             "PostgreSQL refuses to run as root and there is no user `postgres`; run this as another user"
                 .to_owned(),
         )
@@ -90,7 +90,7 @@ fn user() -> Run<User> {
 }
 
 impl User {
-    fn run(&self, program: &Path) -> Command {
+    fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         if let Some((user, group)) = self.ids {
@@ -99,10 +99,10 @@ impl User {
         command
     }
 
-    fn own(&self, folder: &Path) -> Run<()> {
+    fn take_ownership(&self, dir: &Path) -> CompareResult<()> {
         if let Some((user, group)) = self.ids {
-            chown(folder, Some(user), Some(group)).map_err(|error| {
-                Fault::Server(format!("{}: cannot be given away: {error}", folder.display()))
+            chown(dir, Some(user), Some(group)).map_err(|error| {
+                Error::Server(format!("{}: cannot be given away: {error}", dir.display()))
             })?;
         }
         Ok(())
@@ -114,45 +114,45 @@ impl Server {
     ///
     /// # Errors
     /// The server's own words where it does not start.
-    pub(crate) fn start(programs: &Path, place: &Path) -> Run<Self> {
+    pub(crate) fn start(bin_dir: &Path, data_dir: &Path) -> CompareResult<Self> {
         let user = user()?;
-        user.own(place)?;
+        user.take_ownership(data_dir)?;
         // A socket's path is short by law (107 bytes).
         let socket = tempfile::Builder::new()
             .prefix("fen-compare-")
             .tempdir()
-            .map_err(|error| Fault::Server(format!("no place for a socket: {error}")))?;
-        user.own(socket.path())?;
-        let made = user
-            .run(&programs.join("initdb"))
-            .current_dir(place)
+            .map_err(|error| Error::Server(format!("no place for a socket: {error}")))?;
+        user.take_ownership(socket.path())?;
+        let initdb_output = user
+            .command(&bin_dir.join("initdb"))
+            .current_dir(data_dir)
             .arg("--pgdata")
-            .arg(place)
+            .arg(data_dir)
             .args(["--auth=trust", "--encoding=UTF8", "--no-locale", "--username=bank"])
             .output()
-            .map_err(|error| Fault::Server(format!("initdb: {error}")))?;
-        if !made.status.success() {
-            let said = String::from_utf8_lossy(&made.stderr);
-            return Err(Fault::Server(format!("initdb: {}", said.trim())));
+            .map_err(|error| Error::Server(format!("initdb: {error}")))?;
+        if !initdb_output.status.success() {
+            let stderr = String::from_utf8_lossy(&initdb_output.stderr);
+            return Err(Error::Server(format!("initdb: {}", stderr.trim())));
         }
-        let mut command = user.run(&programs.join("postgres"));
-        command.current_dir(place).arg("-D").arg(place).stderr(Stdio::null());
+        let mut command = user.command(&bin_dir.join("postgres"));
+        command.current_dir(data_dir).arg("-D").arg(data_dir).stderr(Stdio::null());
         command.arg("-c").arg(format!("unix_socket_directories={}", socket.path().display()));
         for (name, value) in SETTINGS {
             command.arg("-c").arg(format!("{name}={value}"));
         }
-        let process = command.spawn().map_err(|error| Fault::Server(format!("postgres: {error}")))?;
+        let process = command.spawn().map_err(|error| Error::Server(format!("postgres: {error}")))?;
         let mut server = Self { process, socket, user: user.name, version: String::new() };
         server.version = server.wait()?;
         Ok(server)
     }
 
     /// Waits until it answers, and asks for its name.
-    fn wait(&mut self) -> Run<String> {
-        let deadline = Instant::now() + START_MAX;
+    fn wait(&mut self) -> CompareResult<String> {
+        let deadline = Instant::now() + START_TIMEOUT;
         loop {
-            if let Some(status) = self.process.try_wait().map_err(|error| Fault::Server(error.to_string()))? {
-                return Err(Fault::Server(format!("postgres, as user {}: ended with {status}", self.user)));
+            if let Some(status) = self.process.try_wait().map_err(|error| Error::Server(error.to_string()))? {
+                return Err(Error::Server(format!("postgres, as user {}: ended with {status}", self.user)));
             }
             match self.connect() {
                 Ok(mut client) => return Ok(client.query_one("show server_version", &[])?.get(0)),
@@ -166,7 +166,7 @@ impl Server {
     ///
     /// # Errors
     /// It is not there.
-    pub(crate) fn connect(&self) -> Run<Client> {
+    pub(crate) fn connect(&self) -> CompareResult<Client> {
         Ok(Config::new().host_path(self.socket.path()).user("bank").dbname("postgres").connect(NoTls)?)
     }
 }

@@ -6,13 +6,13 @@
 
 use crate::Spread;
 use crate::disk;
-use crate::fault::{Fault, Run};
+use crate::error::{Error, CompareResult};
 use comfy_table::{CellAlignment, Table, presets};
-use fen_loadgen::Unwatched;
-use fen_loadgen::place::RunFolder;
+use fen_loadgen::NoProgress;
+use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::site::RunHost;
-use fen_loadgen::workload::Ids;
+use fen_loadgen::deployment::RunHost;
+use fen_loadgen::workload::IdScheme;
 use serde::Serialize;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
@@ -23,56 +23,56 @@ const REPLICAS: u16 = 3;
 
 /// What both programs do.
 #[derive(Clone, Copy, Debug)]
-struct Work {
+struct BenchWorkload {
     name: &'static str,
     replicas: u16,
     accounts: u64,
     /// So many of a thousand that were asked for.
-    transfers_in_thousand: u64,
+    transfers_per_mille: u64,
     batch: u32,
     clients: u32,
-    ids: Ids,
+    ids: IdScheme,
     /// How many times better Fen is to be.
-    aim: f64,
+    target_ratio: f64,
 }
 
 const BATCH: u32 = 8_189;
 
-const WORKS: [Work; 5] = [
-    Work { name: "3 replicas, 2 clients", replicas: REPLICAS, clients: 2, aim: 10.0, ..USUAL },
-    USUAL,
-    Work { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..USUAL },
-    Work { name: "1 replica, random ids", ids: Ids::Random, ..USUAL },
-    Work {
+const WORKLOADS: [BenchWorkload; 5] = [
+    BenchWorkload { name: "3 replicas, 2 clients", replicas: REPLICAS, clients: 2, target_ratio: 10.0, ..BASELINE },
+    BASELINE,
+    BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE },
+    BenchWorkload { name: "1 replica, random ids", ids: IdScheme::Random, ..BASELINE },
+    BenchWorkload {
         name: "3 replicas, single transfers of 32 clients",
         replicas: REPLICAS,
-        transfers_in_thousand: 20,
+        transfers_per_mille: 20,
         batch: 1,
         clients: 32,
-        aim: 20.0,
-        ..USUAL
+        target_ratio: 20.0,
+        ..BASELINE
     },
 ];
 
-const USUAL: Work = Work {
+const BASELINE: BenchWorkload = BenchWorkload {
     name: "1 replica, 10,000 accounts",
     replicas: 1,
     accounts: 10_000,
-    transfers_in_thousand: 1_000,
+    transfers_per_mille: 1_000,
     batch: BATCH,
     clients: 4,
-    ids: Ids::Time,
-    aim: 12.0,
+    ids: IdScheme::Time,
+    target_ratio: 12.0,
 };
 
 /// What a run of one side came to.
-struct Figures {
+struct Measurement {
     per_second: f64,
     p99_ms: f64,
 }
 
 #[derive(Serialize, Debug)]
-struct ProgramAnswer {
+struct TigerBeetleComparison {
     work: &'static str,
     fen: Spread,
     fen_p99_ms: Spread,
@@ -84,7 +84,7 @@ struct ProgramAnswer {
 }
 
 /// What is asked for.
-pub(crate) struct Asked<'a> {
+pub(crate) struct CompareOptions<'a> {
     /// TigerBeetle.
     pub(crate) program: &'a Path,
     /// `fen`, of which nodes are started.
@@ -95,59 +95,59 @@ pub(crate) struct Asked<'a> {
 }
 
 /// Runs all of it by turns, and prints it.
-pub(crate) fn compare(asked: &Asked<'_>) -> Run<()> {
-    let version = said(Command::new(asked.program).arg("version"))?;
-    let mut answers = Vec::new();
-    for work in WORKS {
-        let (mut fen, mut leader) = (Vec::new(), Vec::new());
-        for round in 1..=asked.rounds {
-            eprintln!("{}: round {round} of {}", work.name, asked.rounds);
-            disk::wait_until_settled();
-            fen.push(work.by_fen(asked)?);
-            disk::wait_until_settled();
-            leader.push(work.by_tigerbeetle(asked)?);
+pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
+    let version = stdout_of(Command::new(options.program).arg("version"))?;
+    let mut results = Vec::new();
+    for work in WORKLOADS {
+        let (mut fen, mut tigerbeetle_runs) = (Vec::new(), Vec::new());
+        for round in 1..=options.rounds {
+            eprintln!("{}: round {round} of {}", work.name, options.rounds);
+            disk::wait_until_idle();
+            fen.push(work.measure_fen(options)?);
+            disk::wait_until_idle();
+            tigerbeetle_runs.push(work.measure_tigerbeetle(options)?);
         }
-        let ratios = fen.iter().zip(&leader).map(|(fen, leader)| fen.per_second / leader.per_second);
-        let rates = |figures: &[Figures]| Spread::of(figures.iter().map(|run| run.per_second).collect());
-        let tails = |figures: &[Figures]| Spread::of(figures.iter().map(|run| run.p99_ms).collect());
-        answers.push(ProgramAnswer {
+        let ratios = fen.iter().zip(&tigerbeetle_runs).map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
+        let rates = |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.per_second).collect());
+        let p99_latencies = |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.p99_ms).collect());
+        results.push(TigerBeetleComparison {
             work: work.name,
             ratio: Spread::of(ratios.collect()),
             fen: rates(&fen),
-            fen_p99_ms: tails(&fen),
-            tigerbeetle: rates(&leader),
-            tigerbeetle_p99_ms: tails(&leader),
-            aim: work.aim,
+            fen_p99_ms: p99_latencies(&fen),
+            tigerbeetle: rates(&tigerbeetle_runs),
+            tigerbeetle_p99_ms: p99_latencies(&tigerbeetle_runs),
+            aim: work.target_ratio,
         });
     }
-    show(asked, version.trim(), &answers);
+    print_results(options, version.trim(), &results);
     Ok(())
 }
 
-fn show(asked: &Asked<'_>, version: &str, answers: &[ProgramAnswer]) {
-    if asked.json {
-        let whole = serde_json::json!({
+fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBeetleComparison]) {
+    if options.json {
+        let document = serde_json::json!({
             "commit": fen_loadgen::commit(),
-            "rounds": asked.rounds,
-            "transfers": asked.transfers,
+            "rounds": options.rounds,
+            "transfers": options.transfers,
             "tigerbeetle_version": version,
-            "answers": answers,
+            "answers": results,
         });
-        println!("{whole}");
+        println!("{document}");
         return;
     }
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN);
     table.set_header(["transfers/s", "Fen", "p99 ms", "TigerBeetle", "p99 ms", "times", "aim"]);
-    for answer in answers {
+    for result in results {
         table.add_row([
-            answer.work.to_owned(),
-            answer.fen.words(0),
-            format!("{:.1}", answer.fen_p99_ms.median),
-            answer.tigerbeetle.words(0),
-            format!("{:.0}", answer.tigerbeetle_p99_ms.median),
-            answer.ratio.words(1),
-            format!("{:.0}", answer.aim),
+            result.work.to_owned(),
+            result.fen.format(0),
+            format!("{:.1}", result.fen_p99_ms.median),
+            result.tigerbeetle.format(0),
+            format!("{:.0}", result.tigerbeetle_p99_ms.median),
+            result.ratio.format(1),
+            format!("{:.0}", result.aim),
         ]);
     }
     for column in table.column_iter_mut().skip(1) {
@@ -156,53 +156,53 @@ fn show(asked: &Asked<'_>, version: &str, answers: &[ProgramAnswer]) {
     println!("{table}");
     println!(
         "median (lowest to highest) of {} rounds by turns; {version}, by its own benchmark",
-        asked.rounds
+        options.rounds
     );
 }
 
-impl Work {
-    fn transfers(&self, asked: &Asked<'_>) -> u64 {
-        (asked.transfers * self.transfers_in_thousand / 1_000).max(u64::from(self.clients))
+impl BenchWorkload {
+    fn transfers(&self, options: &CompareOptions<'_>) -> u64 {
+        (options.transfers * self.transfers_per_mille / 1_000).max(u64::from(self.clients))
     }
 
-    fn by_fen(&self, asked: &Asked<'_>) -> Run<Figures> {
+    fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
         let scenario = if self.batch == 1 { Scenario::Singles } else { Scenario::Transfers };
         let plan = Plan {
             replicas: self.replicas,
             accounts: self.accounts,
-            transfers: self.transfers(asked),
+            transfers: self.transfers(options),
             clients: self.clients,
-            under_way: 1,
+            in_flight: 1,
             ids: self.ids,
             ..Plan::of(scenario)
         };
-        let report = scenario::run(&plan, RunHost { program: asked.fen, elsewhere: None }, &Unwatched)?;
+        let report = scenario::run(&plan, RunHost { program: options.fen, external: None }, &NoProgress)?;
         if !report.verified {
-            return Err(Fault::Books(format!("Fen's books: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!("Fen's books: {}", report.faults.join("; "))));
         }
         #[allow(clippy::cast_precision_loss, reason = "counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;
-        Ok(Figures { per_second, p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99) })
+        Ok(Measurement { per_second, p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99) })
     }
 
-    fn by_tigerbeetle(&self, asked: &Asked<'_>) -> Run<Figures> {
-        let place = RunFolder::open(None)?;
-        let mut command = Command::new(asked.program);
-        command.current_dir(place.path()).arg("benchmark");
+    fn measure_tigerbeetle(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
+        let dir = RunDir::open(None)?;
+        let mut command = Command::new(options.program);
+        command.current_dir(dir.path()).arg("benchmark");
         command.arg(format!("--account-count={}", self.accounts));
-        command.arg(format!("--transfer-count={}", self.transfers(asked)));
+        command.arg(format!("--transfer-count={}", self.transfers(options)));
         command.arg(format!("--transfer-batch-count={}", self.batch));
         command.arg(format!("--clients={}", self.clients));
-        command.arg(if self.ids == Ids::Random { "--id-order=random" } else { "--id-order=tbid" });
+        command.arg(if self.ids == IdScheme::Random { "--id-order=random" } else { "--id-order=tbid" });
         let cluster = if self.replicas > 1 {
-            Some(Cluster::start(asked.program, place.path(), self.replicas)?)
+            Some(Cluster::start(options.program, dir.path(), self.replicas)?)
         } else {
             None
         };
         if let Some(cluster) = &cluster {
             command.arg(format!("--addresses={}", cluster.addresses));
         }
-        read(&said(&mut command)?)
+        parse_benchmark_output(&stdout_of(&mut command)?)
     }
 }
 
@@ -213,16 +213,16 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn start(program: &Path, place: &Path, replicas: u16) -> Run<Self> {
-        let unable = |error: std::io::Error| Fault::Server(format!("{}: {error}", program.display()));
+    fn start(program: &Path, dir: &Path, replicas: u16) -> CompareResult<Self> {
+        let start_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
         // Held together, so that they differ; free again before the replicas take them.
-        let held: Vec<TcpListener> = (0..replicas)
+        let listeners: Vec<TcpListener> = (0..replicas)
             .map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))
             .collect::<Result<_, _>>()
-            .map_err(unable)?;
-        let ports = held.iter().map(|port| Ok(port.local_addr()?.port().to_string()));
-        let addresses = ports.collect::<Result<Vec<_>, _>>().map_err(unable)?.join(",");
-        drop(held);
+            .map_err(start_error)?;
+        let ports = listeners.iter().map(|port| Ok(port.local_addr()?.port().to_string()));
+        let addresses = ports.collect::<Result<Vec<_>, _>>().map_err(start_error)?.join(",");
+        drop(listeners);
         let mut cluster = Self { addresses, replicas: Vec::new() };
         for replica in 0..replicas {
             let file = format!("{replica}.tigerbeetle");
@@ -231,9 +231,9 @@ impl Cluster {
                 format!("--replica-count={replicas}"),
                 file.clone(),
             ]);
-            said(Command::new(program).current_dir(place).args(format))?;
+            stdout_of(Command::new(program).current_dir(dir).args(format))?;
             let started = Command::new(program)
-                .current_dir(place)
+                .current_dir(dir)
                 .arg("start")
                 .arg(format!("--addresses={}", cluster.addresses))
                 .arg(file)
@@ -241,7 +241,7 @@ impl Cluster {
                 .stdout(Stdio::null())
                 .stderr(Stdio::null())
                 .spawn();
-            cluster.replicas.push(started.map_err(unable)?);
+            cluster.replicas.push(started.map_err(start_error)?);
         }
         Ok(cluster)
     }
@@ -258,26 +258,26 @@ impl Drop for Cluster {
 }
 
 /// What a program says when it has ended well.
-fn said(command: &mut Command) -> Run<String> {
+fn stdout_of(command: &mut Command) -> CompareResult<String> {
     let name = command.get_program().to_string_lossy().into_owned();
-    let ended = command.stdin(Stdio::null()).output();
-    let ended = ended.map_err(|error| Fault::Server(format!("{name}: {error}")))?;
-    if !ended.status.success() {
-        let why = String::from_utf8_lossy(&ended.stderr);
-        return Err(Fault::Server(format!("{name}: {}: {}", ended.status, why.trim())));
+    let output = command.stdin(Stdio::null()).output();
+    let output = output.map_err(|error| Error::Server(format!("{name}: {error}")))?;
+    if !output.status.success() {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(Error::Server(format!("{name}: {}: {}", output.status, stderr.trim())));
     }
-    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// The rate and the 99th percentile of its `benchmark`.
-fn read(output: &str) -> Run<Figures> {
-    let number = |start: &str| {
-        let line = output.lines().find_map(|line| line.trim().strip_prefix(start))?;
+fn parse_benchmark_output(output: &str) -> CompareResult<Measurement> {
+    let number = |label: &str| {
+        let line = output.lines().find_map(|line| line.trim().strip_prefix(label))?;
         line.trim_start_matches([' ', '=']).split(' ').next()?.parse().ok()
     };
     match (number("load accepted"), number("batch latency p99")) {
-        (Some(per_second), Some(p99_ms)) => Ok(Figures { per_second, p99_ms }),
-        _ => Err(Fault::Server(format!("TigerBeetle's benchmark says no rate: {}", output.trim()))),
+        (Some(per_second), Some(p99_ms)) => Ok(Measurement { per_second, p99_ms }),
+        _ => Err(Error::Server(format!("TigerBeetle's benchmark says no rate: {}", output.trim()))),
     }
 }
 
@@ -286,11 +286,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_benchmark_is_read() {
+    fn benchmark_output_is_parsed() {
         let output = "123 batches in 5.69 s\ntransfer batch size = 8189 txs\nload accepted = 176812 tx/s\n\
                       batch latency p1   = 7 ms\nbatch latency p99  = 232 ms\nbatch latency p100 = 301 ms\n";
-        let read_as = read(output).unwrap();
-        assert!((read_as.per_second - 176_812.0).abs() < 0.5 && (read_as.p99_ms - 232.0).abs() < 0.5);
-        assert!(read("nothing").is_err());
+        let parsed = parse_benchmark_output(output).unwrap();
+        assert!((parsed.per_second - 176_812.0).abs() < 0.5 && (parsed.p99_ms - 232.0).abs() < 0.5);
+        assert!(parse_benchmark_output("nothing").is_err());
     }
 }

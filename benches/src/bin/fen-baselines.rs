@@ -20,7 +20,7 @@ const USAGE: &str = "usage: cargo bench -p fen-benches
 
 /// What is kept.
 #[derive(Serialize, Deserialize, Debug)]
-struct Kept {
+struct Baselines {
     commit: String,
     machine: Machine,
     /// Nanoseconds of one iteration, by the bench's name.
@@ -49,31 +49,31 @@ fn json<T: for<'a> Deserialize<'a>>(path: &Path) -> Result<T, String> {
 }
 
 /// Adds the newest estimate of every bench in a folder of criterion's and those below it.
-fn collect(folder: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
-    let newest = folder.join("new");
+fn collect(dir: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
+    let newest = dir.join("new");
     if newest.join("estimates.json").is_file() {
         let Name { full_id } = json(&newest.join("benchmark.json"))?;
         let Estimates { median } = json(&newest.join("estimates.json"))?;
         into.insert(full_id, (median.point_estimate * 10.0).round() / 10.0);
         return Ok(());
     }
-    let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    let entries = fs::read_dir(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     for entry in entries.flatten().filter(|entry| entry.path().is_dir()) {
         collect(&entry.path(), into)?;
     }
     Ok(())
 }
 
-fn measured() -> Result<Kept, String> {
+fn measured() -> Result<Baselines, String> {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
-    let folder = target.join("criterion");
+    let dir = target.join("criterion");
     let mut median_ns = BTreeMap::new();
-    collect(&folder, &mut median_ns).map_err(|what| format!("no bench has run yet: {what}\n{USAGE}"))?;
-    let machine = Machine::this(Path::new("."));
-    Ok(Kept { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
+    collect(&dir, &mut median_ns).map_err(|error| format!("no bench has run yet: {error}\n{USAGE}"))?;
+    let machine = Machine::detect(Path::new("."));
+    Ok(Baselines { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
 }
 
-fn keep(file: &Path) -> Result<(), String> {
+fn save(file: &Path) -> Result<(), String> {
     let measured = measured()?;
     let text = serde_json::to_string_pretty(&measured).map_err(|error| error.to_string())?;
     fs::write(file, text + "\n").map_err(|error| format!("{}: {error}", file.display()))?;
@@ -82,21 +82,21 @@ fn keep(file: &Path) -> Result<(), String> {
 }
 
 fn compare(file: &Path) -> Result<(), String> {
-    let (kept, now): (Kept, Kept) = (json(file)?, measured()?);
-    let of = |run: &Kept| {
+    let (baseline, now): (Baselines, Baselines) = (json(file)?, measured()?);
+    let describe = |run: &Baselines| {
         format!("commit {} on {}, {} processors", run.commit, run.machine.processor, run.machine.processors)
     };
-    println!("kept: {}\nnow:  {}\n", of(&kept), of(&now));
+    println!("kept: {}\nnow:  {}\n", describe(&baseline), describe(&now));
     println!("{:<52}{:>12}{:>12}{:>8}", "bench, nanoseconds by the median", "kept", "now", "ratio");
     for (name, ns) in &now.median_ns {
-        match kept.median_ns.get(name) {
+        match baseline.median_ns.get(name) {
             Some(before) => {
                 println!("{name:<52}{:>12}{:>12}{:>8.2}", short(*before), short(*ns), ns / before);
             }
             None => println!("{name:<52}{:>12}{:>12}{:>8}", "-", short(*ns), "new"),
         }
     }
-    for name in kept.median_ns.keys().filter(|name| !now.median_ns.contains_key(*name)) {
+    for name in baseline.median_ns.keys().filter(|name| !now.median_ns.contains_key(*name)) {
         println!("{name:<52} was not run");
     }
     Ok(())
@@ -104,9 +104,9 @@ fn compare(file: &Path) -> Result<(), String> {
 
 fn main() -> ExitCode {
     let file = Path::new("benches/baselines.json");
-    let asked: Vec<String> = std::env::args().skip(1).collect();
-    let done = match asked.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["keep"] => keep(file),
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let result = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["keep"] => save(file),
         ["compare"] => compare(file),
         ["--help" | "-h"] => {
             println!("{USAGE}");
@@ -117,10 +117,10 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(what) => {
-            eprintln!("fen-baselines: {what}");
+        Err(error) => {
+            eprintln!("fen-baselines: {error}");
             ExitCode::from(3)
         }
     }

@@ -9,19 +9,19 @@ use std::hint::black_box;
 use std::path::Path;
 
 /// Where nobody says.
-const LINES: u64 = 1_000_000;
+const DEFAULT_LINES: u64 = 1_000_000;
 /// The first of January 2026, and how long the year is.
-const BEGIN_MS: u64 = 1_767_225_600_000;
+const START_MS: u64 = 1_767_225_600_000;
 const YEAR_MS: u64 = 365 * 86_400_000;
 /// Customers who are looked at in turn.
 const CUSTOMERS: u64 = 250_000;
 /// Lines between two waits for the disk, so that none is lost because it came too fast.
-const QUEUED: u64 = 10_000;
+const FLUSH_INTERVAL_LINES: u64 = 10_000;
 
-fn written(folder: &Path, lines: u64) -> AuditLog {
-    let kept = AuditFileLimits { files: usize::MAX, ..AuditFileLimits::default() };
-    let log = AuditLog::open(folder, kept).expect("a folder");
-    let nobody = AuditQuery { who: "person/nobody".into(), from: "2999".into(), ..AuditQuery::default() };
+fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
+    let limits = AuditFileLimits { files: usize::MAX, ..AuditFileLimits::default() };
+    let log = AuditLog::open(dir, limits).expect("a folder");
+    let empty_query = AuditQuery { who: "person/nobody".into(), from: "2999".into(), ..AuditQuery::default() };
     for line in 0..lines {
         let entry = AuditEntry {
             node: 1,
@@ -34,22 +34,22 @@ fn written(folder: &Path, lines: u64) -> AuditLog {
             ended: "answered".into(),
             ..AuditEntry::default()
         };
-        log.record(BEGIN_MS + line * (YEAR_MS / lines.max(1)), entry);
-        if line.is_multiple_of(QUEUED) {
-            log.read(&nobody).expect("files");
+        log.record(START_MS + line * (YEAR_MS / lines.max(1)), entry);
+        if line.is_multiple_of(FLUSH_INTERVAL_LINES) {
+            log.read(&empty_query).expect("files");
         }
     }
     log
 }
 
 fn audit(criterion: &mut Criterion) {
-    let lines = std::env::var("FEN_AUDIT_LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(LINES);
-    let folder = tempfile::tempdir().expect("a folder");
-    let log = written(folder.path(), lines);
+    let lines = std::env::var("FEN_AUDIT_LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(DEFAULT_LINES);
+    let dir = tempfile::tempdir().expect("a folder");
+    let log = write_audit_log(dir.path(), lines);
     let query =
         AuditQuery { about: "account 1001".into(), from: "2026-01-01".into(), ..AuditQuery::default() };
-    let found = log.read(&query).expect("an answer").len();
-    assert_eq!(found as u64, lines.div_ceil(CUSTOMERS), "every look at the customer is found");
+    let match_count = log.read(&query).expect("an answer").len();
+    assert_eq!(match_count as u64, lines.div_ceil(CUSTOMERS), "every look at the customer is found");
     let mut group = criterion.benchmark_group("audit");
     group.sample_size(10);
     group.bench_function(format!("one customer's year among {lines} lines"), |bencher| {

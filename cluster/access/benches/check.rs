@@ -2,8 +2,8 @@
 //! from its log. The aim is less than 1 % of what a transfer costs all nodes together (`docs/benchmarks.md`).
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_access::access::AccessOrder;
-use fen_access::check::{Eyes, Touched};
+use fen_access::access::AccessCommand;
+use fen_access::check::{ApprovalRole, EventAttributes};
 use fen_access::{Access, AccessChange, Operation, Principal, Role, Scope};
 use std::hint::black_box;
 
@@ -15,31 +15,31 @@ type Record = [u8; 128];
 /// A bank with a thousand clerks, of whom the last one has this scope.
 fn bank(scope: &Scope) -> (Access, Principal) {
     let mut access = Access::default();
-    let clerk = |number: usize| -> Principal { format!("clerk-{number}").parse().expect("a name") };
+    let teller = |number: usize| -> Principal { format!("clerk-{number}").parse().expect("a name") };
     for number in 0..1_000 {
-        let order = AccessOrder::Grant {
-            principal: clerk(number),
+        let order = AccessCommand::Grant {
+            principal: teller(number),
             role: Role::Teller,
             scope: scope.clone(),
             person: None,
         };
         access.change(AccessChange::Order { order, by: None, at: 1, proposal: None }).expect("a grant");
     }
-    (access, clerk(999))
+    (access, teller(999))
 }
 
-fn touched(record: &Record) -> Touched {
+fn touched(record: &Record) -> EventAttributes {
     let (ledger, amount) = (record[112..116].try_into(), record[48..64].try_into());
-    Touched {
+    EventAttributes {
         ledger: u32::from_le_bytes(ledger.expect("four bytes")),
         product: 0,
         amount: u128::from_le_bytes(amount.expect("sixteen bytes")),
-        of_day: 0,
+        daily_total: 0,
     }
 }
 
-fn judge(access: &Access, who: &Principal, records: &[Record]) -> bool {
-    access.admit(Some(who), Eyes::First, Operation::CreateTransfers, records.iter().map(touched)).is_ok()
+fn authorize(access: &Access, principal: &Principal, records: &[Record]) -> bool {
+    access.admit(Some(principal), ApprovalRole::Maker, Operation::CreateTransfers, records.iter().map(touched)).is_ok()
 }
 
 fn check(criterion: &mut Criterion) {
@@ -50,11 +50,11 @@ fn check(criterion: &mut Criterion) {
     let records = vec![record; BATCH];
     let mut group = criterion.benchmark_group("check");
     for (name, scope) in [("everywhere", Scope::default()), ("within a scope", scope)] {
-        let (access, who) = bank(&scope);
+        let (access, principal) = bank(&scope);
         for records in [&records[..1], &records[..]] {
             group.throughput(Throughput::Elements(records.len() as u64));
             group.bench_function(format!("{} transfers, {name}", records.len()), |bencher| {
-                bencher.iter(|| assert!(judge(black_box(&access), black_box(&who), black_box(records))));
+                bencher.iter(|| assert!(authorize(black_box(&access), black_box(&principal), black_box(records))));
             });
         }
     }

@@ -10,8 +10,8 @@
 //!
 //! Limits: [`GRANTS_MAX`] grants, revoked ones counted; 65,000 principals, [`SCOPE_MAX`] ledgers and products for a grant.
 
-use crate::check::{Eyes, Holders, Powers, Refusal, Touched};
-pub use crate::grant::{AccessOrder, Grant, Scope};
+use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection, EventAttributes};
+pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
 use crate::principal::{Principal, PrincipalKind};
 use crate::proposal::{Proposal, ProposalState, Proposals};
@@ -27,7 +27,7 @@ pub const SCOPE_MAX: usize = 256;
 /// How long the entry of a shard's log is that tells several grants, about.
 const UPDATE_BYTES: usize = 32 << 10;
 /// Bytes of all lists of revoked certificates, at most: some ten thousand certificates.
-pub const REVOKED_MAX: usize = 1 << 20;
+pub const REVOCATION_LISTS_BYTES_MAX: usize = 1 << 20;
 /// Principals, at most.
 const PRINCIPALS_MAX: usize = 65_000;
 /// Security officers that there must be before grants come into force, and ever after.
@@ -89,18 +89,18 @@ struct AccessState {
 #[serde(from = "AccessState", into = "AccessState")]
 pub struct Access {
     kept: AccessState,
-    powers: Holders,
+    powers: PermissionTable,
 }
 
 impl From<AccessState> for Access {
-    fn from(kept: AccessState) -> Self {
-        let numbered = (1..).zip(&kept.principals);
-        let mut powers: Holders =
-            numbered.map(|(number, principal)| (principal.clone(), Powers::new(number))).collect();
-        for grant in kept.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
-            powers.of(&grant.principal).add(grant.role, &grant.scope);
+    fn from(state: AccessState) -> Self {
+        let principal_by_number = (1..).zip(&state.principals);
+        let mut powers: PermissionTable =
+            principal_by_number.map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number))).collect();
+        for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
+            powers.entry_mut(&grant.principal).add(grant.role, &grant.scope);
         }
-        Self { kept, powers }
+        Self { kept: state, powers }
     }
 }
 
@@ -117,7 +117,7 @@ pub enum AccessChange {
     /// Who may do what.
     Order {
         /// What is to be.
-        order: AccessOrder,
+        order: AccessCommand,
         /// Who asks for it.
         by: Option<Principal>,
         /// When, in milliseconds since 1970.
@@ -190,31 +190,31 @@ impl Access {
     /// In words, for the caller.
     pub fn change(&mut self, change: AccessChange) -> Result<(), String> {
         match change {
-            AccessChange::Order { order, by, at, proposal } => self.take(order, by, at, proposal)?,
-            AccessChange::Close { by, at } => self.close(by, at)?,
+            AccessChange::Order { order, by, at, proposal } => self.apply_order(order, by, at, proposal)?,
+            AccessChange::Close { by, at } => self.enforce(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
-                if lists.len() > REVOKED_MAX {
-                    return Err(format!("lists of revoked certificates have {REVOKED_MAX} bytes at most"));
+                if lists.len() > REVOCATION_LISTS_BYTES_MAX {
+                    return Err(format!("lists of revoked certificates have {REVOCATION_LISTS_BYTES_MAX} bytes at most"));
                 }
                 self.kept.revoked = lists;
             }
             AccessChange::Propose(proposal) => self.kept.proposals.add(proposal)?,
-            AccessChange::Reason { id, by, reason } => self.kept.proposals.give_reason(id, &by, reason)?,
+            AccessChange::Reason { id, by, reason } => self.kept.proposals.set_reason(id, &by, reason)?,
             AccessChange::Release { id, .. } if self.kept.proposals.is_done(id) => {}
             AccessChange::Release { id, hash, by, at } => {
-                let proposal = self.kept.proposals.waiting(id, at)?;
-                if self.person_behind(&proposal.by) == self.person_behind(&by) {
+                let proposal = self.kept.proposals.decidable(id, at)?;
+                if self.person_of(&proposal.by) == self.person_of(&by) {
                     return Err(format!(
                         "proposal {id} was made by {}: another person has to release it",
                         proposal.by
                     ));
                 }
                 self.may_decide(proposal, &by)?;
-                self.kept.proposals.release(id, &hash, by, at)?;
+                self.kept.proposals.approve(id, &hash, by, at)?;
             }
-            AccessChange::Finish { id, refused } => self.kept.proposals.finish(id, refused),
+            AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
             AccessChange::Withdraw { id, by, at } => {
-                let proposal = self.kept.proposals.waiting(id, at)?;
+                let proposal = self.kept.proposals.decidable(id, at)?;
                 if proposal.by != by {
                     self.may_decide(proposal, &by)?;
                 }
@@ -231,35 +231,35 @@ impl Access {
     /// # Errors
     /// What is missing.
     pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), String> {
-        let operation = Operation::named(&proposal.operation);
+        let operation = Operation::from_name(&proposal.operation);
         let operation = operation.ok_or_else(|| format!("'{}' is not an operation", proposal.operation))?;
         if self.mode() == Mode::Closed {
-            self.judge(Some(by), operation).map_err(|refusal| refusal.to_string())?;
+            self.authorize(Some(by), operation).map_err(|rejection| rejection.to_string())?;
         }
         Ok(())
     }
 
     /// Gives or takes a role, if two people want it where grants are in force.
-    fn take(
+    fn apply_order(
         &mut self,
-        order: AccessOrder,
+        order: AccessCommand,
         by: Option<Principal>,
         at: u64,
         proposal: Option<u64>,
     ) -> Result<(), String> {
-        let mut released_by = None;
+        let mut approved_by = None;
         if self.mode() == Mode::Closed {
             let content = serde_json::to_string(&order).map_err(|error| error.to_string())?;
-            let is_this = |proposal: &&Proposal| {
+            let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
                     && proposal.content == content
                     && Some(&proposal.by) == by.as_ref()
             };
-            let proposal = proposal.and_then(|id| self.kept.proposals.get(id)).filter(is_this);
+            let proposal = proposal.and_then(|id| self.kept.proposals.get(id)).filter(is_matching);
             match proposal.map(|proposal| (proposal.id, &proposal.state)) {
                 Some((_, ProposalState::Done { .. })) => return Ok(()),
                 Some((id, ProposalState::Released { by, .. })) => {
-                    released_by = Some(by.clone());
+                    approved_by = Some(by.clone());
                     self.kept.proposals.finish(id, None);
                 }
                 Some((
@@ -273,13 +273,13 @@ impl Access {
                 }
             }
         }
-        let (AccessOrder::Grant { principal: changed, .. } | AccessOrder::Revoke { principal: changed, .. }) =
+        let (AccessCommand::Grant { principal: changed, .. } | AccessCommand::Revoke { principal: changed, .. }) =
             &order;
-        self.note_changed(changed.clone());
+        self.mark_changed(changed.clone());
         match order {
-            AccessOrder::Grant { principal, role, scope, person } => {
+            AccessCommand::Grant { principal, role, scope, person } => {
                 if let Some(person) = person {
-                    self.name(&principal, &person)?;
+                    self.add_alias(&principal, &person)?;
                 }
                 let (granted_by, revoked_at, revoked_by) = (by, None, None);
                 self.grant(Grant {
@@ -288,18 +288,18 @@ impl Access {
                     scope,
                     granted_at: at,
                     granted_by,
-                    released_by,
+                    released_by: approved_by,
                     revoked_at,
                     revoked_by,
                 })?;
             }
-            AccessOrder::Revoke { principal, role } => {
-                let is_meant = |grant: &&mut Grant| {
+            AccessCommand::Revoke { principal, role } => {
+                let is_targeted = |grant: &&mut Grant| {
                     grant.revoked_at.is_none()
                         && grant.principal == principal
                         && role.is_none_or(|role| role == grant.role)
                 };
-                for grant in self.kept.grants.iter_mut().filter(is_meant) {
+                for grant in self.kept.grants.iter_mut().filter(is_targeted) {
                     (grant.revoked_at, grant.revoked_by) = (Some(at), by.clone());
                 }
             }
@@ -313,7 +313,7 @@ impl Access {
     }
 
     /// Shards have to hear of it.
-    fn note_changed(&mut self, principal: Principal) {
+    fn mark_changed(&mut self, principal: Principal) {
         self.kept.grants_version = self.kept.grants_version.saturating_add(1);
         self.kept.changed.insert(principal, self.kept.grants_version);
     }
@@ -333,11 +333,11 @@ impl Access {
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
             return Err(format!("'{id}' is no product: its id is a number"));
         }
-        self.number_new(&new.principal)?;
-        let has = |grant: &&mut Grant| {
+        self.register_principal(&new.principal)?;
+        let is_same_role = |grant: &&mut Grant| {
             grant.revoked_at.is_none() && grant.principal == new.principal && grant.role == new.role
         };
-        if let Some(grant) = self.kept.grants.iter_mut().find(has) {
+        if let Some(grant) = self.kept.grants.iter_mut().find(is_same_role) {
             if grant.scope == new.scope {
                 return Ok(());
             }
@@ -351,19 +351,19 @@ impl Access {
     }
 
     /// Another name of a person.
-    fn name(&mut self, principal: &Principal, person: &Principal) -> Result<(), String> {
-        let person = self.person_behind(person).clone();
+    fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), String> {
+        let person = self.person_of(person).clone();
         if person == *principal {
             return Err(format!("{principal}: a name stands for another one, not for itself"));
         }
-        if self.kept.people.values().any(|known| known == principal) {
+        if self.kept.people.values().any(|target| target == principal) {
             return Err(format!("{principal}: other names stand for it already"));
         }
         self.kept.people.insert(principal.clone(), person);
         Ok(())
     }
 
-    fn number_new(&mut self, principal: &Principal) -> Result<(), String> {
+    fn register_principal(&mut self, principal: &Principal) -> Result<(), String> {
         if !self.kept.principals.contains(principal) {
             if self.kept.principals.len() >= PRINCIPALS_MAX {
                 return Err(format!("a cluster knows {PRINCIPALS_MAX} principals at most"));
@@ -373,11 +373,11 @@ impl Access {
         Ok(())
     }
 
-    fn close(&mut self, by: Principal, at: u64) -> Result<(), String> {
+    fn enforce(&mut self, by: Principal, at: u64) -> Result<(), String> {
         if self.kept.closed.is_some() {
             return Ok(());
         }
-        let is_officer = |powers: &Powers| powers.may(Permission::GrantAccess);
+        let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
         if !self.powers.get(&by).is_some_and(is_officer) {
             return Err(format!("{by} is not a security officer: one of them puts grants in force"));
         }
@@ -397,11 +397,11 @@ impl Access {
         let officers = self.kept.grants.iter().filter(|grant| {
             grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
         });
-        officers.map(|grant| self.person_behind(&grant.principal)).collect::<BTreeSet<_>>().len()
+        officers.map(|grant| self.person_of(&grant.principal)).collect::<BTreeSet<_>>().len()
     }
 
     /// The person who has this name, among others perhaps.
-    pub fn person_behind<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
+    pub fn person_of<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
         self.kept.people.get(principal).unwrap_or(principal)
     }
 
@@ -436,15 +436,15 @@ impl Access {
 
     /// What comes next into the log of a shard that has heard of so many changes; `None` where it has all.
     pub fn update(&self, since: u32) -> Option<Update> {
-        let kept = &self.kept;
-        if since >= kept.grants_version {
+        let state = &self.kept;
+        if since >= state.grants_version {
             return None;
         }
-        let lacking = kept.changed.iter().filter(|(_, version)| **version > since);
-        let mut lacking: Vec<(u32, &Principal)> = lacking.map(|(who, version)| (*version, who)).collect();
-        lacking.sort_unstable();
+        let missing = state.changed.iter().filter(|(_, version)| **version > since);
+        let mut missing: Vec<(u32, &Principal)> = missing.map(|(principal, version)| (*version, principal)).collect();
+        missing.sort_unstable();
         let mut roles: BTreeMap<&Principal, Vec<HeldRole>> = BTreeMap::new();
-        for grant in kept.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
+        for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
             roles.entry(&grant.principal).or_default().push(HeldRole {
                 role: grant.role,
                 scope: grant.scope.clone(),
@@ -453,10 +453,10 @@ impl Access {
             });
         }
         let (mut changed, mut bytes, mut version) = (Vec::new(), 0, since);
-        let total = lacking.len();
-        for (changed_at, who) in lacking {
-            let roles = roles.remove(who).unwrap_or_default();
-            let entitlement = Entitlement { who: who.clone(), person: kept.people.get(who).cloned(), roles };
+        let total = missing.len();
+        for (changed_at, principal) in missing {
+            let roles = roles.remove(principal).unwrap_or_default();
+            let entitlement = Entitlement { who: principal.clone(), person: state.people.get(principal).cloned(), roles };
             let length = serde_json::to_vec(&entitlement).map_or(0, |json| json.len());
             if !changed.is_empty() && bytes + length > UPDATE_BYTES {
                 break;
@@ -465,23 +465,23 @@ impl Access {
             changed.push(entitlement);
         }
         let is_last = changed.len() == total;
-        let version = if is_last { kept.grants_version } else { version };
-        Some(Update { version, is_last, is_closed: is_last && kept.closed.is_some(), changed })
+        let version = if is_last { state.grants_version } else { version };
+        Some(Update { version, is_last, is_closed: is_last && state.closed.is_some(), changed })
     }
 
     /// All that somebody may do, by all roles together; how far each reaches is another matter.
-    pub fn permissions(&self, who: &Principal) -> Permissions {
+    pub fn permissions(&self, principal: &Principal) -> Permissions {
         let anyone = Permissions::of(&[Permission::Anyone]);
-        self.powers.get(who).map_or(anyone, |powers| powers.permissions().with(anyone))
+        self.powers.get(principal).map_or(anyone, |powers| powers.permissions().with(anyone))
     }
 
     /// By which number the books' log knows somebody; 0 is nobody known.
     pub fn number(&self, principal: &Principal) -> u16 {
-        self.powers.get(principal).map_or(0, Powers::number)
+        self.powers.get(principal).map_or(0, EffectivePermissions::number)
     }
 
     /// Who has a number.
-    pub fn numbered(&self, number: u16) -> Option<&Principal> {
+    pub fn principal_by_number(&self, number: u16) -> Option<&Principal> {
         self.kept.principals.get(usize::from(number).checked_sub(1)?)
     }
 
@@ -496,7 +496,7 @@ impl Access {
     }
 
     /// What everybody may do.
-    pub fn holders(&self) -> &Holders {
+    pub fn holders(&self) -> &PermissionTable {
         &self.powers
     }
 
@@ -504,8 +504,8 @@ impl Access {
     ///
     /// # Errors
     /// As there.
-    pub fn judge(&self, who: Option<&Principal>, operation: Operation) -> Result<&Powers, Refusal> {
-        self.powers.judge(who, operation)
+    pub fn authorize(&self, principal: Option<&Principal>, operation: Operation) -> Result<&EffectivePermissions, Rejection> {
+        self.powers.check_role(principal, operation)
     }
 
     /// As [`Holders::admit`].
@@ -514,11 +514,11 @@ impl Access {
     /// As there.
     pub fn admit(
         &self,
-        who: Option<&Principal>,
-        eyes: Eyes,
+        principal: Option<&Principal>,
+        approval_stage: ApprovalRole,
         operation: Operation,
-        events: impl Iterator<Item = Touched>,
-    ) -> Result<(), Refusal> {
-        self.powers.admit(who, eyes, operation, events)
+        events: impl Iterator<Item = EventAttributes>,
+    ) -> Result<(), Rejection> {
+        self.powers.authorize(principal, approval_stage, operation, events)
     }
 }

@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Commands of a person that are remembered, the latest last.
-const REMEMBERED_MAX: usize = 64;
+const RECENT_COMMANDS_MAX: usize = 64;
 
 /// What a person has moved by these sums; of reservations, what is still to be posted.
 pub fn moved(sums: &[DaySum], ledger: u32, kind: SumKind) -> u128 {
-    let of = |kind| sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount);
-    if kind == SumKind::Reserved { of(kind).saturating_sub(of(SumKind::Posted)) } else { of(kind) }
+    let total_of = |kind| sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount);
+    if kind == SumKind::Reserved { total_of(kind).saturating_sub(total_of(SumKind::Posted)) } else { total_of(kind) }
 }
 
 /// What a command adds to these sums, event by event. Each event moves amounts in some ledgers.
@@ -32,8 +32,8 @@ pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<D
             SumKind::Paid | SumKind::Lent => vec![(kind, amount)],
             SumKind::Reserved => vec![(SumKind::Paid, amount), (kind, amount)],
             SumKind::Posted => {
-                let own = moved(&sums, ledger, SumKind::Reserved).min(amount);
-                vec![(SumKind::Paid, amount - own), (kind, own)]
+                let own_reservation = moved(&sums, ledger, SumKind::Reserved).min(amount);
+                vec![(SumKind::Paid, amount - own_reservation), (kind, own_reservation)]
             }
         };
         let added = added.into_iter().filter(|(_, amount)| *amount > 0);
@@ -49,7 +49,7 @@ pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<D
 /// What is asked of it, as an entry of the shard's log has it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum SumOrder {
+pub enum SumCommand {
     /// Allows amounts.
     Allow {
         /// Who moves them.
@@ -124,30 +124,30 @@ impl AllowedSums {
 
     /// A person's sums on a day; `None` where nothing was asked for yet.
     pub fn of(&self, person: &Principal, day: i32) -> Option<&[DaySum]> {
-        self.of.get(person).filter(|_| self.day == day).map(|of_day| of_day.sums.as_slice())
+        self.of.get(person).filter(|_| self.day == day).map(|person_day| person_day.sums.as_slice())
     }
 
     /// Carries an order out. A person's first one of the day begins with what this shard alone has counted: before there was another shard, that
     /// was all.
-    pub fn take(
+    pub fn apply(
         &mut self,
         day: i32,
-        order: SumOrder,
-        counted: impl FnOnce(&Principal) -> Vec<DaySum>,
+        order: SumCommand,
+        local_totals: impl FnOnce(&Principal) -> Vec<DaySum>,
     ) -> SumReply {
         if self.day != day {
             (self.day, self.of) = (day, BTreeMap::new());
         }
-        let (SumOrder::Allow { person, .. } | SumOrder::Return { person, .. }) = &order;
-        let of_day = self
+        let (SumCommand::Allow { person, .. } | SumCommand::Return { person, .. }) = &order;
+        let person_day = self
             .of
             .entry(person.clone())
-            .or_insert_with(|| AllowedDay { sums: counted(person), commands: Vec::new() });
+            .or_insert_with(|| AllowedDay { sums: local_totals(person), commands: Vec::new() });
         let outcome = match order {
-            SumOrder::Allow { command, known, amounts, .. } => of_day.allow(command, &known, &amounts),
-            SumOrder::Return { command, amounts, .. } => of_day.take_back(&command, &amounts),
+            SumCommand::Allow { command, known, amounts, .. } => person_day.allow(command, &known, &amounts),
+            SumCommand::Return { command, amounts, .. } => person_day.return_amounts(&command, &amounts),
         };
-        SumReply { outcome, sums: of_day.sums.clone() }
+        SumReply { outcome, sums: person_day.sums.clone() }
     }
 }
 
@@ -163,14 +163,14 @@ impl AllowedDay {
             DaySum::change(&mut self.sums, amount, u128::saturating_add);
         }
         self.commands.retain(|allowed| allowed.command != command);
-        if self.commands.len() >= REMEMBERED_MAX {
+        if self.commands.len() >= RECENT_COMMANDS_MAX {
             self.commands.remove(0);
         }
         self.commands.push(AllowedCommand { command, is_returned: false });
         SumOutcome::Done
     }
 
-    fn take_back(&mut self, command: &str, amounts: &[DaySum]) -> SumOutcome {
+    fn return_amounts(&mut self, command: &str, amounts: &[DaySum]) -> SumOutcome {
         let is_open = |allowed: &&mut AllowedCommand| allowed.command == command && !allowed.is_returned;
         let Some(allowed) = self.commands.iter_mut().find(is_open) else { return SumOutcome::Before };
         allowed.is_returned = true;
@@ -191,30 +191,30 @@ mod tests {
 
     fn allow(sums: &mut AllowedSums, command: &str, known: u128, amount: u128) -> (SumOutcome, Vec<DaySum>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let order = SumOrder::Allow { person, command, known: sum(known), amounts: sum(amount) };
-        let reply = sums.take(1, order, |_| Vec::new());
+        let order = SumCommand::Allow { person, command, known: sum(known), amounts: sum(amount) };
+        let reply = sums.apply(1, order, |_| Vec::new());
         (reply.outcome, reply.sums)
     }
 
     fn give_back(sums: &mut AllowedSums, command: &str, amount: u128) -> (SumOutcome, Vec<DaySum>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let reply = sums.take(1, SumOrder::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
+        let reply = sums.apply(1, SumCommand::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
         (reply.outcome, reply.sums)
     }
 
     #[test]
-    fn two_calls_that_saw_the_same_sum_do_not_both_get_room() {
+    fn concurrent_calls_cannot_use_the_same_headroom() {
         let mut sums = AllowedSums::default();
         assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)));
         assert_eq!(allow(&mut sums, "b", 0, 60), (SumOutcome::Changed, sum(60)), "judged by what is past");
         assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Before, sum(60)), "sent again it counts once");
         assert_eq!(allow(&mut sums, "b", 60, 40), (SumOutcome::Done, sum(100)));
-        let kept = serde_json::to_string(&sums).unwrap();
-        assert_eq!(serde_json::from_str::<AllowedSums>(&kept).unwrap(), sums);
+        let serialized = serde_json::to_string(&sums).unwrap();
+        assert_eq!(serde_json::from_str::<AllowedSums>(&serialized).unwrap(), sums);
     }
 
     #[test]
-    fn what_the_books_refuse_makes_room_once() {
+    fn rejected_amount_is_returned_only_once() {
         let mut sums = AllowedSums::default();
         allow(&mut sums, "a", 0, 60);
         assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_reserves_and_posts_is_one_payment() {
+    fn own_reservation_and_post_count_as_one_payment() {
         let sum = |kind, amount| DaySum::new(156, kind, amount);
         let (paid, reserved, posted) = (SumKind::Paid, SumKind::Reserved, SumKind::Posted);
         let command = [(reserved, 30), (posted, 20), (posted, 25), (paid, 7), (posted, 0)];
@@ -248,17 +248,17 @@ mod tests {
     }
 
     #[test]
-    fn a_day_begins_at_nothing_or_with_what_the_only_shard_had_counted() {
+    fn day_starts_from_zero_or_local_totals() {
         let mut sums = AllowedSums::default();
-        let order = |known| SumOrder::Allow {
+        let order = |known| SumCommand::Allow {
             person: "li".parse().unwrap(),
             command: "a".to_owned(),
             known: sum(known),
             amounts: sum(5),
         };
-        assert_eq!(sums.take(1, order(0), |_| sum(30)).outcome, SumOutcome::Changed);
-        assert_eq!(sums.take(1, order(30), |_| sum(99)).sums, sum(35));
-        assert_eq!(sums.take(2, order(0), |_| Vec::new()).sums, sum(5));
+        assert_eq!(sums.apply(1, order(0), |_| sum(30)).outcome, SumOutcome::Changed);
+        assert_eq!(sums.apply(1, order(30), |_| sum(99)).sums, sum(35));
+        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).sums, sum(5));
         assert_eq!(sums.of(&"li".parse().unwrap(), 1), None);
     }
 }

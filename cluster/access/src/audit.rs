@@ -12,7 +12,7 @@
 pub mod index;
 
 use crate::operation::Operation;
-use index::LinePlace;
+use index::IndexEntry;
 use jiff::Timestamp;
 use memchr::memmem;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 /// Lines that wait for the disk.
-const QUEUE: usize = 16_384;
+const QUEUE_CAPACITY: usize = 16_384;
 const PREFIX: &str = "audit-";
 const SUFFIX: &str = ".jsonl";
 
@@ -78,17 +78,17 @@ pub struct AuditEntry {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub why: String,
     /// How many lines are missing before this one.
-    #[serde(skip_serializing_if = "is_nought")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub lost: u64,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
-fn is_nought(count: &u64) -> bool {
+fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
 /// The moment as lines have it, from milliseconds since 1970.
-pub fn moment(milliseconds: u64) -> String {
+pub fn format_timestamp(milliseconds: u64) -> String {
     let at = i64::try_from(milliseconds).ok().and_then(|at| Timestamp::from_millisecond(at).ok());
     format!("{:.3}", at.unwrap_or(Timestamp::MAX))
 }
@@ -124,20 +124,20 @@ fn is_false(flag: &bool) -> bool {
 impl AuditEntry {
     /// Whether it changed something, or was to.
     pub fn is_change(&self) -> bool {
-        Operation::named(&self.op).is_none_or(Operation::is_change)
+        Operation::from_name(&self.op).is_none_or(Operation::is_change)
     }
 
     /// Whether it was about this.
-    fn is_about(&self, wanted: &str) -> bool {
-        let (known, asked) = (index::subjects(&self.about), index::asked_for(wanted));
-        let is_one_word = !wanted.trim().contains(char::is_whitespace);
-        asked.is_some_and(|asked| known.contains(&asked))
-            && (is_one_word || self.about.contains(wanted.trim()))
+    fn is_about(&self, search_key: &str) -> bool {
+        let (entry_subjects, queried) = (index::subjects(&self.about), index::query_subject(search_key));
+        let is_one_word = !search_key.trim().contains(char::is_whitespace);
+        queried.is_some_and(|queried| entry_subjects.contains(&queried))
+            && (is_one_word || self.about.contains(search_key.trim()))
     }
 }
 
 impl AuditQuery {
-    fn takes(&self, entry: &AuditEntry) -> bool {
+    fn matches(&self, entry: &AuditEntry) -> bool {
         // Moments of one length and zone lie in the order of their letters; a shorter one stands for all that begin with it.
         let is_late =
             !self.to.is_empty() && entry.at.get(..self.to.len()).unwrap_or(&entry.at) > self.to.as_str();
@@ -151,7 +151,7 @@ impl AuditQuery {
 
     /// What lines are looked up by: the subject, of which there are fewest lines, or the person.
     fn key(&self) -> Option<String> {
-        let subject = index::asked_for(&self.about);
+        let subject = index::query_subject(&self.about);
         subject.or_else(|| (!self.who.is_empty()).then(|| self.who.clone()))
     }
 }
@@ -160,22 +160,22 @@ impl AuditQuery {
 pub struct AuditLog {
     queue: Option<SyncSender<Message>>,
     lost: Arc<AtomicU64>,
-    writing: Mutex<Option<JoinHandle<()>>>,
-    folder: PathBuf,
+    writer: Mutex<Option<JoinHandle<()>>>,
+    directory: PathBuf,
 }
 
 /// The file that is written to, and where its lines of a key are: it has no index yet.
 #[derive(Default)]
-struct OpenPlaces {
+struct OpenFileOffsets {
     path: PathBuf,
-    places: Vec<u32>,
+    offsets: Vec<u32>,
 }
 
 enum Message {
     /// A call, and when it was, in milliseconds since 1970.
     Line(u64, Box<AuditEntry>),
     /// Answered when everything before it is in the file, with the places in the open one that have this key.
-    Flush(Option<u32>, SyncSender<OpenPlaces>),
+    Flush(Option<u32>, SyncSender<OpenFileOffsets>),
 }
 
 impl AuditLog {
@@ -183,22 +183,22 @@ impl AuditLog {
     ///
     /// # Errors
     /// The folder cannot be made or written.
-    pub fn open(folder: &Path, limits: AuditFileLimits) -> io::Result<Self> {
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let (queue, lines) = sync_channel(QUEUE);
+    pub fn open(directory: &Path, limits: AuditFileLimits) -> io::Result<Self> {
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let (queue, lines) = sync_channel(QUEUE_CAPACITY);
         let lost = Arc::new(AtomicU64::new(0));
         let mut files =
-            Files { folder: folder.to_owned(), limits, open: None, path: PathBuf::new(), places: Vec::new() };
-        files.go_on()?;
-        let missing = lost.clone();
-        let writing = std::thread::Builder::new().name("fen-audit".to_owned());
-        let writing = writing.spawn(move || write(&lines, files, &missing))?;
-        let closed = folder.to_owned();
+            LogFiles { directory: directory.to_owned(), limits, open: None, path: PathBuf::new(), offsets: Vec::new() };
+        files.resume()?;
+        let lost_count = lost.clone();
+        let writer = std::thread::Builder::new().name("fen-audit".to_owned());
+        let writer = writer.spawn(move || write(&lines, files, &lost_count))?;
+        let closed = directory.to_owned();
         // Nobody waits for it: until it is done, such files are read line by line.
         std::thread::Builder::new()
             .name("fen-audit-index".to_owned())
             .spawn(move || index_closed(&closed))?;
-        Ok(Self { queue: Some(queue), lost, writing: Mutex::new(Some(writing)), folder: folder.to_owned() })
+        Ok(Self { queue: Some(queue), lost, writer: Mutex::new(Some(writer)), directory: directory.to_owned() })
     }
 
     /// Adds a line for a call of this moment, in milliseconds since 1970. Never waits.
@@ -215,32 +215,32 @@ impl AuditLog {
     /// A file cannot be read.
     pub fn read(&self, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
         let (done, flushed) = sync_channel(1);
-        let mut open = OpenPlaces::default();
-        let key = query.key().map(|wanted| index::key(&wanted));
+        let mut open = OpenFileOffsets::default();
+        let key = query.key().map(|search_key| index::key(&search_key));
         if let Some(queue) = &self.queue
             && queue.send(Message::Flush(key, done)).is_ok()
         {
             // A writer that has ended has written what it could.
             open = flushed.recv().unwrap_or_default();
         }
-        read_beside(&self.folder, query, &open)
+        read_with_open_file(&self.directory, query, &open)
     }
 }
 
 impl Drop for AuditLog {
     fn drop(&mut self) {
         drop(self.queue.take());
-        if let Some(writing) = self.writing.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(writer) = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take() {
             // It ends with its queue.
-            let _ended = writing.join();
+            let _joined = writer.join();
         }
     }
 }
 
 /// The files of a folder, oldest first.
-fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         if name.starts_with(PREFIX) && name.ends_with(SUFFIX) {
@@ -255,35 +255,35 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 ///
 /// # Errors
 /// A file cannot be read.
-pub fn read(folder: &Path, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
-    read_beside(folder, query, &OpenPlaces::default())
+pub fn read(directory: &Path, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
+    read_with_open_file(directory, query, &OpenFileOffsets::default())
 }
 
-fn read_beside(folder: &Path, query: &AuditQuery, open: &OpenPlaces) -> io::Result<Vec<AuditEntry>> {
+fn read_with_open_file(directory: &Path, query: &AuditQuery, open: &OpenFileOffsets) -> io::Result<Vec<AuditEntry>> {
     let limit = if query.limit == 0 { usize::MAX } else { query.limit };
-    let (files, mut found) = (files(folder)?, Vec::new());
-    for (place, path) in files.iter().enumerate().rev() {
+    let (files, mut found) = (files(directory)?, Vec::new());
+    for (position, path) in files.iter().enumerate().rev() {
         // Names tell when files begin, and so when the one before has ended.
-        if files.get(place + 1).is_some_and(|next| begun(next) < query.from.replace(':', "")) {
+        if files.get(position + 1).is_some_and(|next| start_time(next) < query.from.replace(':', "")) {
             break;
         }
         let to = query.to.replace(':', "");
-        let begins = begun(path);
-        if !to.is_empty() && begins.get(..to.len()).unwrap_or(&begins) > to.as_str() {
+        let starts_at = start_time(path);
+        if !to.is_empty() && starts_at.get(..to.len()).unwrap_or(&starts_at) > to.as_str() {
             continue;
         }
-        let wanted = query.key();
-        let places = match &wanted {
-            Some(_) if open.path == *path => Some(open.places.clone()),
-            Some(wanted) => index::find(path, index::key(wanted))?,
+        let search_key = query.key();
+        let offsets = match &search_key {
+            Some(_) if open.path == *path => Some(open.offsets.clone()),
+            Some(search_key) => index::find(path, index::key(search_key))?,
             None => None,
         };
-        let mut of_file = match places {
-            Some(places) => lines_at(path, &places, query, limit - found.len())?,
-            None => scan(path, query, wanted.as_deref())?,
+        let mut file_entries = match offsets {
+            Some(offsets) => lines_at(path, &offsets, query, limit - found.len())?,
+            None => scan(path, query, search_key.as_deref())?,
         };
-        of_file.append(&mut found);
-        found = of_file;
+        file_entries.append(&mut found);
+        found = file_entries;
         if found.len() >= limit {
             break;
         }
@@ -292,17 +292,17 @@ fn read_beside(folder: &Path, query: &AuditQuery, open: &OpenPlaces) -> io::Resu
 }
 
 /// When the first line of a file was written, without colons.
-fn begun(path: &Path) -> String {
+fn start_time(path: &Path) -> String {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let at = name.strip_prefix(PREFIX).unwrap_or(name);
     at.rsplit_once('-').map_or(at, |(at, _)| at).to_owned()
 }
 
 /// All lines of a file that a query takes. Those without the wanted text are not even read as JSON.
-fn scan(path: &Path, query: &AuditQuery, wanted: Option<&str>) -> io::Result<Vec<AuditEntry>> {
+fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result<Vec<AuditEntry>> {
     // A customer's number does not stand in the ids of his accounts.
     let text =
-        wanted.filter(|_| query.about.is_empty()).map(|wanted| memmem::Finder::new(wanted).into_owned());
+        search_key.filter(|_| query.about.is_empty()).map(|search_key| memmem::Finder::new(search_key).into_owned());
     let mut found = Vec::new();
     for line in BufReader::new(File::open(path)?).split(b'\n') {
         let line = line?;
@@ -311,67 +311,67 @@ fn scan(path: &Path, query: &AuditQuery, wanted: Option<&str>) -> io::Result<Vec
         }
         // A line that was torn by a power cut is no line.
         let entry = serde_json::from_slice::<AuditEntry>(&line).ok();
-        found.extend(entry.filter(|entry| query.takes(entry)));
+        found.extend(entry.filter(|entry| query.matches(entry)));
     }
     Ok(found)
 }
 
 /// The latest lines among those at these places that a query takes, oldest first.
-fn lines_at(path: &Path, places: &[u32], query: &AuditQuery, most: usize) -> io::Result<Vec<AuditEntry>> {
+fn lines_at(path: &Path, offsets: &[u32], query: &AuditQuery, limit: usize) -> io::Result<Vec<AuditEntry>> {
     let (file, mut found) = (File::open(path)?, Vec::new());
-    for place in places.iter().rev() {
-        if found.len() >= most {
+    for offset in offsets.iter().rev() {
+        if found.len() >= limit {
             break;
         }
-        let entry = line_at(&file, u64::from(*place))?;
-        found.extend(entry.filter(|entry| query.takes(entry)));
+        let entry = line_at(&file, u64::from(*offset))?;
+        found.extend(entry.filter(|entry| query.matches(entry)));
     }
     found.reverse();
     Ok(found)
 }
 
-fn line_at(file: &File, mut at: u64) -> io::Result<Option<AuditEntry>> {
-    let (mut line, mut piece) = (Vec::new(), [0; 1_024]);
+fn line_at(file: &File, mut offset: u64) -> io::Result<Option<AuditEntry>> {
+    let (mut line, mut buffer) = (Vec::new(), [0; 1_024]);
     loop {
-        let length = file.read_at(&mut piece, at)?;
-        let end = piece[..length].iter().position(|byte| *byte == b'\n');
-        line.extend_from_slice(&piece[..end.unwrap_or(length)]);
+        let length = file.read_at(&mut buffer, offset)?;
+        let end = buffer[..length].iter().position(|byte| *byte == b'\n');
+        line.extend_from_slice(&buffer[..end.unwrap_or(length)]);
         if end.is_some() || length == 0 {
             return Ok(serde_json::from_slice(&line).ok());
         }
-        at += length as u64;
+        offset += length as u64;
     }
 }
 
 /// Makes what is missing of indexes: an earlier release has written files without them.
-fn index_closed(folder: &Path) -> io::Result<()> {
-    let mut files = files(folder)?;
+fn index_closed(directory: &Path) -> io::Result<()> {
+    let mut files = files(directory)?;
     // The last one is open.
     files.pop();
     for lines in files.iter().filter(|lines| !index::path_of(lines).exists()) {
-        index::write(lines, index::of_lines(lines)?)?;
+        index::write(lines, index::build_entries(lines)?)?;
     }
     Ok(())
 }
 
 /// The files as they are written.
-struct Files {
-    folder: PathBuf,
+struct LogFiles {
+    directory: PathBuf,
     limits: AuditFileLimits,
     open: Option<(BufWriter<File>, u64)>,
     /// Which it is, and where its lines are, for its index.
     path: PathBuf,
-    places: Vec<LinePlace>,
+    offsets: Vec<IndexEntry>,
 }
 
-impl Files {
+impl LogFiles {
     /// The last file is gone on with.
-    fn go_on(&mut self) -> io::Result<()> {
-        if let Some(last) = files(&self.folder)?.pop() {
+    fn resume(&mut self) -> io::Result<()> {
+        if let Some(last) = files(&self.directory)?.pop() {
             let file = OpenOptions::new().append(true).open(&last)?;
             let mut length = file.metadata()?.len();
             let mut file = BufWriter::new(file);
-            (self.places, self.path) = (index::of_lines(&last)?, last);
+            (self.offsets, self.path) = (index::build_entries(&last)?, last);
             if length > 0 {
                 length += 1;
                 // Behind a line that a power cut may have torn; an empty one is passed over.
@@ -384,35 +384,35 @@ impl Files {
 
     fn add(&mut self, entry: &AuditEntry) -> io::Result<()> {
         if self.open.as_ref().is_none_or(|(_, length)| *length >= self.limits.file_bytes) {
-            self.begin(&entry.at)?;
+            self.rotate(&entry.at)?;
         }
         let Some((file, length)) = &mut self.open else { return Ok(()) };
         let mut line = serde_json::to_vec(entry)?;
         line.push(b'\n');
         if let Ok(offset) = u32::try_from(*length) {
-            self.places.extend(index::keys(entry).map(|key| (key, offset)));
+            self.offsets.extend(index::keys(entry).map(|key| (key, offset)));
         }
         *length += line.len() as u64;
         file.write_all(&line)
     }
 
-    fn begin(&mut self, at: &str) -> io::Result<()> {
+    fn rotate(&mut self, at: &str) -> io::Result<()> {
         self.flush()?;
-        let places = std::mem::take(&mut self.places);
-        if self.open.take().is_some() && index::write(&self.path, places).is_err() {
+        let offsets = std::mem::take(&mut self.offsets);
+        if self.open.take().is_some() && index::write(&self.path, offsets).is_err() {
             // Its lines are read one by one until a later start makes it.
             self.path = PathBuf::new();
         }
-        let known = files(&self.folder)?;
+        let existing = files(&self.directory)?;
         let name =
-            |more: usize| self.folder.join(format!("{PREFIX}{}-{more:03}{SUFFIX}", at.replace(':', "")));
+            |sequence: usize| self.directory.join(format!("{PREFIX}{}-{sequence:03}{SUFFIX}", at.replace(':', "")));
         // Several may begin in one millisecond.
         let path = (0..usize::MAX).map(name).find(|path| !path.exists()).unwrap_or_default();
         let file = OpenOptions::new().append(true).create_new(true).mode(0o600).open(&path)?;
         self.path = path;
         self.open = Some((BufWriter::new(file), 0));
-        let over = (known.len() + 1).saturating_sub(self.limits.files.max(1));
-        for file in known.iter().take(over) {
+        let excess = (existing.len() + 1).saturating_sub(self.limits.files.max(1));
+        for file in existing.iter().take(excess) {
             // One of an earlier release may have none.
             let _missing = std::fs::remove_file(index::path_of(file));
             std::fs::remove_file(file)?;
@@ -425,12 +425,12 @@ impl Files {
     }
 }
 
-fn write(lines: &Receiver<Message>, mut files: Files, lost: &AtomicU64) {
+fn write(lines: &Receiver<Message>, mut files: LogFiles, lost: &AtomicU64) {
     let mut next = lines.recv().ok();
     while let Some(message) = next {
         match message {
             Message::Line(at_ms, mut entry) => {
-                entry.at = moment(at_ms);
+                entry.at = format_timestamp(at_ms);
                 entry.lost = lost.swap(0, Ordering::Relaxed);
                 if files.add(&entry).is_err() {
                     // The disk takes nothing now: what is missing is told by the first line that it takes again.
@@ -440,9 +440,9 @@ fn write(lines: &Receiver<Message>, mut files: Files, lost: &AtomicU64) {
             }
             Message::Flush(key, done) => {
                 let _unwritten = files.flush();
-                let of_key = files.places.iter().filter(|(known, _)| Some(*known) == key);
-                let places = of_key.map(|(_, offset)| *offset).collect();
-                let _gone = done.send(OpenPlaces { path: files.path.clone(), places });
+                let matching = files.offsets.iter().filter(|(line_key, _)| Some(*line_key) == key);
+                let offsets = matching.map(|(_, offset)| *offset).collect();
+                let _disconnected = done.send(OpenFileOffsets { path: files.path.clone(), offsets });
             }
         }
         next = lines.try_recv().ok().or_else(|| {

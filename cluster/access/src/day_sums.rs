@@ -100,7 +100,7 @@ impl DaySums {
         if self.day != day {
             (self.day, self.of) = (day, BTreeMap::new());
         }
-        let own = self.of(person, day, ledger, SumKind::Reserved).min(amount);
+        let own_reserved = self.of(person, day, ledger, SumKind::Reserved).min(amount);
         let sums = self.of.entry(person.clone()).or_default();
         let mut change = |kind, amount, add: fn(u128, u128) -> u128| {
             DaySum::change(sums, &DaySum::new(ledger, kind, amount), add);
@@ -112,14 +112,14 @@ impl DaySums {
                 change(SumKind::Reserved, amount, u128::saturating_add);
             }
             SumKind::Posted => {
-                change(SumKind::Reserved, own, u128::saturating_sub);
-                change(SumKind::Paid, amount - own, u128::saturating_add);
+                change(SumKind::Reserved, own_reserved, u128::saturating_sub);
+                change(SumKind::Paid, amount - own_reserved, u128::saturating_add);
             }
         }
     }
 
     /// All sums of a person on a day.
-    pub fn all_of(&self, person: &Principal, day: i32) -> &[DaySum] {
+    pub fn totals_of(&self, person: &Principal, day: i32) -> &[DaySum] {
         self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice)
     }
 }
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_day_begins_at_nothing_and_loans_are_a_sum_of_their_own() {
+    fn totals_reset_daily_and_lending_is_separate() {
         let (li, mut sums) = ("li".parse().unwrap(), DaySums::default());
         sums.add(&li, 1, (156, SumKind::Paid), 30);
         sums.add(&li, 1, (156, SumKind::Paid), 20);
@@ -138,15 +138,15 @@ mod tests {
         assert_eq!(sums.of(&li, 1, 156, SumKind::Paid), 50);
         assert_eq!(sums.of(&li, 1, 156, SumKind::Lent), 7);
         assert_eq!(sums.of(&li, 2, 156, SumKind::Paid), 0);
-        assert_eq!(sums.all_of(&li, 1).len(), 2);
-        let kept = serde_json::to_string(&sums).unwrap();
-        assert_eq!(serde_json::from_str::<DaySums>(&kept).unwrap(), sums);
+        assert_eq!(sums.totals_of(&li, 1).len(), 2);
+        let serialized = serde_json::to_string(&sums).unwrap();
+        assert_eq!(serde_json::from_str::<DaySums>(&serialized).unwrap(), sums);
         sums.add(&li, 2, (156, SumKind::Paid), 5);
         assert_eq!((sums.of(&li, 1, 156, SumKind::Paid), sums.of(&li, 2, 156, SumKind::Paid)), (0, 5));
     }
 
     #[test]
-    fn what_somebody_reserves_and_posts_is_one_payment() {
+    fn reserving_and_posting_counts_once() {
         let (li, mut sums) = ("li".parse().unwrap(), DaySums::default());
         let paid = |sums: &DaySums| sums.of(&li, 1, 156, SumKind::Paid);
         sums.add(&li, 1, (156, SumKind::Reserved), 30);

@@ -12,21 +12,21 @@ mod digits {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
     #[allow(clippy::ref_option, reason = "serde hands it over so")]
-    pub(super) fn serialize<S: Serializer>(amount: &Option<u128>, to: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(amount: &Option<u128>, serializer: S) -> Result<S::Ok, S::Error> {
         match amount {
-            Some(amount) => to.serialize_str(&amount.to_string()),
-            None => to.serialize_none(),
+            Some(amount) => serializer.serialize_str(&amount.to_string()),
+            None => serializer.serialize_none(),
         }
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u128>, D::Error> {
-        let text = Option::<String>::deserialize(from)?;
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u128>, D::Error> {
+        let text = Option::<String>::deserialize(deserializer)?;
         text.map(|text| text.parse().map_err(D::Error::custom)).transpose()
     }
 }
 
 /// An amount of a ledger as people read it; of an unknown one in minor units.
-pub(crate) fn sum(ledger: u32, amount: u128) -> String {
+pub(crate) fn format_amount(ledger: u32, amount: u128) -> String {
     if ledger == 0 {
         return format!("{amount} in minor units");
     }
@@ -53,36 +53,36 @@ pub struct Scope {
 
 impl Scope {
     /// Whether it reaches everywhere.
-    pub fn is_everything(&self) -> bool {
+    pub fn is_unrestricted(&self) -> bool {
         *self == Self::default()
     }
 
     /// A role with how far it reaches, for people: `teller, in CNY, alone up to 500.00 CNY`.
-    pub fn in_words(&self, role: Role) -> String {
-        let mut told = role.name().replace('_', " ");
+    pub fn describe(&self, role: Role) -> String {
+        let mut description = role.name().replace('_', " ");
         if !self.ledgers.is_empty() {
             let currencies: Vec<String> = self.ledgers.iter().map(|ledger| currency(*ledger)).collect();
-            told = told + ", in " + &currencies.join(" and ");
+            description = description + ", in " + &currencies.join(" and ");
         }
         if !self.products.is_empty() {
             let products: Vec<&str> = self.products.iter().map(String::as_str).collect();
-            told = told + ", for product " + &products.join(" and ");
+            description = description + ", for product " + &products.join(" and ");
         }
         let ledger = self.ledgers.first().copied().filter(|_| self.ledgers.len() == 1).unwrap_or(0);
         if let Some(up_to) = self.up_to {
-            told = told + ", alone up to " + &sum(ledger, up_to);
+            description = description + ", alone up to " + &format_amount(ledger, up_to);
         }
         if let Some(per_day) = self.per_day {
-            told = told + ", alone up to " + &sum(ledger, per_day) + " a day";
+            description = description + ", alone up to " + &format_amount(ledger, per_day) + " a day";
         }
-        told
+        description
     }
 }
 
 /// A change of what somebody may do, without who asks for it and when.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum AccessOrder {
+pub enum AccessCommand {
     /// A role is given.
     Grant {
         /// To whom.
@@ -106,12 +106,12 @@ pub enum AccessOrder {
     },
 }
 
-impl fmt::Display for AccessOrder {
+impl fmt::Display for AccessCommand {
     /// For people.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Grant { principal, role, scope, person } => {
-                write!(f, "{principal} becomes {}", scope.in_words(*role))?;
+                write!(f, "{principal} becomes {}", scope.describe(*role))?;
                 person.as_ref().map_or(Ok(()), |person| write!(f, "; it is another name of {person}"))
             }
             Self::Revoke { principal, role: Some(role) } => {
@@ -149,7 +149,7 @@ pub struct Grant {
 
 impl Grant {
     /// Whether it held at a moment.
-    pub fn held_at(&self, at: u64) -> bool {
+    pub fn was_active_at(&self, at: u64) -> bool {
         self.granted_at <= at && self.revoked_at.is_none_or(|until| at < until)
     }
 }

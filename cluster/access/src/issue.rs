@@ -9,11 +9,11 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 /// # Errors
 /// No key can be drawn.
 pub fn request(principal: &Principal) -> Result<(String, String), String> {
-    let words = |error: rcgen::Error| error.to_string();
-    let key = KeyPair::generate().map_err(words)?;
+    let to_message = |error: rcgen::Error| error.to_string();
+    let key = KeyPair::generate().map_err(to_message)?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, principal.to_string());
-    let request = params.serialize_request(&key).and_then(|request| request.pem()).map_err(words)?;
+    let request = params.serialize_request(&key).and_then(|request| request.pem()).map_err(to_message)?;
     Ok((key.serialize_pem(), request))
 }
 
@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_comes_with_its_key() {
+    fn signing_request_is_generated_with_a_key() {
         let (key, request) = request(&"clerk-1".parse().unwrap()).unwrap();
         assert!(key.contains("PRIVATE KEY") && request.contains("CERTIFICATE REQUEST"));
     }

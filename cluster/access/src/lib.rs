@@ -26,8 +26,8 @@ pub mod token;
 mod verifier;
 
 pub use access::{Access, AccessChange, Grant, Mode, Scope};
-pub use check::{Powers, Refusal};
-pub use operation::{Operation, Second};
+pub use check::{EffectivePermissions, Rejection};
+pub use operation::{Operation, ApprovalPolicy};
 pub use principal::Principal;
 pub use proposal::Proposal;
 pub use role::{Permission, Role};

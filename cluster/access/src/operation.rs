@@ -8,7 +8,7 @@ use crate::role::Permission;
 
 /// When a second person has to release what one has asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Second {
+pub enum ApprovalPolicy {
     /// Never.
     Never,
     /// Where it exceeds the largest amount of the grant.
@@ -40,8 +40,8 @@ macro_rules! operations {
             }
 
             /// Whether a second person has to agree.
-            pub const fn second(self) -> Second {
-                match self { $(Self::$operation => Second::$second,)* }
+            pub const fn second(self) -> ApprovalPolicy {
+                match self { $(Self::$operation => ApprovalPolicy::$second,)* }
             }
         }
     };
@@ -69,11 +69,11 @@ operations! {
     Prove "prove" ReadCustomers Never,
     // Sums.
     /// Trial balance, general ledger, turnover, portfolio.
-    ReadSums "read_sums" ReadSums Never,
+    ReadSums "read_sums" ReadAggregates Never,
     /// What a digest says of each shard.
-    ReadHeads "read_heads" ReadSums Never,
+    ReadHeads "read_heads" ReadAggregates Never,
     /// Products, the business date, how far day-end is.
-    ReadProducts "read_products" Look Never,
+    ReadProducts "read_products" View Never,
 
     // Accounts and transfers.
     /// New accounts, with opening balances where they have some.
@@ -175,7 +175,7 @@ operations! {
     /// Begins a day of standing instructions, and enters the file of what falls on it: who gave them was asked then.
     EnterStanding "enter_standing_file" ReleaseFiles Never,
     /// Has the nodes keep what payers wrote in a file: asked for by the program that submits it or sends its items.
-    KeepTexts "keep_texts" KeepTexts Never,
+    KeepTexts "keep_texts" StoreTexts Never,
     /// Erases what payers wrote in a file.
     EraseTexts "erase_texts" SubmitFiles Never,
     /// Takes or cancels a standing instruction.
@@ -201,7 +201,7 @@ operations! {
     /// Has the books added up again.
     Verify "verify" Verify Never,
     /// Copies all books.
-    BackUp "backup" CopyBooks Never,
+    BackUp "backup" BackUp Never,
 
     // Access itself.
     /// Who may do what.
@@ -213,9 +213,9 @@ operations! {
     /// Has all nodes refuse certificates that the authority has revoked. Its signature is the second word.
     RevokeCertificates "revoke_certificates" GrantAccess Never,
     /// What waits for a second person.
-    ReadProposals "read_proposals" Look Never,
+    ReadProposals "read_proposals" View Never,
     /// Releases or withdraws a proposal; what it holds is judged as itself.
-    DecideProposal "decide_proposal" Look Never,
+    DecideProposal "decide_proposal" View Never,
     /// Who did what.
     ReadAudit "read_audit" ReadAccess Never,
     /// A link to the console, a login by it, and its end.
@@ -229,11 +229,11 @@ impl Operation {
             Permission::Anyone
             | Permission::ReadCustomers
             | Permission::FollowFeed
-            | Permission::ReadSums
+            | Permission::ReadAggregates
             | Permission::ReadFiles
             | Permission::ReadAccess
             | Permission::Verify => matches!(self, Self::Found),
-            Permission::Look => matches!(self, Self::DecideProposal),
+            Permission::View => matches!(self, Self::DecideProposal),
             Permission::OpenAccounts
             | Permission::Pay
             | Permission::TakeRepayments
@@ -242,9 +242,9 @@ impl Operation {
             | Permission::SubmitFiles
             | Permission::ReleaseFiles
             | Permission::ReportFiles
-            | Permission::KeepTexts
+            | Permission::StoreTexts
             | Permission::RunNodes
-            | Permission::CopyBooks
+            | Permission::BackUp
             | Permission::GrantAccess => true,
         }
     }
@@ -262,22 +262,22 @@ impl Operation {
             | Permission::SubmitFiles
             | Permission::ReleaseFiles
             | Permission::ReportFiles
-            | Permission::KeepTexts => true,
+            | Permission::StoreTexts => true,
             // What proposals are about stands in the line.
-            Permission::Look => matches!(self, Self::DecideProposal | Self::ReadProposals),
+            Permission::View => matches!(self, Self::DecideProposal | Self::ReadProposals),
             Permission::Anyone
-            | Permission::ReadSums
+            | Permission::ReadAggregates
             | Permission::OwnProducts
             | Permission::RunNodes
             | Permission::Verify
-            | Permission::CopyBooks
+            | Permission::BackUp
             | Permission::ReadAccess
             | Permission::GrantAccess => false,
         }
     }
 
     /// The one of a name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|operation| operation.name() == name)
     }
 }

@@ -54,12 +54,12 @@ impl Principal {
     /// # Errors
     /// In words, where the name is none.
     pub fn new(kind: PrincipalKind, name: &str) -> Result<Self, String> {
-        let is_of = |letter: char| letter.is_ascii_alphanumeric() || "-_.@".contains(letter);
-        let is_name = (1..=NAME_MAX).contains(&name.len())
+        let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
+        let is_valid_name = (1..=NAME_MAX).contains(&name.len())
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-            && name.chars().all(is_of);
-        let is_node = kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
-        if !is_name || !is_node {
+            && name.chars().all(is_allowed);
+        let is_valid_for_kind = kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
+        if !is_valid_name || !is_valid_for_kind {
             return Err(format!(
                 "invalid name '{name}': use 1 to {NAME_MAX} letters, digits and . - _ @, such as clerk-1, or service/payroll"
             ));
@@ -78,7 +78,7 @@ impl Principal {
     }
 
     /// Whether somebody who types this name means this principal.
-    pub fn is_called(&self, typed: &str) -> bool {
+    pub fn matches_name(&self, typed: &str) -> bool {
         typed.parse().is_ok_and(|named: Self| named == *self)
     }
 
@@ -91,11 +91,11 @@ impl Principal {
     ///
     /// # Errors
     /// In words, where it cannot be read, or names several.
-    pub fn of_certificate(der: &[u8]) -> Result<Option<Self>, String> {
-        let unreadable = |error: &dyn fmt::Display| format!("the certificate cannot be read: {error}");
+    pub fn from_certificate(der: &[u8]) -> Result<Option<Self>, String> {
+        let parse_error = |error: &dyn fmt::Display| format!("the certificate cannot be read: {error}");
         let (_, certificate) =
-            x509_parser::parse_x509_certificate(der).map_err(|error| unreadable(&error))?;
-        let names = certificate.subject_alternative_name().map_err(|error| unreadable(&error))?;
+            x509_parser::parse_x509_certificate(der).map_err(|error| parse_error(&error))?;
+        let names = certificate.subject_alternative_name().map_err(|error| parse_error(&error))?;
         let names = names.map_or(&[][..], |names| &names.value.general_names);
         let (mut named, mut node) = (None, None);
         for name in names {
@@ -128,9 +128,9 @@ impl FromStr for Principal {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let Some((kind, name)) = text.split_once('/') else { return Self::new(PrincipalKind::Person, text) };
-        let known = PrincipalKind::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(kind));
-        let known = known.ok_or_else(|| format!("'{text}': before the / stands person, service or node"))?;
-        Self::new(known, name)
+        let parsed_kind = PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
+        let parsed_kind = parsed_kind.ok_or_else(|| format!("'{text}': before the / stands person, service or node"))?;
+        Self::new(parsed_kind, name)
     }
 }
 
@@ -162,33 +162,33 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_read_as_people_type_it_and_as_programs_write_it() {
+    fn short_and_qualified_names_parse() {
         let read = |text: &str| text.parse::<Principal>().map(|principal| principal.to_string());
         assert_eq!(read("clerk-1").unwrap(), "person/clerk-1");
         assert_eq!(read(" Person/Clerk-1 ").unwrap(), "person/clerk-1");
         assert_eq!(read("service/payroll").unwrap(), "service/payroll");
         assert_eq!(read("node/3").unwrap(), "node/3");
-        for wrong in
+        for invalid in
             ["", "/", "person/", "node/x", "node/0", "robot/1", "a b", "a/b/c", "-x", "fen://person/x"]
         {
-            assert!(read(wrong).is_err(), "{wrong}");
+            assert!(read(invalid).is_err(), "{invalid}");
         }
         let clerk: Principal = "clerk-1".parse().unwrap();
         assert!(
-            clerk.is_called("CLERK-1") && clerk.is_called("person/clerk-1") && !clerk.is_called("clerk-2")
+            clerk.matches_name("CLERK-1") && clerk.matches_name("person/clerk-1") && !clerk.matches_name("clerk-2")
         );
         assert_eq!(clerk.short(), "clerk-1");
     }
 
     #[test]
-    fn a_certificate_names_one_principal_a_node_or_nobody() {
-        let of = |hosts: &[&str], uris: &[&str]| Principal::of_certificate(&certificate(hosts, uris));
-        assert_eq!(of(&[], &["fen://person/clerk-1"]).unwrap().unwrap().to_string(), "person/clerk-1");
-        assert_eq!(of(&["node-3.fen", "nodes.fen"], &[]).unwrap().unwrap().to_string(), "node/3");
-        assert_eq!(of(&["client.fen"], &["https://bank.example"]).unwrap(), None);
-        assert!(of(&[], &["fen://person/a", "fen://person/b"]).unwrap_err().contains("several"));
-        assert!(of(&[], &["fen://nobody"]).unwrap().is_some(), "a name alone is a person's");
-        assert!(of(&[], &["fen://robot/1"]).is_err());
-        assert!(Principal::of_certificate(b"no certificate").is_err());
+    fn certificate_names_at_most_one_principal() {
+        let principal_of = |hosts: &[&str], uris: &[&str]| Principal::from_certificate(&certificate(hosts, uris));
+        assert_eq!(principal_of(&[], &["fen://person/clerk-1"]).unwrap().unwrap().to_string(), "person/clerk-1");
+        assert_eq!(principal_of(&["node-3.fen", "nodes.fen"], &[]).unwrap().unwrap().to_string(), "node/3");
+        assert_eq!(principal_of(&["client.fen"], &["https://bank.example"]).unwrap(), None);
+        assert!(principal_of(&[], &["fen://person/a", "fen://person/b"]).unwrap_err().contains("several"));
+        assert!(principal_of(&[], &["fen://nobody"]).unwrap().is_some(), "a name alone is a person's");
+        assert!(principal_of(&[], &["fen://robot/1"]).is_err());
+        assert!(Principal::from_certificate(b"no certificate").is_err());
     }
 }

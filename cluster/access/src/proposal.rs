@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// Proposals that wait at once.
-pub const WAITING_MAX: usize = 1_000;
+pub const PENDING_MAX: usize = 1_000;
 /// Those that have ended and are kept.
-pub const ENDED_MAX: usize = 1_000;
+pub const FINISHED_MAX: usize = 1_000;
 /// The longest content.
 pub const CONTENT_MAX: usize = 64 << 10;
 /// The longest reason.
@@ -21,17 +21,17 @@ pub const REASON_MAX: usize = 500;
 pub const EXPIRES_AFTER_MS: u64 = 3 * 24 * 3_600 * 1_000;
 
 /// How somebody is told that what they asked for waits for a second person.
-pub fn waits_as(why: &str, id: u64) -> String {
-    format!("{why}{WAITS}{id}: fen approve {id}")
+pub fn pending_message(reason: &str, id: u64) -> String {
+    format!("{reason}{PENDING_MARKER}{id}: fen approve {id}")
 }
 
 /// Which proposal such words speak of, if they do.
-pub fn waiting_in(words: &str) -> Option<u64> {
-    let (_, rest) = words.split_once(WAITS)?;
+pub fn proposal_id_in(message: &str) -> Option<u64> {
+    let (_, rest) = message.split_once(PENDING_MARKER)?;
     rest.split(':').next()?.parse().ok()
 }
 
-const WAITS: &str = "; it waits as proposal ";
+const PENDING_MARKER: &str = "; it waits as proposal ";
 
 /// What becomes of one.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -134,15 +134,15 @@ impl Proposal {
 
     /// Leaves out what the books said of it: for who may not see whom it is about.
     pub fn hide_reason(&mut self) {
-        if let ProposalState::Refused { why, .. } = &mut self.state {
-            why.clear();
+        if let ProposalState::Refused { why: reason, .. } = &mut self.state {
+            reason.clear();
         }
     }
 
     /// Why the books refused it, if they did.
-    pub fn refusal(&self) -> Option<&str> {
+    pub fn rejection(&self) -> Option<&str> {
         match &self.state {
-            ProposalState::Refused { why, .. } => Some(why),
+            ProposalState::Refused { why: reason, .. } => Some(reason),
             ProposalState::Waiting
             | ProposalState::Released { .. }
             | ProposalState::Done { .. }
@@ -151,7 +151,7 @@ impl Proposal {
     }
 
     /// How it stands at a moment, in one word.
-    pub fn standing(&self, now: u64) -> &'static str {
+    pub fn status_at(&self, now: u64) -> &'static str {
         match self.state {
             ProposalState::Waiting if now >= self.expires_at => "expired",
             ProposalState::Waiting => "waiting",
@@ -183,9 +183,9 @@ impl Proposals {
     }
 
     /// The one that waits with the same content, of the same principal.
-    pub fn same(&self, other: &Proposal) -> Option<&Proposal> {
+    pub fn find_pending_duplicate(&self, other: &Proposal) -> Option<&Proposal> {
         self.list.iter().rev().find(|proposal| {
-            proposal.standing(other.made_at) == "waiting"
+            proposal.status_at(other.made_at) == "waiting"
                 && proposal.by == other.by
                 && proposal.operation == other.operation
                 && proposal.content == other.content
@@ -193,7 +193,7 @@ impl Proposals {
     }
 
     /// The second person who has released the same, of the same principal, not long ago.
-    pub fn released(&self, other: &Proposal) -> Option<&Principal> {
+    pub fn approver_of_duplicate(&self, other: &Proposal) -> Option<&Principal> {
         let is_same = |proposal: &&Proposal| {
             proposal.by == other.by
                 && proposal.operation == other.operation
@@ -215,7 +215,7 @@ impl Proposals {
 
     /// Takes one in. What waits already is not taken twice.
     pub(crate) fn add(&mut self, proposal: Proposal) -> Result<(), String> {
-        if self.same(&proposal).is_some() {
+        if self.find_pending_duplicate(&proposal).is_some() {
             return Ok(());
         }
         if proposal.content.len() > CONTENT_MAX {
@@ -228,15 +228,15 @@ impl Proposals {
             return Err(format!("a reason has {REASON_MAX} bytes at most"));
         }
         let now = proposal.made_at;
-        let waiting = self.list.iter().filter(|other| other.standing(now) == "waiting").count();
-        if waiting >= WAITING_MAX {
-            return Err(format!("{WAITING_MAX} proposals wait already: `fen proposals` lists them"));
+        let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
+        if pending_count >= PENDING_MAX {
+            return Err(format!("{PENDING_MAX} proposals wait already: `fen proposals` lists them"));
         }
-        let ended = self.list.len() - waiting;
-        if ended >= ENDED_MAX
-            && let Some(place) = self.list.iter().position(|other| other.standing(now) != "waiting")
+        let finished = self.list.len() - pending_count;
+        if finished >= FINISHED_MAX
+            && let Some(index) = self.list.iter().position(|other| other.status_at(now) != "waiting")
         {
-            self.list.remove(place);
+            self.list.remove(index);
         }
         self.last += 1;
         self.list.push(Proposal { id: self.last, state: ProposalState::Waiting, ..proposal });
@@ -244,22 +244,22 @@ impl Proposals {
     }
 
     /// One that can be decided about.
-    pub(crate) fn waiting(&self, id: u64, now: u64) -> Result<&Proposal, String> {
+    pub(crate) fn decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
         let proposal = self.get(id).ok_or_else(|| format!("there is no proposal {id}"))?;
-        match proposal.standing(now) {
+        match proposal.status_at(now) {
             // One that was released and not done, as a node was lost, is released once more.
             "waiting" | "released" => Ok(proposal),
-            ended => Err(format!("proposal {id} is {ended}: ask for it again")),
+            finished => Err(format!("proposal {id} is {finished}: ask for it again")),
         }
     }
 
     /// Its maker says why, once: who looks at it is to see the same words until it is decided.
-    pub(crate) fn give_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
+    pub(crate) fn set_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
         if reason.len() > REASON_MAX {
             return Err(format!("a reason has {REASON_MAX} bytes at most"));
         }
-        let is_theirs = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
-        let proposal = self.list.iter_mut().find(is_theirs);
+        let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
+        let proposal = self.list.iter_mut().find(is_own);
         let proposal = proposal.ok_or_else(|| format!("{by} has not made a proposal {id}"))?;
         if proposal.state != ProposalState::Waiting
             || (!proposal.reason.is_empty() && proposal.reason != reason)
@@ -270,7 +270,7 @@ impl Proposals {
         Ok(())
     }
 
-    pub(crate) fn release(&mut self, id: u64, hash: &str, by: Principal, at: u64) -> Result<(), String> {
+    pub(crate) fn approve(&mut self, id: u64, hash: &str, by: Principal, at: u64) -> Result<(), String> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
         let proposal = proposal.ok_or_else(|| format!("there is no proposal {id}"))?;
         if proposal.hash() != hash {
@@ -298,14 +298,14 @@ impl Proposals {
     }
 
     /// One that was released is done, or was refused by the books, with the reason.
-    pub(crate) fn finish(&mut self, id: u64, refused: Option<String>) {
+    pub(crate) fn finish(&mut self, id: u64, rejected: Option<String>) {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
         if let Some(proposal) = proposal
             && let ProposalState::Released { by, at } = &proposal.state
         {
             let (by, at) = (by.clone(), *at);
-            proposal.state = match refused {
-                Some(why) => ProposalState::Refused { by, at, why },
+            proposal.state = match rejected {
+                Some(reason) => ProposalState::Refused { by, at, why: reason },
                 None => ProposalState::Done { by, at },
             };
         }
@@ -317,9 +317,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_told_that_it_waits_finds_the_proposal() {
-        let words = waits_as("write_off: it always needs two: a second person has to release it", 7);
-        assert_eq!(waiting_in(&words), Some(7), "{words}");
-        assert_eq!(waiting_in("write_off: person/li lacks the role loan_officer"), None);
+    fn proposal_id_is_parsed_from_pending_message() {
+        let message = pending_message("write_off: it always needs two: a second person has to release it", 7);
+        assert_eq!(proposal_id_in(&message), Some(7), "{message}");
+        assert_eq!(proposal_id_in("write_off: person/li lacks the role loan_officer"), None);
     }
 }

@@ -1,6 +1,6 @@
 //! What clients ask a cluster about access, and what they hear: JSON, the same for `fen access`, gRPC and the console.
 
-use crate::access::{AccessOrder, Grant};
+use crate::access::{AccessCommand, Grant};
 use crate::audit::{AuditEntry, AuditQuery};
 use crate::principal::Principal;
 use crate::proposal::Proposal;
@@ -19,7 +19,7 @@ pub struct ProposalEffect {
 
 /// A proposal as one person may see it, with what it would change if it were released at once.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ShownProposal {
+pub struct ProposalView {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: Proposal,
@@ -42,7 +42,7 @@ pub struct ShownProposal {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Request {
     /// Gives or takes a role.
-    Order(AccessOrder),
+    Order(AccessCommand),
     /// Puts grants in force.
     Close,
     /// The certificates on these lists (X.509 CRL, PEM) are revoked: every node refuses them, and closes their connections.
@@ -108,7 +108,7 @@ pub enum AccessReply {
         grants: Vec<Grant>,
     },
     /// Proposals, oldest first.
-    Proposals(Vec<ShownProposal>),
+    Proposals(Vec<ProposalView>),
     /// Lists of revoked certificates (X.509 CRL, PEM); empty where there are none.
     Revoked {
         /// As their authorities have signed them.

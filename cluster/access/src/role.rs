@@ -14,11 +14,11 @@ pub enum Permission {
     /// Every caller who is let in, with a role or without: how the cluster stands. So an operator's first look never fails.
     Anyone,
     /// Holders of any role: products, what waits for a second person.
-    Look,
+    View,
     /// Customers, their accounts, transfers and loans.
     ReadCustomers,
     /// What the bank adds up to.
-    ReadSums,
+    ReadAggregates,
     /// Payment files.
     ReadFiles,
     /// New accounts.
@@ -38,13 +38,13 @@ pub enum Permission {
     /// Says how far files are.
     ReportFiles,
     /// Sends payers' names and texts to the nodes.
-    KeepTexts,
+    StoreTexts,
     /// Nodes, shards, days.
     RunNodes,
     /// Has the books added up again.
     Verify,
     /// Copies of all books.
-    CopyBooks,
+    BackUp,
     /// Grants, and who did what.
     ReadAccess,
     /// Changes grants.
@@ -63,10 +63,10 @@ impl Permissions {
 
     /// These.
     pub const fn of(permissions: &[Permission]) -> Self {
-        let (mut bits, mut at) = (0, 0);
-        while at < permissions.len() {
-            bits |= 1 << permissions[at] as u8;
-            at += 1;
+        let (mut bits, mut index) = (0, 0);
+        while index < permissions.len() {
+            bits |= 1 << permissions[index] as u8;
+            index += 1;
         }
         Self(bits)
     }
@@ -144,9 +144,9 @@ impl Role {
     pub const fn permissions(self) -> Permissions {
         use Permission as May;
         match self {
-            Self::Reader => Permissions::of(&[May::Look, May::ReadCustomers, May::FollowFeed, May::ReadSums]),
+            Self::Reader => Permissions::of(&[May::View, May::ReadCustomers, May::FollowFeed, May::ReadAggregates]),
             Self::Teller => Permissions::of(&[
-                May::Look,
+                May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
                 May::OpenAccounts,
@@ -154,58 +154,58 @@ impl Role {
                 May::TakeRepayments,
                 May::ReadFiles,
                 May::ReportFiles,
-                May::KeepTexts,
+                May::StoreTexts,
             ]),
             Self::LoanOfficer => Permissions::of(&[
-                May::Look,
+                May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
-                May::ReadSums,
+                May::ReadAggregates,
                 May::OpenAccounts,
                 May::TakeRepayments,
                 May::Lend,
             ]),
             Self::Submitter => Permissions::of(&[
-                May::Look,
+                May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
                 May::ReadFiles,
                 May::SubmitFiles,
-                May::KeepTexts,
+                May::StoreTexts,
             ]),
             Self::Releaser => Permissions::of(&[
-                May::Look,
+                May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
                 May::ReadFiles,
                 May::ReleaseFiles,
                 May::ReportFiles,
-                May::KeepTexts,
+                May::StoreTexts,
                 May::OpenAccounts,
                 May::Pay,
                 May::TakeRepayments,
             ]),
-            Self::ProductOwner => Permissions::of(&[May::Look, May::ReadSums, May::OwnProducts]),
-            Self::Operator => Permissions::of(&[May::Look, May::RunNodes, May::Verify]),
+            Self::ProductOwner => Permissions::of(&[May::View, May::ReadAggregates, May::OwnProducts]),
+            Self::Operator => Permissions::of(&[May::View, May::RunNodes, May::Verify]),
             Self::Auditor => Permissions::of(&[
-                May::Look,
+                May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
-                May::ReadSums,
+                May::ReadAggregates,
                 May::ReadFiles,
                 May::Verify,
-                May::CopyBooks,
+                May::BackUp,
                 May::ReadAccess,
             ]),
-            Self::SecurityOfficer => Permissions::of(&[May::Look, May::ReadAccess, May::GrantAccess]),
-            Self::Relay => Permissions::of(&[May::Look, May::FollowFeed]),
+            Self::SecurityOfficer => Permissions::of(&[May::View, May::ReadAccess, May::GrantAccess]),
+            Self::Relay => Permissions::of(&[May::View, May::FollowFeed]),
         }
     }
 
     /// Which roles have a permission, in words.
-    pub fn with(permission: Permission) -> String {
-        let having = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
-        having.map(Self::name).collect::<Vec<_>>().join(" or ")
+    pub fn names_with(permission: Permission) -> String {
+        let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
+        matching.map(Self::name).collect::<Vec<_>>().join(" or ")
     }
 }
 
@@ -220,8 +220,8 @@ impl FromStr for Role {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
-        let known = || Self::ALL.map(Self::name).join(", ");
+        let all_names = || Self::ALL.map(Self::name).join(", ");
         let role = Self::ALL.into_iter().find(|role| role.name() == name);
-        role.ok_or_else(|| format!("'{text}' is not a role; there are {}", known()))
+        role.ok_or_else(|| format!("'{text}' is not a role; there are {}", all_names()))
     }
 }

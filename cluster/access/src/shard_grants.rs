@@ -7,8 +7,8 @@
 //! **Invariants.** It changes by [`ShardGrants::take`] alone, and an update that comes twice changes nothing. What was put in
 //! force stays so. A copy of another shard's books judges nobody by that shard's grants: [`ShardGrants::is_of`].
 
-use crate::allowed_sums::{AllowedSums, SumOrder, SumReply};
-use crate::check::{Eyes, Holders, Powers, Refusal};
+use crate::allowed_sums::{AllowedSums, SumCommand, SumReply};
+use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection};
 use crate::day_sums::{DaySum, DaySums};
 use crate::grant::Scope;
 use crate::principal::Principal;
@@ -24,7 +24,7 @@ pub struct HeldRole {
     /// Which.
     pub role: Role,
     /// How far it reaches.
-    #[serde(default, skip_serializing_if = "Scope::is_everything")]
+    #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
     /// Who granted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,9 +64,9 @@ pub struct Update {
 
 /// Who asked for a command, and who let them, as history has it: `person/li, released by person/wu`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Askers {
+pub struct Requesters {
     /// `None` where nobody was named.
-    pub who: Option<Principal>,
+    pub requester: Option<Principal>,
     /// The second person, where there was one.
     pub released_by: Option<Principal>,
 }
@@ -74,19 +74,19 @@ pub struct Askers {
 /// Between the two.
 const RELEASED_BY: &str = ", released by ";
 
-impl fmt::Display for Askers {
+impl fmt::Display for Requesters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.who.as_ref().map_or(Ok(()), |who| write!(f, "{who}"))?;
-        self.released_by.as_ref().map_or(Ok(()), |second| write!(f, "{RELEASED_BY}{second}"))
+        self.requester.as_ref().map_or(Ok(()), |requester| write!(f, "{requester}"))?;
+        self.released_by.as_ref().map_or(Ok(()), |approver| write!(f, "{RELEASED_BY}{approver}"))
     }
 }
 
-impl Askers {
+impl Requesters {
     /// From history's words; what is no name is nobody.
-    pub fn read(text: &str) -> Self {
-        let (who, released_by) = text.split_once(RELEASED_BY).unwrap_or((text, ""));
-        let named = |name: &str| name.parse().ok().filter(|_| !name.is_empty());
-        Self { who: named(who), released_by: named(released_by) }
+    pub fn parse(text: &str) -> Self {
+        let (requester, released_by) = text.split_once(RELEASED_BY).unwrap_or((text, ""));
+        let parse_name = |name: &str| name.parse().ok().filter(|_| !name.is_empty());
+        Self { requester: parse_name(requester), released_by: parse_name(released_by) }
     }
 }
 
@@ -110,21 +110,21 @@ struct ShardGrantsState {
 }
 
 /// Customers whose limits are remembered as a teller's own.
-const OF_TELLERS_MAX: usize = 1_024;
+const TELLER_LIMITED_MAX: usize = 1_024;
 
 /// See the module.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "ShardGrantsState", into = "ShardGrantsState")]
 pub struct ShardGrants {
     kept: ShardGrantsState,
-    holders: Holders,
+    holders: PermissionTable,
 }
 
 impl From<ShardGrantsState> for ShardGrants {
-    fn from(kept: ShardGrantsState) -> Self {
+    fn from(state: ShardGrantsState) -> Self {
         let holders =
-            kept.entitled.values().map(|entitled| (entitled.who.clone(), powers(entitled))).collect();
-        Self { kept, holders }
+            state.entitled.values().map(|entitled| (entitled.who.clone(), powers(entitled))).collect();
+        Self { kept: state, holders }
     }
 }
 
@@ -134,16 +134,16 @@ impl From<ShardGrants> for ShardGrantsState {
     }
 }
 
-fn powers(entitled: &Entitlement) -> Powers {
-    let mut powers = Powers::default();
+fn powers(entitled: &Entitlement) -> EffectivePermissions {
+    let mut powers = EffectivePermissions::default();
     entitled.roles.iter().for_each(|held| powers.add(held.role, &held.scope));
     powers
 }
 
 impl ShardGrants {
     /// Takes an update of this shard's log. Whether anything is otherwise than before.
-    pub fn take(&mut self, shard: u32, update: Update) -> bool {
-        let mut is_new = update.is_closed && !self.kept.is_closed;
+    pub fn apply(&mut self, shard: u32, update: Update) -> bool {
+        let mut has_changed = update.is_closed && !self.kept.is_closed;
         self.kept.is_closed |= update.is_closed;
         self.kept.version = update.version;
         if update.is_last && self.kept.shard != shard {
@@ -156,15 +156,15 @@ impl ShardGrants {
                 continue;
             }
             if entitled.roles.is_empty() && entitled.person.is_none() {
-                is_new |= self.kept.entitled.remove(&entitled.who).is_some();
+                has_changed |= self.kept.entitled.remove(&entitled.who).is_some();
                 self.holders.remove(&entitled.who);
             } else {
-                is_new = true;
-                *self.holders.of(&entitled.who) = powers(&entitled);
+                has_changed = true;
+                *self.holders.entry_mut(&entitled.who) = powers(&entitled);
                 self.kept.entitled.insert(entitled.who.clone(), entitled);
             }
         }
-        is_new
+        has_changed
     }
 
     /// Whether nothing has come yet.
@@ -178,7 +178,7 @@ impl ShardGrants {
     }
 
     /// Whether this shard's own log has told all of it; not where the books were copied from another shard's lately.
-    pub fn is_of(&self, shard: u32) -> bool {
+    pub fn is_current_for(&self, shard: u32) -> bool {
         self.kept.shard == shard
     }
 
@@ -188,20 +188,20 @@ impl ShardGrants {
     }
 
     /// The person who has this name, among others perhaps.
-    pub fn person_behind<'a>(&'a self, who: &'a Principal) -> &'a Principal {
-        self.kept.entitled.get(who).and_then(|entitled| entitled.person.as_ref()).unwrap_or(who)
+    pub fn person_behind<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
+        self.kept.entitled.get(principal).and_then(|entitled| entitled.person.as_ref()).unwrap_or(principal)
     }
 
     /// What everybody may do.
-    pub fn holders(&self) -> &Holders {
+    pub fn holders(&self) -> &PermissionTable {
         &self.holders
     }
 
     /// On whose word something is done: the second person's, where there was one. `None` where nobody holds a day's sum against it.
-    pub fn answers_for<'a>(&'a self, askers: &'a Askers) -> Option<&'a Principal> {
-        let who = askers.released_by.as_ref().or(askers.who.as_ref())?;
-        let has_sum = self.holders.get(who).is_some_and(Powers::has_day_sum);
-        has_sum.then(|| self.person_behind(who))
+    pub fn accountable_person<'a>(&'a self, requesters: &'a Requesters) -> Option<&'a Principal> {
+        let principal = requesters.released_by.as_ref().or(requesters.requester.as_ref())?;
+        let has_daily_limit = self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+        has_daily_limit.then(|| self.person_behind(principal))
     }
 
     /// What people have moved alone.
@@ -216,13 +216,13 @@ impl ShardGrants {
 
     /// What a person was allowed to move on all shards.
     pub fn allowed(&self, person: &Principal, day: i32) -> &[DaySum] {
-        self.kept.allowed.of(person, day).unwrap_or_else(|| self.kept.moved.all_of(person, day))
+        self.kept.allowed.of(person, day).unwrap_or_else(|| self.kept.moved.totals_of(person, day))
     }
 
     /// Carries out an order about that.
-    pub fn take_sum_order(&mut self, day: i32, order: SumOrder) -> SumReply {
+    pub fn apply_sum_command(&mut self, day: i32, command: SumCommand) -> SumReply {
         let moved = &self.kept.moved;
-        self.kept.allowed.take(day, order, |person| moved.all_of(person, day).to_vec())
+        self.kept.allowed.apply(day, command, |person| moved.totals_of(person, day).to_vec())
     }
 
     /// Whether a teller has set a customer's limits, who had none before, so that a teller may lift them.
@@ -231,11 +231,11 @@ impl ShardGrants {
     }
 
     /// A customer's limits were set; whether they are a teller's own from now on.
-    pub fn note_limits(&mut self, customer: u128, by_teller: bool) {
+    pub fn record_limits(&mut self, customer: u128, by_teller: bool) {
         let customers = &mut self.kept.limited_by_tellers;
         customers.retain(|known| *known != customer);
         if by_teller {
-            if customers.len() >= OF_TELLERS_MAX {
+            if customers.len() >= TELLER_LIMITED_MAX {
                 customers.remove(0);
             }
             customers.push(customer);
@@ -246,12 +246,12 @@ impl ShardGrants {
     ///
     /// # Errors
     /// What is missing.
-    pub fn admit(
+    pub fn authorize(
         &self,
-        askers: &Askers,
-        judge: impl Fn(&Holders, Option<&Principal>, Eyes) -> Result<(), Refusal>,
-    ) -> Result<(), Refusal> {
-        admit(&self.holders, |who| self.person_behind(who), askers, judge)
+        requesters: &Requesters,
+        check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), Rejection>,
+    ) -> Result<(), Rejection> {
+        authorize(&self.holders, |principal| self.person_behind(principal), requesters, check)
     }
 }
 
@@ -260,17 +260,17 @@ impl ShardGrants {
 ///
 /// # Errors
 /// What is missing.
-pub fn admit<'a>(
-    holders: &Holders,
+pub fn authorize<'a>(
+    holders: &PermissionTable,
     person: impl Fn(&'a Principal) -> &'a Principal,
-    askers: &'a Askers,
-    judge: impl Fn(&Holders, Option<&Principal>, Eyes) -> Result<(), Refusal>,
-) -> Result<(), Refusal> {
-    let judged = judge(holders, askers.who.as_ref(), Eyes::First);
-    match (judged, &askers.who, &askers.released_by) {
-        (Err(Refusal::Second { .. }), Some(who), Some(second)) if person(who) != person(second) => {
-            judge(holders, Some(second), Eyes::Second)
+    requesters: &'a Requesters,
+    check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), Rejection>,
+) -> Result<(), Rejection> {
+    let decision = check(holders, requesters.requester.as_ref(), ApprovalRole::Maker);
+    match (decision, &requesters.requester, &requesters.released_by) {
+        (Err(Rejection::NeedsApproval { .. }), Some(principal), Some(approver)) if person(principal) != person(approver) => {
+            check(holders, Some(approver), ApprovalRole::Checker)
         }
-        (judged, ..) => judged,
+        (decision, ..) => decision,
     }
 }

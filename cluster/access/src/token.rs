@@ -18,13 +18,13 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use thiserror::Error;
 
 /// Tokens that are known to be good.
-const REMEMBERED_MAX: usize = 4_096;
+const CACHED_TOKENS_MAX: usize = 4_096;
 /// The longest token.
 const TOKEN_BYTES_MAX: usize = 16 << 10;
 
 /// What a cluster expects of tokens.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Expected {
+pub struct TokenConfig {
     /// The issuer, exactly as its tokens name it in `iss`.
     pub issuer: String,
     /// For whom tokens are issued, in `aud`: this cluster.
@@ -37,7 +37,7 @@ pub struct Expected {
     pub clock_skew_seconds: u64,
 }
 
-impl Expected {
+impl TokenConfig {
     /// Tokens that name people in `sub`, with clocks that differ by half a minute at most.
     pub fn new(issuer: &str, audience: &str) -> Self {
         Self {
@@ -52,10 +52,10 @@ impl Expected {
 
 /// Why a token is not taken.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum TokenFault {
+pub enum TokenError {
     /// It cannot be read at all.
     #[error("the token cannot be read")]
-    Unreadable,
+    Malformed,
     /// It names a key that the issuer does not have, or did not have when its keys were read.
     #[error("the token is signed by a key that is not among the issuer's")]
     UnknownKey,
@@ -70,7 +70,7 @@ pub enum TokenFault {
     Expired,
     /// Its time has not come.
     #[error("the token is not valid yet: compare the clocks")]
-    Early,
+    NotYetValid,
     /// Another issuer's.
     #[error("the token is of another issuer")]
     Issuer,
@@ -96,10 +96,10 @@ struct VerificationKey {
 
 /// See the module.
 pub struct Issuer {
-    expected: Expected,
+    config: TokenConfig,
     keys: RwLock<Vec<VerificationKey>>,
     /// Good tokens, with whom they name and when they end.
-    known: Mutex<HashMap<String, (Principal, u64)>>,
+    cache: Mutex<HashMap<String, (Principal, u64)>>,
 }
 
 impl Issuer {
@@ -107,17 +107,17 @@ impl Issuer {
     ///
     /// # Errors
     /// In words, where the text is none, or has no key that can be used.
-    pub fn new(expected: Expected, keys: &str) -> Result<Self, String> {
-        let issuer = Self::awaiting_keys(expected);
-        issuer.take_keys(keys)?;
+    pub fn new(config: TokenConfig, keys: &str) -> Result<Self, String> {
+        let issuer = Self::awaiting_keys(config);
+        issuer.set_keys(keys)?;
         Ok(issuer)
     }
 
     /// Takes no token before it has keys.
-    pub fn awaiting_keys(expected: Expected) -> Self {
+    pub fn awaiting_keys(config: TokenConfig) -> Self {
         // Another issuer in this process has installed the same one.
         let _installed = RING.install_default();
-        Self { expected, keys: RwLock::default(), known: Mutex::default() }
+        Self { config, keys: RwLock::default(), cache: Mutex::default() }
     }
 
     /// Whether it can take any token.
@@ -129,7 +129,7 @@ impl Issuer {
     ///
     /// # Errors
     /// As [`Issuer::new`]; the keys stay as they were.
-    pub fn take_keys(&self, keys: &str) -> Result<(), String> {
+    pub fn set_keys(&self, keys: &str) -> Result<(), String> {
         let set: JwkSet = serde_json::from_str(keys)
             .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
         let keys: Vec<VerificationKey> = set.keys.iter().filter_map(key).collect();
@@ -139,7 +139,7 @@ impl Issuer {
             );
         }
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
-        self.known.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
         Ok(())
     }
 
@@ -147,76 +147,76 @@ impl Issuer {
     ///
     /// # Errors
     /// Why it is not taken.
-    pub fn principal(&self, token: &str) -> Result<Principal, TokenFault> {
+    pub fn principal(&self, token: &str) -> Result<Principal, TokenError> {
         let now = get_current_timestamp();
-        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((principal, ends)) = known().get(token)
-            && now < *ends
+        let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((principal, expires_at)) = cache().get(token)
+            && now < *expires_at
         {
             return Ok(principal.clone());
         }
-        let (principal, ends) = self.check(token)?;
-        let mut known = known();
-        if known.len() >= REMEMBERED_MAX {
-            known.retain(|_, (_, ends)| now < *ends);
-            if known.len() >= REMEMBERED_MAX {
-                known.clear();
+        let (principal, expires_at) = self.check(token)?;
+        let mut cache = cache();
+        if cache.len() >= CACHED_TOKENS_MAX {
+            cache.retain(|_, (_, expires_at)| now < *expires_at);
+            if cache.len() >= CACHED_TOKENS_MAX {
+                cache.clear();
             }
         }
-        known.insert(token.to_owned(), (principal.clone(), ends));
+        cache.insert(token.to_owned(), (principal.clone(), expires_at));
         Ok(principal)
     }
 
-    fn check(&self, token: &str) -> Result<(Principal, u64), TokenFault> {
+    fn check(&self, token: &str) -> Result<(Principal, u64), TokenError> {
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(TokenFault::Unreadable);
+            return Err(TokenError::Malformed);
         }
-        let header = decode_header(token).map_err(|_| TokenFault::Unreadable)?;
+        let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
         let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
         // A token that names no key is tried with each.
-        let is_named = |key: &&VerificationKey| header.kid.is_none() || key.id == header.kid;
-        let mut fault = TokenFault::UnknownKey;
-        for key in keys.iter().filter(is_named) {
+        let is_candidate = |key: &&VerificationKey| header.kid.is_none() || key.id == header.kid;
+        let mut fault = TokenError::UnknownKey;
+        for key in keys.iter().filter(is_candidate) {
             if key.algorithm != header.alg {
-                fault = TokenFault::Algorithm;
+                fault = TokenError::Algorithm;
                 continue;
             }
-            let mut expected = Validation::new(key.algorithm);
-            expected.leeway = self.expected.clock_skew_seconds;
-            expected.validate_nbf = true;
-            expected.set_issuer(&[&self.expected.issuer]);
-            expected.set_audience(&[&self.expected.audience]);
-            expected.set_required_spec_claims(&["exp", "iss", "aud"]);
-            match decode::<serde_json::Value>(token, &key.decoding, &expected) {
-                Ok(token) => return self.named(&token.claims),
-                Err(error) => fault = fault_of(error.kind()),
+            let mut validation = Validation::new(key.algorithm);
+            validation.leeway = self.config.clock_skew_seconds;
+            validation.validate_nbf = true;
+            validation.set_issuer(&[&self.config.issuer]);
+            validation.set_audience(&[&self.config.audience]);
+            validation.set_required_spec_claims(&["exp", "iss", "aud"]);
+            match decode::<serde_json::Value>(token, &key.decoding, &validation) {
+                Ok(token) => return self.principal_from_claims(&token.claims),
+                Err(error) => fault = token_error(error.kind()),
             }
-            if fault != TokenFault::Signature {
+            if fault != TokenError::Signature {
                 return Err(fault);
             }
         }
         Err(fault)
     }
 
-    fn named(&self, claims: &serde_json::Value) -> Result<(Principal, u64), TokenFault> {
-        let claim = &self.expected.name_claim;
-        let wrong = |reason: String| TokenFault::Claim { claim: claim.clone(), reason };
+    fn principal_from_claims(&self, claims: &serde_json::Value) -> Result<(Principal, u64), TokenError> {
+        let claim = &self.config.name_claim;
+        let claim_error = |reason: String| TokenError::Claim { claim: claim.clone(), reason };
         let name = claims.get(claim).and_then(serde_json::Value::as_str);
-        let name = name.ok_or_else(|| wrong("it is missing, and says who asks".to_owned()))?;
-        let kind = if self.expected.services.contains(name) {
+        let name = name.ok_or_else(|| claim_error("it is missing, and says who asks".to_owned()))?;
+        let kind = if self.config.services.contains(name) {
             PrincipalKind::Service
         } else {
             PrincipalKind::Person
         };
-        let ends = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
+        let expires_at = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
         // The library has held it against the clock; a fraction of a second does not matter here.
         #[allow(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
             reason = "it saturates, which ends it at once or never"
         )]
-        let ends = (ends as u64).saturating_add(self.expected.clock_skew_seconds);
-        Ok((Principal::new(kind, name).map_err(wrong)?, ends))
+        let expires_at = (expires_at as u64).saturating_add(self.config.clock_skew_seconds);
+        Ok((Principal::new(kind, name).map_err(claim_error)?, expires_at))
     }
 }
 
@@ -230,7 +230,7 @@ fn key(jwk: &Jwk) -> Option<VerificationKey> {
         return None;
     }
     let algorithm = match (jwk.common.key_algorithm, &jwk.algorithm) {
-        (Some(named), _) => algorithm(named)?,
+        (Some(key_algorithm), _) => algorithm(key_algorithm)?,
         (None, AlgorithmParameters::RSA(_)) => Algorithm::RS256,
         (None, AlgorithmParameters::EllipticCurve(key)) if key.curve == EllipticCurve::P256 => {
             Algorithm::ES256
@@ -249,8 +249,8 @@ fn key(jwk: &Jwk) -> Option<VerificationKey> {
     clippy::wildcard_enum_match_arm,
     reason = "most of the library's algorithms encrypt, and secrets sign nothing here"
 )]
-fn algorithm(named: KeyAlgorithm) -> Option<Algorithm> {
-    Some(match named {
+fn algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
+    Some(match key_algorithm {
         KeyAlgorithm::ES256 => Algorithm::ES256,
         KeyAlgorithm::ES384 => Algorithm::ES384,
         KeyAlgorithm::RS256 => Algorithm::RS256,
@@ -268,20 +268,20 @@ fn algorithm(named: KeyAlgorithm) -> Option<Algorithm> {
     clippy::wildcard_enum_match_arm,
     reason = "the library adds faults; whatever else is wrong, the token is not read"
 )]
-fn fault_of(kind: &ErrorKind) -> TokenFault {
+fn token_error(kind: &ErrorKind) -> TokenError {
     match kind {
-        ErrorKind::InvalidSignature => TokenFault::Signature,
-        ErrorKind::ExpiredSignature => TokenFault::Expired,
-        ErrorKind::ImmatureSignature => TokenFault::Early,
-        ErrorKind::InvalidIssuer => TokenFault::Issuer,
-        ErrorKind::InvalidAudience => TokenFault::Audience,
-        ErrorKind::InvalidAlgorithm | ErrorKind::UnsupportedAlgorithm => TokenFault::Algorithm,
+        ErrorKind::InvalidSignature => TokenError::Signature,
+        ErrorKind::ExpiredSignature => TokenError::Expired,
+        ErrorKind::ImmatureSignature => TokenError::NotYetValid,
+        ErrorKind::InvalidIssuer => TokenError::Issuer,
+        ErrorKind::InvalidAudience => TokenError::Audience,
+        ErrorKind::InvalidAlgorithm | ErrorKind::UnsupportedAlgorithm => TokenError::Algorithm,
         ErrorKind::MissingRequiredClaim(claim) => {
-            TokenFault::Claim { claim: claim.clone(), reason: "it is missing".to_owned() }
+            TokenError::Claim { claim: claim.clone(), reason: "it is missing".to_owned() }
         }
         ErrorKind::InvalidClaimFormat(claim) => {
-            TokenFault::Claim { claim: claim.clone(), reason: "it cannot be read".to_owned() }
+            TokenError::Claim { claim: claim.clone(), reason: "it cannot be read".to_owned() }
         }
-        _other => TokenFault::Unreadable,
+        _other => TokenError::Malformed,
     }
 }

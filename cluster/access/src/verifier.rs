@@ -22,18 +22,18 @@ fn no_signer(_algorithm: &Algorithm, _key: &EncodingKey) -> Result<Box<dyn JwtSi
 
 /// How a signature is checked.
 enum SignatureCheck {
-    Whole(&'static dyn VerificationAlgorithm),
+    PublicKey(&'static dyn VerificationAlgorithm),
     Rsa(&'static RsaParameters),
 }
 
 /// An algorithm's way; `None` where a shared secret would sign, which the one who checks could use too.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the library may add algorithms, which are not taken")]
-fn way(algorithm: Algorithm) -> Option<SignatureCheck> {
+fn verification_method(algorithm: Algorithm) -> Option<SignatureCheck> {
     Some(match algorithm {
         Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => return None,
-        Algorithm::ES256 => SignatureCheck::Whole(&signature::ECDSA_P256_SHA256_FIXED),
-        Algorithm::ES384 => SignatureCheck::Whole(&signature::ECDSA_P384_SHA384_FIXED),
-        Algorithm::EdDSA => SignatureCheck::Whole(&signature::ED25519),
+        Algorithm::ES256 => SignatureCheck::PublicKey(&signature::ECDSA_P256_SHA256_FIXED),
+        Algorithm::ES384 => SignatureCheck::PublicKey(&signature::ECDSA_P384_SHA384_FIXED),
+        Algorithm::EdDSA => SignatureCheck::PublicKey(&signature::ED25519),
         Algorithm::RS256 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
         Algorithm::RS384 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
         Algorithm::RS512 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
@@ -44,35 +44,35 @@ fn way(algorithm: Algorithm) -> Option<SignatureCheck> {
     })
 }
 
-struct Checker {
+struct RingVerifier {
     algorithm: Algorithm,
-    way: SignatureCheck,
+    method: SignatureCheck,
     key: DecodingKeyKind,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "the library asks for this signature")]
 fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
-    let way = way(*algorithm).filter(|_| key.family() == algorithm.family());
-    let way = way.ok_or(ErrorKind::UnsupportedAlgorithm)?;
-    Ok(Box::new(Checker { algorithm: *algorithm, way, key: key.kind().clone() }))
+    let method = verification_method(*algorithm).filter(|_| key.family() == algorithm.family());
+    let method = method.ok_or(ErrorKind::UnsupportedAlgorithm)?;
+    Ok(Box::new(RingVerifier { algorithm: *algorithm, method, key: key.kind().clone() }))
 }
 
-impl Verifier<Vec<u8>> for Checker {
+impl Verifier<Vec<u8>> for RingVerifier {
     fn verify(&self, message: &[u8], signature: &Vec<u8>) -> std::result::Result<(), Error> {
-        let checked = match (&self.way, &self.key) {
-            (SignatureCheck::Whole(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
+        let result = match (&self.method, &self.key) {
+            (SignatureCheck::PublicKey(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
                 UnparsedPublicKey::new(*algorithm, key).verify(message, signature)
             }
             (SignatureCheck::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }
-            (SignatureCheck::Whole(_) | SignatureCheck::Rsa(_), _) => return Err(Error::new()),
+            (SignatureCheck::PublicKey(_) | SignatureCheck::Rsa(_), _) => return Err(Error::new()),
         };
-        checked.map_err(|_| Error::new())
+        result.map_err(|_| Error::new())
     }
 }
 
-impl JwtVerifier for Checker {
+impl JwtVerifier for RingVerifier {
     fn algorithm(&self) -> Algorithm {
         self.algorithm
     }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
-use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog, AuditQuery, moment, read};
+use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog, AuditQuery, format_timestamp, read};
 use std::io::Write as _;
 
 const DAY_MS: u64 = 86_400_000;
@@ -11,12 +11,12 @@ fn at(second: u64) -> u64 {
     20_000 * DAY_MS + second * 1_000
 }
 
-fn entry(second: u64, who: &str, op: &str) -> AuditEntry {
-    let at = moment(at(second));
+fn entry(second: u64, principal: &str, op: &str) -> AuditEntry {
+    let at = format_timestamp(at(second));
     AuditEntry {
         at,
         node: 1,
-        who: who.into(),
+        who: principal.into(),
         op: op.into(),
         ended: "answered".into(),
         ..AuditEntry::default()
@@ -24,9 +24,9 @@ fn entry(second: u64, who: &str, op: &str) -> AuditEntry {
 }
 
 #[test]
-fn lines_are_found_by_who_what_and_when() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = AuditLog::open(folder.path(), AuditFileLimits::default()).unwrap();
+fn entries_are_found_by_principal_operation_and_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = AuditLog::open(dir.path(), AuditFileLimits::default()).unwrap();
     assert_eq!(entry(1, "", "").at, "2024-10-04T00:00:01.000Z");
     for second in 0..6 {
         log.record(
@@ -50,9 +50,9 @@ fn lines_are_found_by_who_what_and_when() {
 
 #[test]
 fn a_customer_is_found_in_closed_files_and_the_open_one() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let limits = AuditFileLimits { file_bytes: 2_000, files: 100 };
-    let log = AuditLog::open(folder.path(), limits).unwrap();
+    let log = AuditLog::open(dir.path(), limits).unwrap();
     let account = (1_003_u128 << 64 | 1).to_string();
     for second in 0..200 {
         let about = match second % 50 {
@@ -67,15 +67,15 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
     }
     let seconds = |query: AuditQuery| -> Vec<u64> {
         let found = log.read(&query).unwrap();
-        found.iter().map(|line| (0..200).find(|second| line.at == moment(at(*second))).unwrap()).collect()
+        found.iter().map(|line| (0..200).find(|second| line.at == format_timestamp(at(*second))).unwrap()).collect()
     };
     let about = |text: &str| AuditQuery { about: text.into(), ..AuditQuery::default() };
     // Of the customer by his number, and by his account's; an amount is no customer.
-    let of_customer = [7, 9, 57, 59, 107, 109, 157, 159];
-    assert_eq!(seconds(about("1003")), of_customer);
+    let customer_seconds = [7, 9, 57, 59, 107, 109, 157, 159];
+    assert_eq!(seconds(about("1003")), customer_seconds);
     assert_eq!(seconds(about(&account)), [7, 57, 107, 157]);
-    assert_eq!(seconds(AuditQuery { limit: 3, ..about("1003") }), of_customer[5..]);
-    assert_eq!(seconds(AuditQuery { from: moment(at(100)), ..about("1003") }), of_customer[4..]);
+    assert_eq!(seconds(AuditQuery { limit: 3, ..about("1003") }), customer_seconds[5..]);
+    assert_eq!(seconds(AuditQuery { from: format_timestamp(at(100)), ..about("1003") }), customer_seconds[4..]);
     assert_eq!(seconds(about("loan 17")), [8, 58, 108, 158]);
     assert!(seconds(about("account 17")).is_empty());
     // Of who works here by the name, with its kind or without.
@@ -89,33 +89,33 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
         [198, 199]
     );
     // An index that is lost, as an earlier release writes none, changes nothing.
-    let indexes = std::fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path());
+    let indexes = std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());
     let indexes: Vec<_> = indexes.filter(|path| path.extension().is_some_and(|kind| kind == "idx")).collect();
     assert!(indexes.len() > 5, "{indexes:?}");
     for index in &indexes {
         std::fs::remove_file(index).unwrap();
     }
-    assert_eq!(seconds(about("1003")), of_customer);
+    assert_eq!(seconds(about("1003")), customer_seconds);
 }
 
 #[test]
-fn it_goes_on_behind_a_torn_line_and_the_oldest_files_go() {
-    let folder = tempfile::tempdir().unwrap();
+fn log_continues_after_a_torn_line_and_rotates_files() {
+    let dir = tempfile::tempdir().unwrap();
     let files = || {
-        let all = std::fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path());
+        let all = std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());
         let mut files: Vec<_> =
             all.filter(|path| path.extension().is_some_and(|kind| kind == "jsonl")).collect();
         files.sort();
         files
     };
-    let log = AuditLog::open(folder.path(), AuditFileLimits::default()).unwrap();
+    let log = AuditLog::open(dir.path(), AuditFileLimits::default()).unwrap();
     log.record(at(0), entry(0, "person/li", "repay"));
     drop(log);
     let first = files();
     assert_eq!(first.len(), 1);
     std::fs::OpenOptions::new().append(true).open(&first[0]).unwrap().write_all(b"{\"at\":\"2024-").unwrap();
     let limits = AuditFileLimits { file_bytes: 300, files: 3 };
-    let log = AuditLog::open(folder.path(), limits).unwrap();
+    let log = AuditLog::open(dir.path(), limits).unwrap();
     log.record(at(1), entry(1, "person/li", "repay"));
     assert_eq!(
         log.read(&AuditQuery::default()).unwrap(),
@@ -130,5 +130,5 @@ fn it_goes_on_behind_a_torn_line_and_the_oldest_files_go() {
     let seconds: Vec<&str> = found.iter().map(|entry| entry.at.as_str()).collect();
     assert!(seconds.is_sorted());
     drop(log);
-    assert_eq!(read(folder.path(), &AuditQuery::default()).unwrap(), found);
+    assert_eq!(read(dir.path(), &AuditQuery::default()).unwrap(), found);
 }

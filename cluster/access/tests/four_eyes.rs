@@ -2,22 +2,22 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
-use fen_access::access::AccessOrder;
-use fen_access::check::{Eyes, Reach, Touched};
-use fen_access::proposal::{CONTENT_MAX, EXPIRES_AFTER_MS, WAITING_MAX};
+use fen_access::access::AccessCommand;
+use fen_access::check::{ApprovalRole, Coverage, EventAttributes};
+use fen_access::proposal::{CONTENT_MAX, EXPIRES_AFTER_MS, PENDING_MAX};
 use fen_access::role::Permission;
-use fen_access::{Access, AccessChange, Mode, Operation, Principal, Proposal, Refusal, Role, Scope};
+use fen_access::{Access, AccessChange, Mode, Operation, Principal, Proposal, Rejection, Role, Scope};
 
-fn who(name: &str) -> Principal {
+fn principal(name: &str) -> Principal {
     name.parse().unwrap()
 }
 
-fn grant(name: &str, role: Role, scope: Scope) -> AccessOrder {
-    AccessOrder::Grant { principal: who(name), role, scope, person: None }
+fn grant(name: &str, role: Role, scope: Scope) -> AccessCommand {
+    AccessCommand::Grant { principal: principal(name), role, scope, person: None }
 }
 
-fn order(order: AccessOrder, by: &str, at: u64, proposal: Option<u64>) -> AccessChange {
-    AccessChange::Order { order, by: Some(who(by)), at, proposal }
+fn order(order: AccessCommand, by: &str, at: u64, proposal: Option<u64>) -> AccessChange {
+    AccessChange::Order { order, by: Some(principal(by)), at, proposal }
 }
 
 /// Changes a copy first, as the directory does: a refusal leaves all as it was.
@@ -29,7 +29,7 @@ fn change(access: &mut Access, change: AccessChange) -> Result<(), String> {
 }
 
 /// A cluster with two security officers, a teller and two loan officers, whose grants are in force.
-fn closed() -> Access {
+fn enforced() -> Access {
     let mut access = Access::default();
     assert_eq!(access.mode(), Mode::Open);
     let roles = [
@@ -43,38 +43,38 @@ fn closed() -> Access {
         change(&mut access, order(grant(name, role, Scope::default()), "sun", 1, None)).unwrap();
     }
     assert_eq!(access.mode(), Mode::Watched);
-    change(&mut access, AccessChange::Close { by: who("sun"), at: 2 }).unwrap();
+    change(&mut access, AccessChange::Close { by: principal("sun"), at: 2 }).unwrap();
     assert_eq!(access.mode(), Mode::Closed);
     access
 }
 
 fn propose(access: &mut Access, operation: Operation, content: &str, by: &str, at: u64) -> Proposal {
-    let proposal = Proposal::new(operation, "text".into(), content.into(), who(by), at);
+    let proposal = Proposal::new(operation, "text".into(), content.into(), principal(by), at);
     change(access, AccessChange::Propose(proposal.clone())).unwrap();
-    access.proposals().same(&proposal).unwrap().clone()
+    access.proposals().find_pending_duplicate(&proposal).unwrap().clone()
 }
 
-fn release(access: &mut Access, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
+fn approve(access: &mut Access, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
     let (id, hash) = (proposal.id, proposal.hash());
-    change(access, AccessChange::Release { id, hash, by: who(by), at })
+    change(access, AccessChange::Release { id, hash, by: principal(by), at })
 }
 
 #[test]
-fn grants_come_into_force_once_there_are_two_security_officers() {
+fn enforcement_requires_two_security_officers() {
     let mut access = Access::default();
     let officer = |name: &str| grant(name, Role::SecurityOfficer, Scope::default());
-    let close = |by: &str| AccessChange::Close { by: who(by), at: 9 };
+    let close = |by: &str| AccessChange::Close { by: principal(by), at: 9 };
     assert!(change(&mut access, close("sun")).unwrap_err().contains("not a security officer"));
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
     assert!(change(&mut access, close("sun")).unwrap_err().contains("so far: 1"));
     // The same person under another name is no second one.
-    let again = AccessOrder::Grant {
-        principal: who("sun-admin"),
+    let alias = AccessCommand::Grant {
+        principal: principal("sun-admin"),
         role: Role::SecurityOfficer,
         scope: Scope::default(),
-        person: Some(who("sun")),
+        person: Some(principal("sun")),
     };
-    change(&mut access, order(again, "sun", 2, None)).unwrap();
+    change(&mut access, order(alias, "sun", 2, None)).unwrap();
     assert!(change(&mut access, close("sun")).unwrap_err().contains("so far: 1"));
     change(&mut access, order(officer("wu"), "sun", 3, None)).unwrap();
     change(&mut access, close("wu")).unwrap();
@@ -82,166 +82,166 @@ fn grants_come_into_force_once_there_are_two_security_officers() {
 }
 
 #[test]
-fn grants_in_force_change_by_two_people_and_two_officers_remain() {
-    let mut access = closed();
-    let wanted = grant("clerk-2", Role::Teller, Scope::default());
-    let alone = change(&mut access, order(wanted.clone(), "sun", 3, None));
-    assert!(alone.unwrap_err().contains("second security officer"));
+fn enforced_grants_need_approval_and_keep_two_officers() {
+    let mut access = enforced();
+    let request = grant("clerk-2", Role::Teller, Scope::default());
+    let unapproved = change(&mut access, order(request.clone(), "sun", 3, None));
+    assert!(unapproved.unwrap_err().contains("second security officer"));
 
-    let content = serde_json::to_string(&wanted).unwrap();
+    let content = serde_json::to_string(&request).unwrap();
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 3);
-    let early = change(&mut access, order(wanted.clone(), "sun", 3, Some(proposal.id)));
+    let early = change(&mut access, order(request.clone(), "sun", 3, Some(proposal.id)));
     assert!(early.is_err(), "not released yet");
-    assert!(release(&mut access, &proposal, "sun", 4).unwrap_err().contains("another person"));
-    assert!(release(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
-    release(&mut access, &proposal, "wu", 4).unwrap();
+    assert!(approve(&mut access, &proposal, "sun", 4).unwrap_err().contains("another person"));
+    assert!(approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
+    approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::Releaser, Scope::default());
     assert!(change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(), "bound to its content");
     for _twice in 0..2 {
-        change(&mut access, order(wanted.clone(), "sun", 5, Some(proposal.id))).unwrap();
+        change(&mut access, order(request.clone(), "sun", 5, Some(proposal.id))).unwrap();
     }
     let granted = access.grants().last().unwrap();
-    assert_eq!((&granted.granted_by, &granted.released_by), (&Some(who("sun")), &Some(who("wu"))));
+    assert_eq!((&granted.granted_by, &granted.released_by), (&Some(principal("sun")), &Some(principal("wu"))));
     assert_eq!(access.grants().len(), 6, "asked for twice, it is done once");
 
     // What was released once gives nothing back later.
-    let revoke = AccessOrder::Revoke { principal: who("clerk-2"), role: None };
-    let taken = propose(&mut access, Operation::Grant, &serde_json::to_string(&revoke).unwrap(), "wu", 5);
-    release(&mut access, &taken, "sun", 5).unwrap();
-    change(&mut access, order(revoke, "wu", 5, Some(taken.id))).unwrap();
-    release(&mut access, &proposal, "wu", 6).unwrap();
-    change(&mut access, order(wanted, "sun", 6, Some(proposal.id))).unwrap();
-    assert!(access.judge(Some(&who("clerk-2")), Operation::CreateTransfers).is_err());
+    let revoke = AccessCommand::Revoke { principal: principal("clerk-2"), role: None };
+    let revocation = propose(&mut access, Operation::Grant, &serde_json::to_string(&revoke).unwrap(), "wu", 5);
+    approve(&mut access, &revocation, "sun", 5).unwrap();
+    change(&mut access, order(revoke, "wu", 5, Some(revocation.id))).unwrap();
+    approve(&mut access, &proposal, "wu", 6).unwrap();
+    change(&mut access, order(request, "sun", 6, Some(proposal.id))).unwrap();
+    assert!(access.authorize(Some(&principal("clerk-2")), Operation::CreateTransfers).is_err());
 
-    let revoke = AccessOrder::Revoke { principal: who("wu"), role: None };
+    let revoke = AccessCommand::Revoke { principal: principal("wu"), role: None };
     let content = serde_json::to_string(&revoke).unwrap();
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 6);
-    release(&mut access, &proposal, "wu", 6).unwrap();
+    approve(&mut access, &proposal, "wu", 6).unwrap();
     let last = change(&mut access, order(revoke, "sun", 7, Some(proposal.id)));
     assert!(last.unwrap_err().contains("2 security officers have to remain"));
 }
 
 #[test]
-fn one_person_in_two_names_is_one_pair_of_eyes() {
+fn alias_cannot_approve_own_proposal() {
     let mut access = Access::default();
     change(&mut access, order(grant("li", Role::LoanOfficer, Scope::default()), "sun", 1, None)).unwrap();
-    let second = AccessOrder::Grant {
-        principal: who("service/li-desk"),
+    let second = AccessCommand::Grant {
+        principal: principal("service/li-desk"),
         role: Role::LoanOfficer,
         scope: Scope::default(),
-        person: Some(who("li")),
+        person: Some(principal("li")),
     };
     change(&mut access, order(second, "sun", 1, None)).unwrap();
     let proposal = propose(&mut access, Operation::WriteOff, "loan 17", "li", 2);
     for name in ["li", "LI", "person/li", "service/li-desk"] {
-        assert!(release(&mut access, &proposal, name, 3).unwrap_err().contains("another person"), "{name}");
+        assert!(approve(&mut access, &proposal, name, 3).unwrap_err().contains("another person"), "{name}");
     }
-    release(&mut access, &proposal, "he", 3).unwrap();
+    approve(&mut access, &proposal, "he", 3).unwrap();
     // A name that others stand for does not become another name itself, which would make rings.
-    let ring = AccessOrder::Grant {
-        principal: who("li"),
+    let cycle = AccessCommand::Grant {
+        principal: principal("li"),
         role: Role::Reader,
         scope: Scope::default(),
-        person: Some(who("service/li-desk")),
+        person: Some(principal("service/li-desk")),
     };
-    assert!(change(&mut access, order(ring, "sun", 4, None)).is_err());
+    assert!(change(&mut access, order(cycle, "sun", 4, None)).is_err());
 }
 
 #[test]
-fn a_proposal_waits_is_bound_expires_and_can_be_withdrawn() {
-    let mut access = closed();
+fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
+    let mut access = enforced();
     let proposal = propose(&mut access, Operation::WriteOff, "loan 17", "li", 10);
-    let again = propose(&mut access, Operation::WriteOff, "loan 17", "li", 11);
+    let repeated = propose(&mut access, Operation::WriteOff, "loan 17", "li", 11);
     assert_eq!(
-        (again.id, access.proposals().iter().count()),
+        (repeated.id, access.proposals().iter().count()),
         (proposal.id, 1),
         "asked for again it is the same"
     );
 
     let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
     assert_ne!(other.hash(), proposal.hash());
-    assert!(release(&mut access, &other, "he", 12).unwrap_err().contains("not what was looked at"));
-    assert!(release(&mut access, &proposal, "clerk-1", 12).unwrap_err().contains("loan_officer"));
-    let late = release(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);
+    assert!(approve(&mut access, &other, "he", 12).unwrap_err().contains("not what was looked at"));
+    assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().contains("loan_officer"));
+    let late = approve(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);
     assert!(late.unwrap_err().contains("expired"));
-    let withdraw = |id, by: &str| AccessChange::Withdraw { id, by: who(by), at: 13 };
+    let withdraw = |id, by: &str| AccessChange::Withdraw { id, by: principal(by), at: 13 };
     assert!(change(&mut access, withdraw(proposal.id, "clerk-1")).is_err());
     change(&mut access, withdraw(proposal.id, "li")).unwrap();
-    assert!(release(&mut access, &proposal, "he", 14).unwrap_err().contains("withdrawn"));
+    assert!(approve(&mut access, &proposal, "he", 14).unwrap_err().contains("withdrawn"));
     assert!(
-        release(&mut access, &Proposal { id: 99, ..proposal }, "he", 14)
+        approve(&mut access, &Proposal { id: 99, ..proposal }, "he", 14)
             .unwrap_err()
             .contains("no proposal 99")
     );
 
-    let long = Proposal::new(Operation::WriteOff, String::new(), "x".repeat(CONTENT_MAX + 1), who("li"), 15);
+    let long = Proposal::new(Operation::WriteOff, String::new(), "x".repeat(CONTENT_MAX + 1), principal("li"), 15);
     assert!(change(&mut access, AccessChange::Propose(long)).unwrap_err().contains("send less"));
-    for loan in 0..WAITING_MAX {
+    for loan in 0..PENDING_MAX {
         propose(&mut access, Operation::WriteOff, &format!("loan {loan}"), "li", 16);
     }
-    let more = Proposal::new(Operation::WriteOff, String::new(), "one more".into(), who("li"), 16);
+    let more = Proposal::new(Operation::WriteOff, String::new(), "one more".into(), principal("li"), 16);
     assert!(change(&mut access, AccessChange::Propose(more)).unwrap_err().contains("wait already"));
 }
 
 #[test]
-fn orders_are_told_in_words() {
+fn access_commands_have_readable_descriptions() {
     let scope = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
-    let told = grant("clerk-1", Role::Teller, scope).to_string();
-    assert_eq!(told, "person/clerk-1 becomes teller, in CNY, alone up to 50,000.00 CNY");
-    let revoke = |role| AccessOrder::Revoke { principal: who("wu"), role }.to_string();
+    let description = grant("clerk-1", Role::Teller, scope).to_string();
+    assert_eq!(description, "person/clerk-1 becomes teller, in CNY, alone up to 50,000.00 CNY");
+    let revoke = |role| AccessCommand::Revoke { principal: principal("wu"), role }.to_string();
     assert_eq!(revoke(None), "person/wu has no role any more");
     assert_eq!(revoke(Some(Role::Teller)), "person/wu is no teller any more");
 }
 
 #[test]
-fn a_grant_reaches_as_far_as_its_scope() {
+fn grant_is_limited_to_its_scope() {
     let mut access = Access::default();
     let yuan = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Teller, yuan.clone()), "sun", 1, None)).unwrap();
     let covers = |access: &Access, ledger, amount| {
-        let powers = access.judge(Some(&who("clerk-1")), Operation::CreateTransfers).unwrap();
-        powers.covers(Permission::Pay, &Touched { ledger, amount, ..Touched::default() })
+        let powers = access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).unwrap();
+        powers.covers(Permission::Pay, &EventAttributes { ledger, amount, ..EventAttributes::default() })
     };
-    assert_eq!(covers(&access, 156, 5_000_000), Reach::Covered);
-    assert_eq!(covers(&access, 156, 5_000_001), Reach::Above(5_000_000));
-    assert_eq!(covers(&access, 840, 1), Reach::NotThisLedger);
+    assert_eq!(covers(&access, 156, 5_000_000), Coverage::Covered);
+    assert_eq!(covers(&access, 156, 5_000_001), Coverage::AboveLimit(5_000_000));
+    assert_eq!(covers(&access, 840, 1), Coverage::LedgerOutOfScope);
     let events =
-        [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| Touched { ledger, amount, ..Touched::default() });
-    let admit = |events: &[Touched]| {
+        [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
+    let admit = |events: &[EventAttributes]| {
         let events = events.iter().copied();
-        access.admit(Some(&who("clerk-1")), Eyes::First, Operation::CreateTransfers, events).unwrap_err()
+        access.admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events).unwrap_err()
     };
-    assert!(matches!(admit(&events[..1]), Refusal::Second { .. }));
+    assert!(matches!(admit(&events[..1]), Rejection::NeedsApproval { .. }));
     assert!(
-        matches!(admit(&events), Refusal::OutOfScope { .. }),
+        matches!(admit(&events), Rejection::OutOfScope { .. }),
         "nobody is asked to release what is not theirs"
     );
     // A second role adds to the first one; the same role anew takes its place.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Releaser, dollars), "sun", 2, None)).unwrap();
-    assert_eq!(covers(&access, 840, u128::MAX), Reach::Covered);
+    assert_eq!(covers(&access, 840, u128::MAX), Coverage::Covered);
     let more = Scope { up_to: Some(9_000_000), ..yuan };
     change(&mut access, order(grant("clerk-1", Role::Teller, more), "sun", 3, None)).unwrap();
-    assert_eq!(covers(&access, 156, 9_000_000), Reach::Covered);
+    assert_eq!(covers(&access, 156, 9_000_000), Coverage::Covered);
     // Each event of a batch is judged by itself, whatever came before it.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
-    let batch = batch.map(|(ledger, amount)| Touched { ledger, amount, ..Touched::default() });
-    let judge = |events: &[Touched]| {
+    let batch = batch.map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
+    let authorize = |events: &[EventAttributes]| {
         let events = events.iter().copied();
-        access.admit(Some(&who("clerk-1")), Eyes::First, Operation::CreateTransfers, events)
+        access.admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events)
     };
-    assert_eq!(judge(&batch[..4]), Ok(()));
-    assert!(matches!(judge(&batch), Err(Refusal::Second { .. })));
-    assert_eq!(access.grants().iter().filter(|grant| grant.held_at(2)).count(), 2);
+    assert_eq!(authorize(&batch[..4]), Ok(()));
+    assert!(matches!(authorize(&batch), Err(Rejection::NeedsApproval { .. })));
+    assert_eq!(access.grants().iter().filter(|grant| grant.was_active_at(2)).count(), 2);
     assert_eq!(access.grants()[0].revoked_at, Some(3));
 
-    change(&mut access, order(AccessOrder::Revoke { principal: who("clerk-1"), role: None }, "sun", 4, None))
+    change(&mut access, order(AccessCommand::Revoke { principal: principal("clerk-1"), role: None }, "sun", 4, None))
         .unwrap();
-    assert!(access.judge(Some(&who("clerk-1")), Operation::CreateTransfers).is_err());
-    assert_eq!(access.number(&who("clerk-1")), 1, "the log goes on knowing who it was");
-    assert_eq!(access.numbered(1), Some(&who("clerk-1")));
-    assert_eq!((access.numbered(0), access.number(&who("nobody"))), (None, 0));
+    assert!(access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).is_err());
+    assert_eq!(access.number(&principal("clerk-1")), 1, "the log goes on knowing who it was");
+    assert_eq!(access.principal_by_number(1), Some(&principal("clerk-1")));
+    assert_eq!((access.principal_by_number(0), access.number(&principal("nobody"))), (None, 0));
 
-    let kept = serde_json::to_string(&access).unwrap();
-    assert_eq!(serde_json::from_str::<Access>(&kept).unwrap(), access);
+    let json = serde_json::to_string(&access).unwrap();
+    assert_eq!(serde_json::from_str::<Access>(&json).unwrap(), access);
 }

@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use fen_access::token::{Expected, Issuer, TokenFault};
+use fen_access::token::{TokenConfig, Issuer, TokenError};
 use jsonwebtoken::get_current_timestamp;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
@@ -55,8 +55,8 @@ impl Signer {
     }
 }
 
-fn expected() -> Expected {
-    Expected { services: ["payroll".to_owned()].into(), ..Expected::new("https://login.bank.example", "fen") }
+fn config() -> TokenConfig {
+    TokenConfig { services: ["payroll".to_owned()].into(), ..TokenConfig::new("https://login.bank.example", "fen") }
 }
 
 fn header() -> Value {
@@ -68,7 +68,7 @@ fn claims() -> Value {
     json!({"iss": "https://login.bank.example", "aud": "fen", "sub": "Clerk-1", "exp": now + 300, "nbf": now})
 }
 
-fn with(name: &str, value: Value) -> Value {
+fn claims_with(name: &str, value: Value) -> Value {
     let mut claims = claims();
     claims[name] = value;
     claims
@@ -78,73 +78,73 @@ fn with(name: &str, value: Value) -> Value {
 fn a_token_names_a_person_or_a_service() {
     let (one, two) = (Signer::es256(), Signer::ed_dsa());
     let keys = json!({"keys": [one.jwk("one"), two.jwk("two")]}).to_string();
-    let issuer = Issuer::new(expected(), &keys).unwrap();
-    let named = |token: &str| issuer.principal(token).map(|principal| principal.to_string());
+    let issuer = Issuer::new(config(), &keys).unwrap();
+    let principal_of = |token: &str| issuer.principal(token).map(|principal| principal.to_string());
     let token = one.sign(&header(), &claims());
     for _twice in 0..2 {
-        assert_eq!(named(&token).unwrap(), "person/clerk-1");
+        assert_eq!(principal_of(&token).unwrap(), "person/clerk-1");
     }
-    let of_two = two.sign(&json!({"alg": "EdDSA", "kid": "two"}), &with("sub", json!("payroll")));
-    assert_eq!(named(&of_two).unwrap(), "service/payroll");
-    let unnamed_key = two.sign(&json!({"alg": "EdDSA"}), &with("aud", json!(["other", "fen"])));
-    assert_eq!(named(&unnamed_key).unwrap(), "person/clerk-1");
+    let ed_dsa_token = two.sign(&json!({"alg": "EdDSA", "kid": "two"}), &claims_with("sub", json!("payroll")));
+    assert_eq!(principal_of(&ed_dsa_token).unwrap(), "service/payroll");
+    let unnamed_key = two.sign(&json!({"alg": "EdDSA"}), &claims_with("aud", json!(["other", "fen"])));
+    assert_eq!(principal_of(&unnamed_key).unwrap(), "person/clerk-1");
     // Within the difference of clocks.
     let now = get_current_timestamp();
-    assert!(named(&one.sign(&header(), &with("exp", json!(now - 10)))).is_ok());
-    assert!(named(&one.sign(&header(), &with("nbf", json!(now + 10)))).is_ok());
+    assert!(principal_of(&one.sign(&header(), &claims_with("exp", json!(now - 10)))).is_ok());
+    assert!(principal_of(&one.sign(&header(), &claims_with("nbf", json!(now + 10)))).is_ok());
 
     // Keys change: what the old ones signed is not taken any more, remembered or not.
-    issuer.take_keys(&json!({"keys": [two.jwk("two")]}).to_string()).unwrap();
-    assert_eq!(named(&token), Err(TokenFault::UnknownKey));
-    assert!(named(&of_two).is_ok());
-    assert!(issuer.take_keys("{}").is_err());
-    assert!(named(&of_two).is_ok(), "keys that cannot be read change nothing");
+    issuer.set_keys(&json!({"keys": [two.jwk("two")]}).to_string()).unwrap();
+    assert_eq!(principal_of(&token), Err(TokenError::UnknownKey));
+    assert!(principal_of(&ed_dsa_token).is_ok());
+    assert!(issuer.set_keys("{}").is_err());
+    assert!(principal_of(&ed_dsa_token).is_ok(), "keys that cannot be read change nothing");
 }
 
 #[test]
-fn each_thing_that_is_wrong_with_a_token_is_named() {
-    let (one, stranger) = (Signer::es256(), Signer::es256());
+fn each_token_defect_gives_its_own_error() {
+    let (one, unknown_signer) = (Signer::es256(), Signer::es256());
     let keys = json!({"keys": [one.jwk("one")]}).to_string();
-    let issuer = Issuer::new(expected(), &keys).unwrap();
+    let issuer = Issuer::new(config(), &keys).unwrap();
     let now = get_current_timestamp();
-    let claim = |name: &str, reason: &str| TokenFault::Claim { claim: name.into(), reason: reason.into() };
+    let claim = |name: &str, reason: &str| TokenError::Claim { claim: name.into(), reason: reason.into() };
     let cases = [
-        (stranger.sign(&header(), &claims()), TokenFault::Signature),
-        (one.sign(&json!({"alg": "ES256", "kid": "three"}), &claims()), TokenFault::UnknownKey),
-        (one.sign(&json!({"alg": "HS256", "kid": "one"}), &claims()), TokenFault::Algorithm),
-        (one.sign(&json!({"alg": "ES384", "kid": "one"}), &claims()), TokenFault::Algorithm),
-        (one.sign(&json!({"alg": "none", "kid": "one"}), &claims()), TokenFault::Unreadable),
-        (one.sign(&header(), &with("exp", json!(now - 60))), TokenFault::Expired),
-        (one.sign(&header(), &with("nbf", json!(now + 60))), TokenFault::Early),
-        (one.sign(&header(), &with("iss", json!("https://other.example"))), TokenFault::Issuer),
-        (one.sign(&header(), &with("aud", json!("other"))), TokenFault::Audience),
-        (one.sign(&header(), &with("exp", Value::Null)), claim("exp", "it is missing")),
-        (one.sign(&header(), &with("aud", Value::Null)), claim("aud", "it is missing")),
-        (String::new(), TokenFault::Unreadable),
-        ("a.b.c".into(), TokenFault::Unreadable),
-        ("x".repeat(100_000), TokenFault::Unreadable),
+        (unknown_signer.sign(&header(), &claims()), TokenError::Signature),
+        (one.sign(&json!({"alg": "ES256", "kid": "three"}), &claims()), TokenError::UnknownKey),
+        (one.sign(&json!({"alg": "HS256", "kid": "one"}), &claims()), TokenError::Algorithm),
+        (one.sign(&json!({"alg": "ES384", "kid": "one"}), &claims()), TokenError::Algorithm),
+        (one.sign(&json!({"alg": "none", "kid": "one"}), &claims()), TokenError::Malformed),
+        (one.sign(&header(), &claims_with("exp", json!(now - 60))), TokenError::Expired),
+        (one.sign(&header(), &claims_with("nbf", json!(now + 60))), TokenError::NotYetValid),
+        (one.sign(&header(), &claims_with("iss", json!("https://other.example"))), TokenError::Issuer),
+        (one.sign(&header(), &claims_with("aud", json!("other"))), TokenError::Audience),
+        (one.sign(&header(), &claims_with("exp", Value::Null)), claim("exp", "it is missing")),
+        (one.sign(&header(), &claims_with("aud", Value::Null)), claim("aud", "it is missing")),
+        (String::new(), TokenError::Malformed),
+        ("a.b.c".into(), TokenError::Malformed),
+        ("x".repeat(100_000), TokenError::Malformed),
     ];
-    for (token, fault) in cases {
-        assert_eq!(issuer.principal(&token), Err(fault), "{token}");
+    for (token, error) in cases {
+        assert_eq!(issuer.principal(&token), Err(error), "{token}");
     }
     // No token makes its holder a node or a service.
     for name in ["node/1", "service/payroll", "fen://person/x", ""] {
-        let fault = issuer.principal(&one.sign(&header(), &with("sub", json!(name)))).unwrap_err();
-        assert!(matches!(fault, TokenFault::Claim { .. }), "{name}: {fault}");
+        let error = issuer.principal(&one.sign(&header(), &claims_with("sub", json!(name)))).unwrap_err();
+        assert!(matches!(error, TokenError::Claim { .. }), "{name}: {error}");
     }
-    let fault = issuer.principal(&one.sign(&header(), &with("sub", Value::Null))).unwrap_err();
-    assert!(fault.to_string().contains("sub: it is missing"), "{fault}");
+    let error = issuer.principal(&one.sign(&header(), &claims_with("sub", Value::Null))).unwrap_err();
+    assert!(error.to_string().contains("sub: it is missing"), "{error}");
     // Changed on the way.
     let token = one.sign(&header(), &claims());
     let (head, rest) = token.split_once('.').unwrap();
     let (_, signature) = rest.split_once('.').unwrap();
-    let other = URL_SAFE_NO_PAD.encode(with("sub", json!("chief")).to_string());
-    assert_eq!(issuer.principal(&format!("{head}.{other}.{signature}")), Err(TokenFault::Signature));
+    let other = URL_SAFE_NO_PAD.encode(claims_with("sub", json!("chief")).to_string());
+    assert_eq!(issuer.principal(&format!("{head}.{other}.{signature}")), Err(TokenError::Signature));
 }
 
 #[test]
-fn keys_that_cannot_be_checked_are_no_keys() {
+fn unsupported_keys_are_rejected() {
     let secret = json!({"keys": [{"kty": "oct", "k": "c2VjcmV0", "alg": "HS256"}]}).to_string();
-    assert!(Issuer::new(expected(), &secret).err().unwrap().contains("no key that signs"));
-    assert!(Issuer::new(expected(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
+    assert!(Issuer::new(config(), &secret).err().unwrap().contains("no key that signs"));
+    assert!(Issuer::new(config(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
 }

@@ -1,7 +1,7 @@
 //! What a client asks about access: who may do what, and who asked for what.
 
 use crate::client::{Client, ClientFuture};
-use crate::fault::ClientFault;
+use crate::error::ClientError;
 use crate::services::cluster;
 use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::{AccountId, TransferId};
@@ -10,28 +10,28 @@ impl Client {
     /// A command about access, in the JSON of `fen_access::request`; answered in its JSON.
     pub fn access<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         let message = wire::AccessRequest { json: command.to_owned() };
-        let ask = move |channel| {
+        let call = move |channel| {
             let message = message.clone();
             async move { cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).access(message).await }
         };
-        Box::pin(async move { Ok(self.ask(ask).await?.json) })
+        Box::pin(async move { Ok(self.call(call).await?.json) })
     }
 
     /// Who asked for transfers, and who let them, in history's words: empty where nobody was named; `None` where it was not
     /// recorded.
-    pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientFault> {
-        self.askers("asked_by", ids.iter().map(ToString::to_string).collect()).await
+    pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
+        self.requesters("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
     /// Who opened accounts, in the same words.
-    pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientFault> {
-        self.askers("opened_by", ids.iter().map(ToString::to_string).collect()).await
+    pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
+        self.requesters("opened_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
-    async fn askers(&self, question: &str, ids: Vec<String>) -> Result<Vec<Option<String>>, ClientFault> {
-        let reply = self.access(&serde_json::json!({ question: ids }).to_string()).await?;
+    async fn requesters(&self, query: &str, ids: Vec<String>) -> Result<Vec<Option<String>>, ClientError> {
+        let reply = self.access(&serde_json::json!({ query: ids }).to_string()).await?;
         let mut reply: serde_json::Value = serde_json::from_str(&reply).unwrap_or_default();
-        let told: Option<Vec<Option<String>>> = serde_json::from_value(reply["asked_by"].take()).ok();
-        told.filter(|told| told.len() == ids.len()).ok_or(ClientFault::Garbled("not one name for each id"))
+        let names: Option<Vec<Option<String>>> = serde_json::from_value(reply["asked_by"].take()).ok();
+        names.filter(|names| names.len() == ids.len()).ok_or(ClientError::Garbled("not one name for each id"))
     }
 }

@@ -2,10 +2,10 @@
 
 use crate::MESSAGE_BYTES_MAX;
 use crate::client::{Client, call, id_message};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField, message_mappings};
 use crate::records::{halves, wide};
-use crate::token::Way;
+use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
 use crate::wire::{self, batch_order::Order, batch_report};
 use fen_book::batches::{
@@ -13,17 +13,17 @@ use fen_book::batches::{
     Decision, Instruction, Instructions, Next, Which,
 };
 use fen_book::loan::order::LoanId;
-use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Stamp};
-pub use fen_connection::Moved;
+use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
+pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};
 
 /// Entries in one answer, at most: at some hundred bytes each it fits a message.
 pub const ENTRIES_MAX: u32 = 1_000;
 
-const UNREADABLE: ClientFault =
-    ClientFault::Garbled("an entry of the registry that this release does not know");
+const UNSUPPORTED_ENTRY: ClientError =
+    ClientError::Garbled("an entry of the registry that this release does not know");
 
-forms! {
+message_mappings! {
     BatchFile as BatchFile {
         key, message_id, initiator, format, content, acceptance, items, sum, ledger, first_on, submitted_by, needs_release,
     };
@@ -37,36 +37,36 @@ forms! {
 const ACCEPTANCES: [Acceptance; 3] = [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
 
 impl MessageField<u32> for Acceptance {
-    fn tell(&self) -> u32 {
+    fn to_wire(&self) -> u32 {
         (0..).zip(ACCEPTANCES).find(|(_, known)| known == self).map_or(0, |(number, _)| number)
     }
 
-    fn read(told: &u32) -> Result<Self, String> {
-        let known = (0..).zip(ACCEPTANCES).find(|(number, _)| number == told);
+    fn from_wire(wire_value: &u32) -> Result<Self, String> {
+        let known = (0..).zip(ACCEPTANCES).find(|(number, _)| number == wire_value);
         known.map(|(_, known)| known).ok_or_else(|| "is of another release".to_owned())
     }
 }
 
 impl MessageField<u32> for BatchState {
-    fn tell(&self) -> u32 {
+    fn to_wire(&self) -> u32 {
         u32::from(self.number())
     }
 
-    fn read(told: &u32) -> Result<Self, String> {
-        let known = u16::try_from(*told).ok().and_then(Self::from_number);
+    fn from_wire(wire_value: &u32) -> Result<Self, String> {
+        let known = u16::try_from(*wire_value).ok().and_then(Self::from_number);
         known.ok_or_else(|| "is of another release".to_owned())
     }
 }
 
 /// An entry as it is sent.
 pub fn entry_message(entry: &BatchEntry) -> wire::BatchEntry {
-    wire::BatchEntry { state_name: entry.state.name().to_owned(), ..entry.tell() }
+    wire::BatchEntry { state_name: entry.state.name().to_owned(), ..entry.to_wire() }
 }
 
 /// An entry from its message; `None` where it is none that this release knows.
 #[allow(clippy::needless_pass_by_value, reason = "programs of released versions give it away")]
 pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
-    BatchEntry::read(&message).ok()
+    BatchEntry::from_wire(&message).ok()
 }
 
 /// The units of a period, by their numbers.
@@ -113,14 +113,14 @@ pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
 
 /// An order as it is sent.
 pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
-    let word = |key: &u128, by: &String| wire::BatchWord { key: halves(*key), by: by.clone() };
+    let action = |key: &u128, by: &String| wire::BatchWord { key: halves(*key), by: by.clone() };
     let order = match order {
-        BatchOrder::Enter(file) => Order::Enter(file.tell()),
-        BatchOrder::Release { key, by } => Order::Release(word(key, by)),
-        BatchOrder::Cancel { key, by } => Order::Cancel(word(key, by)),
+        BatchOrder::Enter(file) => Order::Enter(file.to_wire()),
+        BatchOrder::Release { key, by } => Order::Release(action(key, by)),
+        BatchOrder::Cancel { key, by } => Order::Cancel(action(key, by)),
         BatchOrder::Report { key, progress, next } => Order::Report(wire::BatchReport {
             key: halves(*key),
-            progress: progress.tell(),
+            progress: progress.to_wire(),
             next: match next {
                 Next::GoesOn => None,
                 Next::WaitsFor(day) => Some(batch_report::Next::WaitsFor(day.get())),
@@ -130,7 +130,7 @@ pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
         BatchOrder::Decide { key, decision } => {
             Order::Decide(wire::BatchDecision { key: halves(*key), posts: *decision == Decision::Post })
         }
-        BatchOrder::Instruct(asked) => Order::Instruct(instruction_message(asked)),
+        BatchOrder::Instruct(instruction) => Order::Instruct(instruction_message(instruction)),
         BatchOrder::Withdraw { name, by } => {
             Order::Withdraw(wire::StandingWord { name: name.clone(), by: by.clone() })
         }
@@ -142,12 +142,12 @@ pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
 /// An order from its message; `None` where it is none.
 pub fn order(message: wire::BatchOrder) -> Option<BatchOrder> {
     Some(match message.order? {
-        Order::Enter(entered) => BatchOrder::Enter(Box::new(BatchFile::read(&entered).ok()?)),
-        Order::Release(word) => BatchOrder::Release { key: wide(word.key), by: word.by },
-        Order::Cancel(word) => BatchOrder::Cancel { key: wide(word.key), by: word.by },
+        Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
+        Order::Release(action) => BatchOrder::Release { key: wide(action.key), by: action.by },
+        Order::Cancel(action) => BatchOrder::Cancel { key: wide(action.key), by: action.by },
         Order::Report(report) => BatchOrder::Report {
             key: wide(report.key),
-            progress: BatchProgress::read(&report.progress).ok()?,
+            progress: BatchProgress::from_wire(&report.progress).ok()?,
             next: match report.next {
                 None | Some(batch_report::Next::IsDone(false)) => Next::GoesOn,
                 Some(batch_report::Next::WaitsFor(day)) => Next::WaitsFor(BusinessDate::new(day)),
@@ -158,8 +158,8 @@ pub fn order(message: wire::BatchOrder) -> Option<BatchOrder> {
             key: wide(decision.key),
             decision: if decision.posts { Decision::Post } else { Decision::Void },
         },
-        Order::Instruct(asked) => BatchOrder::Instruct(Box::new(instruction(asked)?)),
-        Order::Withdraw(word) => BatchOrder::Withdraw { name: word.name, by: word.by },
+        Order::Instruct(instruction_msg) => BatchOrder::Instruct(Box::new(instruction(instruction_msg)?)),
+        Order::Withdraw(action) => BatchOrder::Withdraw { name: action.name, by: action.by },
         Order::Begin(day) => BatchOrder::Begin { day: BusinessDate::new(day) },
     })
 }
@@ -182,24 +182,24 @@ pub fn reply(message: wire::BatchReply) -> Option<BatchReply> {
     let result = message.result?;
     let status = BatchStatus::from_number(u16::try_from(result.status).ok()?)?;
     Some(BatchReply {
-        outcome: Outcome { timestamp: Stamp::new(result.timestamp), status },
+        outcome: Outcome { timestamp: Timestamp::new(result.timestamp), status },
         entry: match message.entry {
-            Some(there) => Some(Box::new(entry(there)?)),
+            Some(entry_msg) => Some(Box::new(entry(entry_msg)?)),
             None => None,
         },
     })
 }
 
-pub(crate) fn batches(way: Way) -> BatchesClient<Way> {
-    BatchesClient::new(way).max_decoding_message_size(MESSAGE_BYTES_MAX)
+pub(crate) fn batches(channel: AuthChannel) -> BatchesClient<AuthChannel> {
+    BatchesClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
 impl Client {
     /// Asks the registry of payment files. Asked again after an answer that was lost, it says `exists`, or tells where
     /// the file stands.
-    pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientFault> {
+    pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
         let message = order_message(order);
-        reply(call!(self.ask, batches.order(message)).await?).ok_or(UNREADABLE)
+        reply(call!(self.call, batches.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
     }
 
     /// Files of the registry, at most [`ENTRIES_MAX`] behind a key, and the bank's day.
@@ -207,22 +207,22 @@ impl Client {
         &self,
         after: u128,
         message_id: &str,
-    ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientFault> {
+    ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientError> {
         let message =
             wire::BatchQuery { after: halves(after), message_id: message_id.to_owned(), limit: ENTRIES_MAX };
-        let list = call!(self.ask, batches.list(message)).await?;
+        let list = call!(self.call, batches.list(message)).await?;
         let entries: Option<_> = list.entries.into_iter().map(entry).collect();
-        Ok((entries.ok_or(UNREADABLE)?, list.business_date.map(BusinessDate::new)))
+        Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
     }
 
     /// Standing instructions.
-    pub async fn standing(&self, which: Which) -> Result<Instructions, ClientFault> {
+    pub async fn standing(&self, which: Which) -> Result<Instructions, ClientError> {
         let mut all = Instructions::default();
         loop {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
             let is_first = after.is_empty();
             let message = wire::StandingQuery { after, of_day: which == Which::OfDay, limit: ENTRIES_MAX };
-            let list = call!(self.ask, batches.standing(message)).await?;
+            let list = call!(self.call, batches.standing(message)).await?;
             if is_first {
                 all.begun = BusinessDate::new(list.begun);
                 all.next_on = list.next_on.map(BusinessDate::new);
@@ -231,38 +231,42 @@ impl Client {
                 return Ok(all);
             }
             let page: Option<Vec<Instruction>> = list.instructions.into_iter().map(instruction).collect();
-            all.found.extend(page.ok_or(UNREADABLE)?);
+            all.found.extend(page.ok_or(UNSUPPORTED_ENTRY)?);
         }
     }
 
     /// What some of a loan's events moved.
-    pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<Moved, ClientFault> {
+    pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::MovedQuery {
             loan: halves(loan),
             events: events.iter().map(|event| id_message(*event)).collect(),
         };
-        let told = call!(self.ask, batches.moved(message)).await?;
-        if told.amounts.len() != events.len() {
-            return Err(ClientFault::Garbled("not one amount for each event"));
+        let response = call!(self.call, batches.moved(message)).await?;
+        if response.amounts.len() != events.len() {
+            return Err(ClientError::Garbled("not one amount for each event"));
         }
-        Ok(Moved {
-            account: told.account_id.map(|id| AccountId::new(wide(Some(id)))),
-            amounts: told
+        Ok(LoanEventAmounts {
+            account: response.account_id.map(|id| AccountId::new(wide(Some(id)))),
+            amounts: response
                 .amounts
                 .into_iter()
-                .map(|told| told.amount.map(|amount| wide(Some(amount))))
+                .map(|response| response.amount.map(|amount| wide(Some(amount))))
                 .collect(),
-            collects_in_full: told.collects_in_full,
+            collects_in_full: response.collects_in_full,
         })
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{LoanEventAmounts as Moved};
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sent_is_what_is_read() {
+    fn commands_and_replies_round_trip() {
         let file = BatchFile {
             key: u128::MAX - 7,
             message_id: "M-1".to_owned(),
@@ -277,7 +281,7 @@ mod tests {
         let by = || "anna".to_owned();
         let progress = BatchProgress { position: 5, taken: 2, taken_sum: Amount::new(7), refused: 1 };
         let report = |next| BatchOrder::Report { key: 1, progress, next };
-        for asked in [
+        for command in [
             BatchOrder::Enter(Box::new(file.clone())),
             BatchOrder::Release { key: 1, by: by() },
             BatchOrder::Cancel { key: 2, by: by() },
@@ -302,27 +306,27 @@ mod tests {
             BatchOrder::Withdraw { name: "RENT".to_owned(), by: by() },
             BatchOrder::Begin { day: BusinessDate::new(20_001) },
         ] {
-            assert_eq!(order(order_message(&asked)), Some(asked));
+            assert_eq!(order(order_message(&command)), Some(command));
         }
         assert_eq!(order(wire::BatchOrder { order: None }), None);
-        let there = BatchEntry {
+        let stored_entry = BatchEntry {
             file,
             state: BatchState::Voids,
             next_on: BusinessDate::new(20_000),
             released_by: by(),
             cancelled_by: by(),
             progress,
-            submitted_at: Stamp::new(4),
-            changed_at: Stamp::new(5),
-            goes_since: Stamp::new(8),
+            submitted_at: Timestamp::new(4),
+            changed_at: Timestamp::new(5),
+            goes_since: Timestamp::new(8),
             goes_from: 3,
         };
-        let outcome = Outcome { timestamp: Stamp::new(9), status: BatchStatus::AlreadyDecided };
-        for entry in [None, Some(Box::new(there))] {
-            let told = BatchReply { outcome, entry };
-            assert_eq!(reply(reply_message(&told)), Some(told));
+        let outcome = Outcome { timestamp: Timestamp::new(9), status: BatchStatus::AlreadyDecided };
+        for entry in [None, Some(Box::new(stored_entry))] {
+            let expected_reply = BatchReply { outcome, entry };
+            assert_eq!(reply(reply_message(&expected_reply)), Some(expected_reply));
         }
-        let wrong = wire::BatchFile { content: vec![1; 31], ..wire::BatchFile::default() };
-        assert_eq!(order(wire::BatchOrder { order: Some(Order::Enter(wrong)) }), None);
+        let invalid = wire::BatchFile { content: vec![1; 31], ..wire::BatchFile::default() };
+        assert_eq!(order(wire::BatchOrder { order: Some(Order::Enter(invalid)) }), None);
     }
 }

@@ -2,10 +2,10 @@
 //! its JSON.
 
 use crate::client::{Client, call, id_message, transfers};
-use crate::fault::ClientFault;
-use crate::forms::MessageField as _;
+use crate::error::ClientError;
+use crate::mapping::MessageField as _;
 use crate::services::{cluster, ledger};
-use crate::{answers, records, wire};
+use crate::{replies, records, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
@@ -16,9 +16,9 @@ use fen_book::{
 };
 use fen_connection::Report;
 
-fn known<T>(read: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientFault> {
-    let read = read.ok_or(ClientFault::Garbled("a status that this release does not know"))?;
-    if read.len() == count { Ok(read) } else { Err(ClientFault::Garbled("not one result for each event")) }
+fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
+    let decoded = decoded.ok_or(ClientError::Garbled("a status that this release does not know"))?;
+    if decoded.len() == count { Ok(decoded) } else { Err(ClientError::Garbled("not one result for each event")) }
 }
 
 impl Client {
@@ -27,25 +27,25 @@ impl Client {
         &self,
         before: BusinessDate,
         to: &str,
-    ) -> Result<Vec<wire::MemberArchived>, ClientFault> {
+    ) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveToRequest { before: before.get(), to: to.to_owned() };
-        Ok(call!(self.ask_long, cluster.archive_to(message)).await?.members)
+        Ok(call!(self.call_long, cluster.archive_to(message)).await?.members)
     }
 
     /// Posts transfers; each outcome with the balances of both accounts right after it.
     pub async fn create_transfers_with_balances(
         &self,
         transfers: &[Transfer],
-    ) -> Result<Vec<Receipt>, ClientFault> {
+    ) -> Result<Vec<Receipt>, ClientError> {
         let transfers: Vec<_> = transfers.iter().map(records::transfer_message).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
-        known(
-            call!(self.ask, ledger.create_transfers_with_balances(message))
+        validate_results(
+            call!(self.call, ledger.create_transfers_with_balances(message))
                 .await?
                 .receipts
                 .iter()
-                .map(answers::receipt)
+                .map(replies::receipt)
                 .collect(),
             count,
         )
@@ -55,15 +55,15 @@ impl Client {
     pub async fn open_accounts(
         &self,
         openings: &[AccountOpening],
-    ) -> Result<Vec<Outcome<OpeningStatus>>, ClientFault> {
+    ) -> Result<Vec<Outcome<OpeningStatus>>, ClientError> {
         let message =
             wire::OpenAccountsRequest { openings: openings.iter().map(records::opening_message).collect() };
-        known(
-            call!(self.ask, ledger.open_accounts(message))
+        validate_results(
+            call!(self.call, ledger.open_accounts(message))
                 .await?
                 .openings
                 .iter()
-                .map(answers::opening)
+                .map(replies::opening)
                 .collect(),
             openings.len(),
         )
@@ -73,89 +73,89 @@ impl Client {
     pub async fn set_limits(
         &self,
         changes: &[LimitChange],
-    ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientFault> {
-        let message = wire::SetLimitsRequest { changes: changes.iter().map(LimitChange::tell).collect() };
-        known(
-            call!(self.ask, ledger.set_limits(message)).await?.results.iter().map(answers::limit).collect(),
+    ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientError> {
+        let message = wire::SetLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
+        validate_results(
+            call!(self.call, ledger.set_limits(message)).await?.results.iter().map(replies::limit).collect(),
             changes.len(),
         )
     }
 
     /// Posts or voids whole chains of pending transfers.
-    pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientFault> {
+    pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
         let message = wire::EndChainsRequest { ends: ends.iter().map(records::chain_end_message).collect() };
-        known(
-            call!(self.ask, ledger.end_chains(message)).await?.results.iter().map(answers::chain).collect(),
+        validate_results(
+            call!(self.call, ledger.end_chains(message)).await?.results.iter().map(replies::chain).collect(),
             ends.len(),
         )
     }
 
     /// Accounts with all that is reserved on them, each read at one moment.
-    pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientFault> {
+    pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        let found: Result<_, String> = call!(self.ask, ledger.lookup_positions(message))
+        let found: Result<_, String> = call!(self.call, ledger.lookup_positions(message))
             .await?
             .found
             .iter()
             .map(records::position)
             .collect();
-        found.map_err(|_| ClientFault::Garbled("an account that no book could hold"))
+        found.map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
     /// Accounts that pass a filter, of all shards.
-    pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientFault> {
+    pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
         let message = records::query_filter_message(filter);
-        let accounts: Result<_, String> = call!(self.ask, ledger.query_accounts(message))
+        let accounts: Result<_, String> = call!(self.call, ledger.query_accounts(message))
             .await?
             .found
             .iter()
             .filter_map(|found| found.account.as_ref())
             .map(records::account)
             .collect();
-        accounts.map_err(|_| ClientFault::Garbled("an account that no book could hold"))
+        accounts.map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
     /// Transfers that pass a filter, of all shards.
-    pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientFault> {
+    pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::query_filter_message(filter);
-        Ok(transfers(&call!(self.ask, ledger.query_transfers(message)).await?)?
+        Ok(transfers(&call!(self.call, ledger.query_transfers(message)).await?)?
             .into_iter()
             .flatten()
             .collect())
     }
 
     /// A product, loan events, or a step of day-end. An event that was taken before answers `exists`.
-    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientFault> {
+    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
-        call!(self.ask, ledger.loans(message)).await
+        call!(self.call, ledger.loans(message)).await
     }
 
     /// A deposit product, or accounts that are opened or closed as deposits; one outcome for each.
     pub async fn deposits(
         &self,
         command: &AgreementCommand,
-    ) -> Result<Vec<Outcome<AgreementStatus>>, ClientFault> {
+    ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
-        let outcomes = call!(self.ask, ledger.loans(message))
+        let outcomes = call!(self.call, ledger.loans(message))
             .await?
             .results
             .iter()
-            .map(answers::deposit)
+            .map(replies::deposit)
             .collect::<Option<_>>();
-        outcomes.ok_or(ClientFault::Garbled("a status of another release"))
+        outcomes.ok_or(ClientError::Garbled("a status of another release"))
     }
 
     /// What a report finds, each in the JSON of `fen exec`; `None` for an id that is not there.
-    pub async fn report(&self, asked: &Report) -> Result<Vec<Option<String>>, ClientFault> {
-        let found = asked.answers(&[self.execute(&asked.line()).await?]);
-        let found = found.map_err(|_| ClientFault::Garbled("a report that cannot be read"))?;
+    pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
+        let found = report.answers(&[self.execute(&report.line()).await?]);
+        let found = found.map_err(|_| ClientError::Garbled("a report that cannot be read"))?;
         Ok(found.documents().into_iter().map(|found| found.map(|document| document.0)).collect())
     }
 
     /// Loans as of the business date, in the JSON of `fen exec`.
-    pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientFault> {
+    pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(*id)).collect() };
-        Ok(call!(self.ask, ledger.lookup_loans(message))
+        Ok(call!(self.call, ledger.lookup_loans(message))
             .await?
             .found
             .into_iter()
@@ -164,9 +164,9 @@ impl Client {
     }
 
     /// The loans and lines of credit of an account, those of which nothing was drawn yet among them.
-    pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientFault> {
+    pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
         let message = wire::Ids { ids: vec![id_message(account.get())] };
-        Ok(call!(self.ask, ledger.loans_of(message))
+        Ok(call!(self.call, ledger.loans_of(message))
             .await?
             .ids
             .into_iter()
@@ -175,15 +175,15 @@ impl Client {
     }
 
     /// Any command of `fen exec` in its JSON; the reply is the line that `fen exec` prints.
-    pub async fn execute(&self, command: &str) -> Result<String, ClientFault> {
+    pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
         let message = wire::Command { json: command.to_owned() };
-        Ok(call!(self.ask, ledger.execute(message)).await?.json)
+        Ok(call!(self.call, ledger.execute(message)).await?.json)
     }
 
     /// What each ledger adds up to.
-    pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientFault> {
-        let ask =
+    pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientError> {
+        let request =
             |channel| async move { ledger(channel).get_trial_balance(wire::TrialBalanceRequest {}).await };
-        self.ask(ask).await
+        self.call(request).await
     }
 }

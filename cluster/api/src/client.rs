@@ -3,15 +3,15 @@
 //! Asking again is safe, for every command bears ids: what was posted the first time answers `exists` the second
 //! time, with the first one's stamp. So a caller of [`Client::create_transfers`] treats `exists` as done.
 
-use crate::fault::ClientFault;
+use crate::error::ClientError;
 use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
-use crate::refusal::{refusal, wants_certificates};
+use crate::tls_diagnosis::{diagnose_tls, detect_tls_required};
 use crate::security::ClientSecurity;
 use crate::services::{cluster, ledger};
-use crate::silent::{DOUBT_PATIENCE, DOUBT_PATIENCE_MAX, FirstAnswer, answers, hangs, words};
-use crate::together::{self, Carrier, Together};
-use crate::token::{Token, Way};
+use crate::liveness::{PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, FirstContact, responds, detect_hang, message};
+use crate::batching::{self, BatchSender, Batcher};
+use crate::token::{Token, AuthChannel};
 use crate::{AGE_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
 use bytes::Bytes;
 use fen_book::{
@@ -28,12 +28,12 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 /// How long a call may take that adds up or copies whole books: a node gives up after a minute.
-const LONG_ATTEMPT: Duration = Duration::from_secs(65);
-const LONG_PATIENCE: Duration = Duration::from_mins(3);
+const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
+const LONG_TIMEOUT: Duration = Duration::from_mins(3);
 /// Members read all of their history, some hundred million transfers in some minutes, however often they are asked meanwhile.
-const VERIFY_PATIENCE: Duration = Duration::from_hours(2);
-const BACK_OFF_FIRST: Duration = Duration::from_millis(5);
-const BACK_OFF_LONGEST: Duration = Duration::from_millis(200);
+const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
+const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 /// A call of a service, which is made again until somebody answers.
 macro_rules! call {
@@ -53,7 +53,7 @@ macro_rules! call {
 pub(crate) use call;
 
 /// An answer to come. Boxed where a call is rare: a crate that awaits a plain future compiles all that it does once more.
-pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientFault>>;
+pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 
 /// How patient a client is, and how it proves who it is.
 #[derive(Clone, Debug)]
@@ -87,14 +87,14 @@ struct Shared {
     /// Whether it goes to the leader that a node names, or stays with the one connection that it was given.
     follows_leader: bool,
     nodes: Mutex<Nodes>,
-    together: Together,
-    first_answer: FirstAnswer,
-    hears_age: Option<fn(Duration)>,
+    batcher: Batcher,
+    first_response: FirstContact,
+    on_stale_response: Option<fn(Duration)>,
 }
 
 impl Client {
     /// Knows these nodes (host and port each); connects when first asked.
-    pub fn new(addresses: &[String], options: ClientOptions) -> Result<Self, ClientFault> {
+    pub fn new(addresses: &[String], options: ClientOptions) -> Result<Self, ClientError> {
         Self::bearing(None, addresses, options)
     }
 
@@ -103,25 +103,25 @@ impl Client {
         token: Option<Token>,
         addresses: &[String],
         options: ClientOptions,
-    ) -> Result<Self, ClientFault> {
+    ) -> Result<Self, ClientError> {
         if addresses.is_empty() {
-            return Err(ClientFault::Setup("no address of any node".to_owned()));
+            return Err(ClientError::Setup("no address of any node".to_owned()));
         }
-        let nodes = Nodes::at(addresses, options.security.as_ref())?;
-        Ok(Self::with(nodes, options, token, true))
+        let nodes = Nodes::from_addresses(addresses, options.security.as_ref())?;
+        Ok(Self::from_parts(nodes, options, token, true))
     }
 
     /// Over one connection that is there already, to a node that passes on what another one leads.
     pub fn over(channel: Channel, options: ClientOptions) -> Self {
-        Self::with(Nodes::over(channel), options, None, false)
+        Self::from_parts(Nodes::from_channel(channel), options, None, false)
     }
 
-    fn with(nodes: Nodes, options: ClientOptions, token: Option<Token>, follows_leader: bool) -> Self {
-        let (nodes, together, first_answer) =
-            (Mutex::new(nodes), Together::default(), FirstAnswer::default());
-        let (reason, hears_age) = (None, None);
+    fn from_parts(nodes: Nodes, options: ClientOptions, token: Option<Token>, follows_leader: bool) -> Self {
+        let (nodes, batcher, first_response) =
+            (Mutex::new(nodes), Batcher::default(), FirstContact::default());
+        let (reason, on_stale_response) = (None, None);
         let shared =
-            Shared { options, token, reason, follows_leader, nodes, together, first_answer, hears_age };
+            Shared { options, token, reason, follows_leader, nodes, batcher, first_response, on_stale_response };
         Self { shared: Arc::new(shared) }
     }
 
@@ -130,9 +130,9 @@ impl Client {
     ///
     /// # Errors
     /// The text has a line break or another control character.
-    pub fn giving_reason(mut self, reason: &str) -> Result<Self, ClientFault> {
+    pub fn giving_reason(mut self, reason: &str) -> Result<Self, ClientError> {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
-            .map_err(|_| ClientFault::Setup("a reason is one line of text".to_owned()))?;
+            .map_err(|_| ClientError::Setup("a reason is one line of text".to_owned()))?;
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.reason = Some(reason);
         }
@@ -142,9 +142,9 @@ impl Client {
     /// The same, which gives up so soon where no node can be reached at all. Once one has answered, it has its whole patience.
     /// For a client that has not been cloned yet.
     #[must_use]
-    pub fn reaching_somebody_within(mut self, patience: Duration) -> Self {
+    pub fn reaching_somebody_within(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.first_answer = FirstAnswer::within(patience);
+            shared.first_response = FirstContact::within(timeout);
         }
         self
     }
@@ -152,9 +152,9 @@ impl Client {
     /// The same, which tells how old an answer is at most where it is not of the present: one of a standby site. For a client that has
     /// not been cloned yet.
     #[must_use]
-    pub fn telling_age(mut self, hears_age: fn(Duration)) -> Self {
+    pub fn telling_age(mut self, on_stale_response: fn(Duration)) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.hears_age = Some(hears_age);
+            shared.on_stale_response = Some(on_stale_response);
         }
         self
     }
@@ -163,7 +163,7 @@ impl Client {
     pub async fn create_accounts(
         &self,
         accounts: &[Account],
-    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientFault> {
+    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
         let packed = records::pack_accounts(accounts);
         let results = self.submit(wire::RecordKind::Accounts, packed).await?;
         outcomes(results, accounts.len(), CreateAccountStatus::from_number)
@@ -173,11 +173,11 @@ impl Client {
     pub async fn create_transfers(
         &self,
         transfers: &[Transfer],
-    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientFault> {
-        let results = if together::may_travel(transfers) {
-            together::submit(self, transfers).await?
+    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
+        let results = if batching::can_batch(transfers) {
+            batching::submit(self, transfers).await?
         } else {
-            self.carry(transfers).await?
+            self.send_batch(transfers).await?
         };
         outcomes(results, transfers.len(), CreateTransferStatus::from_number)
     }
@@ -187,42 +187,42 @@ impl Client {
         &self,
         kind: wire::RecordKind,
         records: Bytes,
-    ) -> Result<Vec<PackedResult>, ClientFault> {
+    ) -> Result<Vec<PackedResult>, ClientError> {
         let message = wire::PackedBatch { kind: kind.into(), records };
-        let reply = call!(self.ask, ledger.submit(message)).await?;
-        records::unpack_results(&reply.results).ok_or(ClientFault::Garbled("results of the wrong size"))
+        let reply = call!(self.call, ledger.submit(message)).await?;
+        records::unpack_results(&reply.results).ok_or(ClientError::Garbled("results of the wrong size"))
     }
 
     /// The accounts as they are now.
-    pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientFault> {
+    pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        let found = call!(self.ask, ledger.lookup_accounts(message)).await?.found;
+        let found = call!(self.call, ledger.lookup_accounts(message)).await?.found;
         found
             .iter()
             .map(|found| found.account.as_ref().map(records::account).transpose())
             .collect::<Result<_, _>>()
-            .map_err(|_| ClientFault::Garbled("an account that no book could hold"))
+            .map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
     /// The transfers with these ids.
-    pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientFault> {
+    pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        transfers(&call!(self.ask, ledger.lookup_transfers(message)).await?)
+        transfers(&call!(self.call, ledger.lookup_transfers(message)).await?)
     }
 
     /// An account's transfers.
-    pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientFault> {
+    pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::account_filter_message(filter);
-        Ok(transfers(&call!(self.ask, ledger.get_account_transfers(message)).await?)?
+        Ok(transfers(&call!(self.call, ledger.get_account_transfers(message)).await?)?
             .into_iter()
             .flatten()
             .collect())
     }
 
     /// An account's balances after each of its transfers.
-    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientFault> {
+    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
         let message = records::account_filter_message(filter);
-        Ok(call!(self.ask, ledger.get_account_balances(message))
+        Ok(call!(self.call, ledger.get_account_balances(message))
             .await?
             .lines
             .iter()
@@ -231,29 +231,29 @@ impl Client {
     }
 
     /// An account and its open pending transfers, at one moment.
-    pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientFault> {
+    pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
         let message = wire::PositionRequest { account_id: records::halves(id.get()) };
-        let position = call!(self.ask, ledger.get_position(message)).await?;
+        let position = call!(self.call, ledger.get_position(message)).await?;
         let account = position.account.as_ref().map(records::account).transpose();
-        let account = account.map_err(|_| ClientFault::Garbled("an account that no book could hold"))?;
+        let account = account.map_err(|_| ClientError::Garbled("an account that no book could hold"))?;
         let pendings = position.pendings.iter().map(records::open_pending).collect();
         Ok(account.map(|account| (account, pendings)))
     }
 
     /// How one node, the first that answers, sees the cluster.
-    pub async fn status(&self) -> Result<wire::StatusReply, ClientFault> {
-        call!(self.ask, cluster.status(wire::StatusRequest {})).await
+    pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
+        call!(self.call, cluster.status(wire::StatusRequest {})).await
     }
 
     /// Whether each group can commit now, as the first node that answers finds it.
-    pub async fn health(&self) -> Result<wire::HealthReply, ClientFault> {
-        call!(self.ask, cluster.health(wire::HealthRequest {})).await
+    pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
+        call!(self.call, cluster.health(wire::HealthRequest {})).await
     }
 
     /// Tells the first node that answers of a backup, for its figures.
     pub fn note_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
         let message = wire::BackupTakenRequest { at_ms, is_checked };
-        call!(move self.order, cluster.note_backup(message))
+        call!(move self.admin_call, cluster.note_backup(message))
     }
 
     /// Founds the cluster.
@@ -269,79 +269,79 @@ impl Client {
         replicas: u32,
     ) -> ClientFuture<'_, ()> {
         let message = wire::InitRequest { nodes, shards, replicas };
-        call!(move self.order, cluster.init(message))
+        call!(move self.admin_call, cluster.init(message))
     }
 
     /// Hands a group's leadership over.
     pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::TransferLeaderRequest { group, to };
-        call!(move self.order, cluster.transfer_leader(message))
+        call!(move self.admin_call, cluster.transfer_leader(message))
     }
 
     /// A node joins.
     pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.order, cluster.add_node(node))
+        call!(move self.admin_call, cluster.add_node(node))
     }
 
     /// A new node takes the place of a lost one.
     pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
         let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
-        call!(move self.order, cluster.replace_node(message))
+        call!(move self.admin_call, cluster.replace_node(message))
     }
 
     /// A node that runs hands over what it holds, and leaves for good.
     pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RemoveNodeRequest { node };
-        call!(move self.order, cluster.remove_node(message))
+        call!(move self.admin_call, cluster.remove_node(message))
     }
 
     /// A node is reached at other addresses from now on.
     pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.order, cluster.move_node(node))
+        call!(move self.admin_call, cluster.move_node(node))
     }
 
     /// A member of a group moves to another node.
     pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::MoveReplicaRequest { group, from, to };
-        call!(move self.order, cluster.move_replica(message))
+        call!(move self.admin_call, cluster.move_replica(message))
     }
 
     /// A further shard, under the next number, on these nodes. It takes over half of the customers of `from`, or where that
     /// is 0 of the shard with the most.
     pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
         let message = wire::AddShardRequest { group, nodes, from };
-        call!(move self.order, cluster.add_shard(message))
+        call!(move self.admin_call, cluster.add_shard(message))
     }
 
     /// What is still to be done until the cluster is as wanted; nothing once it is.
-    pub async fn plan(&self) -> Result<Vec<String>, ClientFault> {
-        Ok(call!(self.ask, cluster.get_plan(wire::PlanRequest {})).await?.steps)
+    pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
+        Ok(call!(self.call, cluster.get_plan(wire::PlanRequest {})).await?.steps)
     }
 
     /// Which versions each node knows.
-    pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientFault> {
-        Ok(call!(self.ask, cluster.releases(wire::ReleasesRequest {})).await?.nodes)
+    pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientError> {
+        Ok(call!(self.call, cluster.releases(wire::ReleasesRequest {})).await?.nodes)
     }
 
     /// Has the cluster behave as this version, or as the newest that its nodes know.
     pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
         let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
-        call!(move self.order, cluster.upgrade(message))
+        call!(move self.admin_call, cluster.upgrade(message))
     }
 
     /// Every member of every shard adds its books up again, and looks at every loan, some in a call: `looked_at` hears
     /// how many.
-    pub async fn verify(&self, looked_at: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientFault> {
-        let ask = |channel| async move {
+    pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
+        let call = |channel| async move {
             cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
         };
-        let mut reply: wire::VerifyReply = self.ask_within(VERIFY_PATIENCE, LONG_ATTEMPT, ask).await?;
-        let looking = reply.members.iter().map(|member| self.verify_loans(member, looked_at));
-        let found = join_all(looking).await;
-        for (member, found) in reply.members.iter_mut().zip(found) {
+        let mut reply: wire::VerifyReply = self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
+        let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
+        let found = join_all(loan_checks).await;
+        for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
-                Ok(faults) => member.faults.extend(faults),
-                Err(fault) => member.faults.push(format!("its loans were not all looked at: {fault}")),
+                Ok(errors) => replica.faults.extend(errors),
+                Err(error) => replica.faults.push(format!("its loans were not all looked at: {error}")),
             }
         }
         Ok(reply)
@@ -350,180 +350,180 @@ impl Client {
     /// All loans of a member, some in a call.
     async fn verify_loans(
         &self,
-        member: &wire::MemberAudit,
-        looked_at: &(dyn Fn(u64) + Sync),
-    ) -> Result<Vec<String>, ClientFault> {
-        let (mut faults, mut first) = (Vec::new(), 0);
-        while u64::from(first) < member.loans {
-            let message = wire::VerifyLoansRequest { group: member.group, node: member.node, first };
-            let reply = call!(self.ask, cluster.verify_loans(message)).await?;
+        replica: &wire::MemberAudit,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<Vec<String>, ClientError> {
+        let (mut errors, mut first) = (Vec::new(), 0);
+        while u64::from(first) < replica.loans {
+            let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
+            let reply = call!(self.call, cluster.verify_loans(message)).await?;
             if reply.next <= first {
-                return Err(ClientFault::Refused("it has fewer loans than it had".to_owned()));
+                return Err(ClientError::Refused("it has fewer loans than it had".to_owned()));
             }
-            looked_at(u64::from(reply.next - first));
-            faults.extend(reply.faults);
+            on_progress(u64::from(reply.next - first));
+            errors.extend(reply.faults);
             first = reply.next;
         }
-        Ok(faults)
+        Ok(errors)
     }
 
     /// Every member of every shard moves old segments of its journal to its archive; give the client patience.
-    pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientFault> {
+    pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveRequest { before: before.get() };
-        Ok(call!(self.ask_long, cluster.archive(message)).await?.members)
+        Ok(call!(self.call_long, cluster.archive(message)).await?.members)
     }
 
     /// What operators order.
-    fn order<'a, T, F, A>(&'a self, ask: F) -> ClientFuture<'a, ()>
+    fn admin_call<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
     where
         T: Send + 'a,
-        F: FnMut(Way) -> A + Send + 'a,
+        F: FnMut(AuthChannel) -> A + Send + 'a,
         A: Future<Output = Result<Response<T>, Status>> + Send + 'a,
     {
-        Box::pin(async move { self.ask(ask).await.map(|_| ()) })
+        Box::pin(async move { self.call(call).await.map(|_| ()) })
     }
 
     /// As [`Client::ask`], for what takes its time: asked a second time, it would only take twice as long.
-    pub(crate) async fn ask_long<T, F, A>(&self, ask: F) -> Result<T, ClientFault>
+    pub(crate) async fn call_long<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
-        F: FnMut(Way) -> A,
+        F: FnMut(AuthChannel) -> A,
         A: Future<Output = Result<Response<T>, Status>>,
     {
         let options = &self.shared.options;
-        self.ask_within(options.patience.max(LONG_PATIENCE), options.attempt.max(LONG_ATTEMPT), ask).await
+        self.call_with_timeouts(options.patience.max(LONG_TIMEOUT), options.attempt.max(LONG_ATTEMPT_TIMEOUT), call).await
     }
 
     /// Asks until somebody answers: the node that last did well first, then the others in turn.
-    pub(crate) async fn ask<T, F, A>(&self, ask: F) -> Result<T, ClientFault>
+    pub(crate) async fn call<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
-        F: FnMut(Way) -> A,
+        F: FnMut(AuthChannel) -> A,
         A: Future<Output = Result<Response<T>, Status>>,
     {
         let options = &self.shared.options;
-        self.ask_within(options.patience, options.attempt, ask).await
+        self.call_with_timeouts(options.patience, options.attempt, call).await
     }
 
-    async fn ask_within<T, F, A>(
+    async fn call_with_timeouts<T, F, A>(
         &self,
-        patience: Duration,
-        mut attempt: Duration,
-        mut ask: F,
-    ) -> Result<T, ClientFault>
+        timeout: Duration,
+        mut attempt_timeout: Duration,
+        mut call: F,
+    ) -> Result<T, ClientError>
     where
-        F: FnMut(Way) -> A,
+        F: FnMut(AuthChannel) -> A,
         A: Future<Output = Result<Response<T>, Status>>,
     {
-        let begun = Instant::now();
-        let deadline = begun + patience;
-        let (mut back_off, mut doubt) = (BACK_OFF_FIRST, DOUBT_PATIENCE);
+        let started = Instant::now();
+        let deadline = started + timeout;
+        let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
         loop {
             let (index, channel) = self.nodes(Nodes::choose);
-            let way = Way { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
-            let left = deadline.saturating_duration_since(Instant::now());
-            let asking = async {
+            let connection = AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let attempt_future = async {
                 // What is asked twice may hear another answer, so a node that was never heard is asked something else first.
-                if !self.nodes(|nodes| nodes.is_known(index)) && !answers(way.clone(), doubt).await {
+                if !self.nodes(|nodes| nodes.is_responsive(index)) && !responds(connection.clone(), probe_timeout).await {
                     return None;
                 }
-                self.nodes(|nodes| nodes.note_known(index));
-                let other = Way { channel: self.nodes(|nodes| nodes.next_to(index)), ..way.clone() };
+                self.nodes(|nodes| nodes.mark_responsive(index));
+                let other = AuthChannel { channel: self.nodes(|nodes| nodes.channel_after(index)), ..connection.clone() };
                 let has_other = self.nodes(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
-                    answer = tokio::time::timeout(attempt.min(left), ask(way.clone())) => answer.ok(),
-                    () = hangs(way.clone(), other), if has_other => None,
+                    result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
+                    () = detect_hang(connection.clone(), other), if has_other => None,
                 }
             };
-            let answer = tokio::select! {
+            let result = tokio::select! {
                 biased;
-                answer = asking => answer,
-                () = self.shared.first_answer.is_missed(&way, begun) => None,
+                result = attempt_future => result,
+                () = self.shared.first_response.wait_for_timeout(&connection, started) => None,
             };
-            self.shared.first_answer.note(answer.as_ref());
-            let last = match answer {
+            self.shared.first_response.record(result.as_ref());
+            let last_error = match result {
                 Some(Ok(response)) => {
-                    self.heed_hint(response.metadata());
-                    self.tell_age(response.metadata());
+                    self.apply_hints(response.metadata());
+                    self.report_staleness(response.metadata());
                     return Ok(response.into_inner());
                 }
                 Some(Err(status)) => {
                     if status.code() == Code::FailedPrecondition {
-                        return Err(ClientFault::NoRoom(status.message().to_owned()));
+                        return Err(ClientError::NoRoom(status.message().to_owned()));
                     }
-                    if !worth_asking_again(status.code()) {
-                        return Err(ClientFault::Refused(status.message().to_owned()));
+                    if !is_retryable(status.code()) {
+                        return Err(ClientError::Refused(status.message().to_owned()));
                     }
-                    let hint = self.heed_hint(status.metadata());
+                    let hint = self.apply_hints(status.metadata());
                     if status.code() == Code::ResourceExhausted {
-                        back_off = hint.unwrap_or(back_off);
+                        backoff = hint.unwrap_or(backoff);
                     } else {
-                        self.nodes(|nodes| nodes.give_up(index));
+                        self.nodes(|nodes| nodes.mark_failed(index));
                     }
-                    words(&status)
+                    message(&status)
                 }
                 None => {
-                    self.nodes(|nodes| nodes.give_up(index));
-                    (attempt, doubt) = (attempt * 2, (doubt * 2).min(DOUBT_PATIENCE_MAX));
+                    self.nodes(|nodes| nodes.mark_failed(index));
+                    (attempt_timeout, probe_timeout) = (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
                     "nothing in time".to_owned()
                 }
             };
-            if Instant::now() + back_off >= deadline || self.shared.first_answer.is_late(begun) {
-                let last = self.refusal().await.unwrap_or(last);
+            if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
+                let last_error = self.diagnose_rejection().await.unwrap_or(last_error);
                 let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
-                let seconds = (begun.elapsed() + Duration::from_millis(500)).as_secs();
-                return Err(ClientFault::Unreachable { endpoints, seconds, last });
+                let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
+                return Err(ClientError::Unreachable { endpoints, seconds, last: last_error });
             }
-            tokio::time::sleep(back_off).await;
-            back_off = (back_off * 2).min(BACK_OFF_LONGEST);
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(BACKOFF_MAX);
         }
     }
 
     /// Why a node does not take this client, where certificates are the reason.
-    async fn refusal(&self) -> Option<String> {
+    async fn diagnose_rejection(&self) -> Option<String> {
         if !self.shared.follows_leader {
             return None;
         }
         let address = self.nodes(|nodes| nodes.preferred_address())?;
         match &self.shared.options.security {
-            Some(security) => refusal(&address, security).await,
-            None => wants_certificates(&address).await,
+            Some(security) => diagnose_tls(&address, security).await,
+            None => detect_tls_required(&address).await,
         }
     }
 
-    fn nodes<T>(&self, act: impl FnOnce(&mut Nodes) -> T) -> T {
-        act(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
+    fn nodes<T>(&self, action: impl FnOnce(&mut Nodes) -> T) -> T {
+        action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn tell_age(&self, metadata: &tonic::metadata::MetadataMap) {
-        if let Some(hears_age) = self.shared.hears_age
+    fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
+        if let Some(on_stale_response) = self.shared.on_stale_response
             && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
         {
-            hears_age(Duration::from_millis(age_ms));
+            on_stale_response(Duration::from_millis(age_ms));
         }
     }
 
     /// Goes to the leader next time, if the node said who it is; gives the node's wish for a pause.
-    fn heed_hint(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
+    fn apply_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
             self.nodes(|nodes| nodes.prefer(leader, self.shared.options.security.as_ref()));
         }
-        let pause = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
-        pause.and_then(|pause| pause.parse().ok()).map(Duration::from_millis)
+        let retry_delay = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
+        retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)
     }
 }
 
-impl Carrier for Client {
-    fn together(&self) -> &Together {
-        &self.shared.together
+impl BatchSender for Client {
+    fn batcher(&self) -> &Batcher {
+        &self.shared.batcher
     }
 
-    async fn carry(&self, transfers: &[Transfer]) -> Result<Vec<PackedResult>, ClientFault> {
+    async fn send_batch(&self, transfers: &[Transfer]) -> Result<Vec<PackedResult>, ClientError> {
         self.submit(wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
     }
 }
 
 /// Whether another node, or the same one later, may give another answer.
-pub(crate) fn worth_asking_again(code: Code) -> bool {
+pub(crate) fn is_retryable(code: Code) -> bool {
     match code {
         Code::Unavailable
         | Code::DeadlineExceeded
@@ -549,24 +549,24 @@ pub(crate) fn id_message(id: u128) -> wire::Uint128 {
     records::halves(id).unwrap_or_default()
 }
 
-pub(crate) fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientFault> {
-    let read = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
-    let transfers: Result<_, String> = message.found.iter().map(read).collect();
-    transfers.map_err(|_| ClientFault::Garbled("a transfer that no book could hold"))
+pub(crate) fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
+    let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
+    let transfers: Result<_, String> = message.found.iter().map(decode).collect();
+    transfers.map_err(|_| ClientError::Garbled("a transfer that no book could hold"))
 }
 
 fn outcomes<S>(
     results: Vec<PackedResult>,
     count: usize,
     status: impl Fn(u16) -> Option<S>,
-) -> Result<Vec<Outcome<S>>, ClientFault> {
+) -> Result<Vec<Outcome<S>>, ClientError> {
     if results.len() != count {
-        return Err(ClientFault::Garbled("not one result for each event"));
+        return Err(ClientError::Garbled("not one result for each event"));
     }
     let outcome = |result: PackedResult| {
         let status = status(result.status)?;
         Some(Outcome { timestamp: result.timestamp, status })
     };
     let outcomes: Option<_> = results.into_iter().map(outcome).collect();
-    outcomes.ok_or(ClientFault::Garbled("a status that this release does not know"))
+    outcomes.ok_or(ClientError::Garbled("a status that this release does not know"))
 }

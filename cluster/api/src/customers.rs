@@ -1,16 +1,16 @@
 //! The customer file of a cluster, asked as that beside a ledger is.
 
 use crate::network::Network;
-use fen_connection::BooksFault;
+use fen_connection::ConnectionError;
 use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
 use serde_json::{Value, json};
 
 impl CustomerFile for Network {
-    fn ask(&self, request: CustomerRequest) -> Result<CustomerReply, BooksFault> {
-        let unreadable = |error: serde_json::Error| BooksFault::Unreachable(error.to_string());
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        let malformed = |error: serde_json::Error| ConnectionError::Unreachable(error.to_string());
         let command = json!({ "customers": request }).to_string();
         let reply = self.block_on(self.client().access(&command))?;
-        let mut reply: Value = serde_json::from_str(&reply).map_err(unreadable)?;
-        serde_json::from_value(reply["customers"].take()).map_err(unreadable)
+        let mut reply: Value = serde_json::from_str(&reply).map_err(malformed)?;
+        serde_json::from_value(reply["customers"].take()).map_err(malformed)
     }
 }

@@ -1,51 +1,51 @@
 //! Exports on the wire: pages of records as messages and back, and a reader that goes from page to page.
 
 use crate::client::{Client, call};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField as _, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::history;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{AccountId, LedgerCode, RecordNumber};
-use fen_ledger::export::{ExportAsked, ExportLine, ExportPage, LINES_MAX, PageAsked};
+use fen_ledger::export::{ExportRequest, ExportLine, ExportPage, LINES_MAX, PageRequest};
 
-forms! {
+message_mappings! {
     ExportLine as ExportLine { booked_on, value_on } and { number: record, record: transfer }, ..wire::ExportLine::default();
 }
 
 /// What is asked for, as its message.
-pub fn export_message(asked: &ExportAsked) -> wire::ExportRequest {
+pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
     wire::ExportRequest {
-        period: period_message(&asked.period),
-        ledgers: asked.ledgers.iter().map(|ledger| ledger.get()).collect(),
-        account_ids: asked.accounts.iter().filter_map(|id| records::halves(id.get())).collect(),
+        period: period_message(&request.period),
+        ledgers: request.ledgers.iter().map(|ledger| ledger.get()).collect(),
+        account_ids: request.accounts.iter().filter_map(|id| records::halves(id.get())).collect(),
         after: String::new(),
         limit: 0,
     }
 }
 
 /// What is asked of one shard.
-pub fn export_asked(message: &wire::ExportPartRequest) -> (ExportAsked, PageAsked) {
-    let asked = message.asked.as_ref();
-    let ids = asked.map(|asked| &asked.account_ids[..]).unwrap_or_default();
-    let ledgers = asked.map(|asked| &asked.ledgers[..]).unwrap_or_default();
-    let limit = asked.map_or(0, |asked| asked.limit);
-    let export = ExportAsked {
-        period: period(asked.and_then(|asked| asked.period.as_ref())),
+pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, PageRequest) {
+    let request = message.asked.as_ref();
+    let ids = request.map(|request| &request.account_ids[..]).unwrap_or_default();
+    let ledgers = request.map(|request| &request.ledgers[..]).unwrap_or_default();
+    let limit = request.map_or(0, |request| request.limit);
+    let export = ExportRequest {
+        period: period(request.and_then(|request| request.period.as_ref())),
         ledgers: ledgers.iter().map(|ledger| LedgerCode::new(*ledger)).collect(),
         accounts: ids.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect(),
     };
-    let at = PageAsked {
+    let page_request = PageRequest {
         from: RecordNumber::new(message.from_record),
         below: message.below_record.map(RecordNumber::new),
         lines_max: if limit == 0 { LINES_MAX } else { limit },
     };
-    (export, at)
+    (export, page_request)
 }
 
 /// A shard's page as its message.
 pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
-    let line = |line: &ExportLine| wire::ExportLine { shard, ..line.tell() };
+    let line = |line: &ExportLine| wire::ExportLine { shard, ..line.to_wire() };
     wire::ExportPart {
         lines: page.lines.iter().map(line).collect(),
         next_record: page.next.map(RecordNumber::get),
@@ -56,16 +56,20 @@ pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
 
 /// A line from its message, with the shard that booked it.
 pub fn export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
-    Ok((message.shard, ExportLine::read(message)?))
+    Ok((message.shard, ExportLine::from_wire(message)?))
 }
 
 impl Client {
     /// A page of an export; `after` is what the page before told, and empty for the first one.
-    pub async fn export(&self, asked: &ExportAsked, after: &str) -> Result<wire::ExportPage, ClientFault> {
-        let message = wire::ExportRequest { after: after.to_owned(), ..export_message(asked) };
-        call!(self.ask, history.export(message)).await
+    pub async fn export(&self, request: &ExportRequest, after: &str) -> Result<wire::ExportPage, ClientError> {
+        let message = wire::ExportRequest { after: after.to_owned(), ..export_message(request) };
+        call!(self.call, history.export(message)).await
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{export_request as export_asked};
 
 #[cfg(test)]
 mod tests {
@@ -74,24 +78,24 @@ mod tests {
     use fen_ledger::Period;
 
     #[test]
-    fn what_is_exported_arrives() {
+    fn export_messages_round_trip() {
         let day = BusinessDate::new;
-        let asked = ExportAsked {
+        let request = ExportRequest {
             period: Period::Valued { first: day(1), last: day(2) },
             ledgers: vec![LedgerCode::new(156)],
             accounts: vec![AccountId::new(7 << 64)],
         };
         let part = wire::ExportPartRequest {
-            asked: Some(export_message(&asked)),
+            asked: Some(export_message(&request)),
             from_record: 9,
             below_record: Some(12),
         };
-        let at = PageAsked {
+        let page_request = PageRequest {
             from: RecordNumber::new(9),
             below: Some(RecordNumber::new(12)),
             lines_max: LINES_MAX,
         };
-        assert_eq!(export_asked(&part), (asked, at));
+        assert_eq!(export_request(&part), (request, page_request));
         let record = Transfer { id: TransferId::new(5), ..Transfer::default() };
         let line = ExportLine { number: RecordNumber::new(9), record, booked_on: day(3), value_on: day(4) };
         let page = ExportPage {

@@ -1,29 +1,29 @@
 //! The change feed on the wire: pages as messages and back, and a reader that goes on where it was broken off.
 
-use crate::client::{Client, worth_asking_again};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField as _, forms};
+use crate::client::{Client, is_retryable};
+use crate::error::ClientError;
+use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::ledger;
 use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
-use fen_ledger::{Change, FeedAsked, FeedPage, FeedPosition};
+use fen_ledger::{Change, FeedRequest, FeedPage, FeedPosition};
 use tonic::Streaming;
 
 /// Changes of a page where the reader says nothing.
-const PAGE: u32 = 1_024;
+const PAGE_SIZE: u32 = 1_024;
 
-forms! {
+message_mappings! {
     NonMoneyRecord as Applied { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
 }
 
 /// What is asked of one shard; the position is its own.
-pub fn feed_asked(message: &wire::FeedRequest) -> Result<FeedAsked, String> {
+pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
     let from = if message.from.is_empty() { Ok(FeedPosition::BEGIN) } else { message.from.parse() };
     let code = message.code.map(u16::try_from).transpose();
-    Ok(FeedAsked {
-        from: from.map_err(|fault: fen_ledger::Fault| fault.to_string())?,
-        limit: if message.limit == 0 { PAGE } else { message.limit.min(PAGE) },
+    Ok(FeedRequest {
+        from: from.map_err(|error: fen_ledger::LedgerError| error.to_string())?,
+        limit: if message.limit == 0 { PAGE_SIZE } else { message.limit.min(PAGE_SIZE) },
         ledger: message.ledger,
         code: code.map_err(|_| "code: the largest is 65535".to_owned())?,
         product: message.product_id.map(|id| records::wide(Some(id))),
@@ -41,7 +41,7 @@ pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
             Change::Transfer(record) => What::Transfer(records::transfer_message(record)),
             Change::Expired(record) => What::Expired(records::transfer_message(record)),
             Change::Burned(record) => What::Burned(records::transfer_message(record)),
-            Change::Applied(record) => What::Applied(record.tell()),
+            Change::Applied(record) => What::Applied(record.to_wire()),
         }),
     };
     let gap = |gap: &Gap| wire::Gap {
@@ -61,13 +61,13 @@ pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
 /// What changed, from its message; `None` where a newer release tells of something else.
 pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
     use wire::change::What;
-    let Some(what) = &message.what else { return Ok(None) };
-    Ok(Some(match what {
+    let Some(kind) = &message.what else { return Ok(None) };
+    Ok(Some(match kind {
         What::Opened(account) => Change::Opened(records::account(account)?),
         What::Transfer(record) => Change::Transfer(records::transfer(record)?),
         What::Expired(record) => Change::Expired(records::transfer(record)?),
         What::Burned(record) => Change::Burned(records::transfer(record)?),
-        What::Applied(record) => Change::Applied(NonMoneyRecord::read(record)?),
+        What::Applied(record) => Change::Applied(NonMoneyRecord::from_wire(record)?),
     }))
 }
 
@@ -75,52 +75,56 @@ pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
 /// a reader that has dealt with a page before it asks for the next one meets every change at least once.
 pub struct Feed {
     client: Client,
-    asked: wire::FeedRequest,
+    request: wire::FeedRequest,
     stream: Option<Streaming<wire::FeedPage>>,
 }
 
 impl Client {
     /// What happened, from a position on. Asks nothing yet.
-    pub fn feed(&self, asked: wire::FeedRequest) -> Feed {
-        Feed { client: self.clone(), asked, stream: None }
+    pub fn feed(&self, request: wire::FeedRequest) -> Feed {
+        Feed { client: self.clone(), request, stream: None }
     }
 }
 
 impl Feed {
     /// The next page; nothing once all is told. One that follows has no end.
-    pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientFault> {
+    pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         loop {
             let stream = match &mut self.stream {
                 Some(stream) => stream,
                 none => {
-                    let asked = &self.asked;
-                    let ask = |channel| {
-                        let asked = asked.clone();
-                        async move { ledger(channel).feed(asked).await }
+                    let request = &self.request;
+                    let open_stream = |channel| {
+                        let request = request.clone();
+                        async move { ledger(channel).feed(request).await }
                     };
-                    none.insert(self.client.ask(ask).await?)
+                    none.insert(self.client.call(open_stream).await?)
                 }
             };
             match stream.message().await {
                 Ok(None) => return Ok(None),
                 Ok(Some(page)) => {
-                    self.asked.from.clone_from(&page.position);
+                    self.request.from.clone_from(&page.position);
                     return Ok(Some(page));
                 }
-                Err(status) if worth_asking_again(status.code()) => self.stream = None,
-                Err(status) => return Err(ClientFault::Refused(status.message().to_owned())),
+                Err(status) if is_retryable(status.code()) => self.stream = None,
+                Err(status) => return Err(ClientError::Refused(status.message().to_owned())),
             }
         }
     }
 }
 
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{feed_request as feed_asked};
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::{AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Stamp, Transfer, TransferId};
+    use fen_book::{AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, Transfer, TransferId};
 
     #[test]
-    fn what_a_shard_tells_is_what_a_reader_hears() {
+    fn feed_pages_round_trip() {
         let account = fen_book::Account { id: AccountId::new(7), ..fen_book::Account::default() };
         let record = Transfer { id: TransferId::new(9), ..Transfer::default() };
         let changes = [
@@ -134,7 +138,7 @@ mod tests {
                 about: u128::MAX,
                 product_id: 0,
                 day: BusinessDate::new(-1),
-                stamp: Stamp::new(7),
+                stamp: Timestamp::new(7),
                 body: vec![1, 2, 3],
             }),
         ];
@@ -148,17 +152,17 @@ mod tests {
         };
         let message = feed_page_message(3, &page);
         assert_eq!((message.position.as_str(), message.gaps[0].last_record), ("3.2.1", 5));
-        for (told, change_of) in message.changes.iter().zip(changes) {
-            assert_eq!((change(told), told.shard), (Ok(Some(change_of)), 3));
+        for (encoded, expected) in message.changes.iter().zip(changes) {
+            assert_eq!((change(encoded), encoded.shard), (Ok(Some(expected)), 3));
         }
         assert_eq!(change(&wire::Change::default()), Ok(None));
-        let asked = |from: &str, code| wire::FeedRequest {
+        let request = |from: &str, code| wire::FeedRequest {
             from: from.to_owned(),
             code: Some(code),
             ..wire::FeedRequest::default()
         };
-        assert_eq!(feed_asked(&asked("3.2.1", 7)).unwrap().from, position);
-        assert!(feed_asked(&asked("3.2", 7)).unwrap_err().contains("position"));
-        assert!(feed_asked(&asked("", 70_000)).unwrap_err().contains("code"));
+        assert_eq!(feed_request(&request("3.2.1", 7)).unwrap().from, position);
+        assert!(feed_request(&request("3.2", 7)).unwrap_err().contains("position"));
+        assert!(feed_request(&request("", 70_000)).unwrap_err().contains("code"));
     }
 }

@@ -5,7 +5,7 @@
 //! the book's records and back. [`Client`] is what every program in this house uses.
 
 mod access;
-pub mod answers;
+pub mod replies;
 mod backup;
 pub mod batches;
 mod batching_delay;
@@ -14,28 +14,28 @@ mod client;
 mod customers;
 mod drain;
 pub mod export;
-pub mod fault;
+pub mod error;
 pub mod feed;
-mod forms;
+mod mapping;
 mod network;
 mod nodes;
 pub mod proofs;
 pub mod records;
-mod refusal;
-mod released;
+mod tls_diagnosis;
+mod deprecated;
 pub mod report;
 pub mod reports;
 pub mod search;
 mod security;
 mod services;
-mod silent;
+mod liveness;
 mod sites;
-pub mod standing;
+pub mod cluster_status;
 pub mod statements;
 pub mod texts;
-mod together;
+mod batching;
 mod token;
-pub mod troubles;
+pub mod problems;
 
 /// What a call that may need a second person says for them: why it is to be done, and under which reference. In UTF-8.
 pub const REASON_KEY: &str = "fen-reason";
@@ -55,10 +55,10 @@ pub mod wire {
 
 /// FNV-1a.
 const fn hash(bytes: &[u8]) -> u64 {
-    let (mut hash, mut at) = (0xcbf2_9ce4_8422_2325_u64, 0);
-    while at < bytes.len() {
-        hash = (hash ^ bytes[at] as u64).wrapping_mul(0x0100_0000_01b3);
-        at += 1;
+    let (mut hash, mut index) = (0xcbf2_9ce4_8422_2325_u64, 0);
+    while index < bytes.len() {
+        hash = (hash ^ bytes[index] as u64).wrapping_mul(0x0100_0000_01b3);
+        index += 1;
     }
     hash
 }
@@ -71,15 +71,15 @@ const _: () = assert!(
 /// The protocol as programs read it: an encoded `FileDescriptorSet`, for gRPC reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 
-pub use batching_delay::{BATCHING_DELAY_PATIENCE, BatchingDelay};
+pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
-pub use fault::ClientFault;
+pub use error::ClientError;
 pub use feed::Feed;
 pub use network::Network;
 #[allow(deprecated, reason = "programs written for earlier releases know them by these names")]
-pub use released::{Asked, COMPANY_PATIENCE, Company};
+pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use security::ClientSecurity;
-pub use standing::Standing;
+pub use cluster_status::ClusterStatus;
 pub use token::{TOKEN_VARIABLE, Token};
 
 /// The longest message on the wire, either way: a full batch of records and its frame.
@@ -97,3 +97,7 @@ pub const READ_KEY: &str = "fen-read";
 
 /// The metadata key under which an answer by a member says how old it is at most, in milliseconds.
 pub const AGE_KEY: &str = "fen-age-ms";
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{replies as answers, error as fault, cluster_status as standing, problems as troubles, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE, ClientError as ClientFault, ClusterStatus as Standing};

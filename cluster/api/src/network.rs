@@ -3,13 +3,13 @@
 //! **Invariants.** A client asks again under the same ids until it has an answer, so `exists` may mean that the first asking was
 //! done. Questions of many ids are asked in parts that one answer can hold.
 
-use crate::texts::Keepers;
-use crate::{Client, ClientFault, answers, export};
+use crate::texts::BlockingTextNodes;
+use crate::{Client, ClientError, replies, export};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::BatchOrder;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{EVENTS_MAX, Reply};
-use fen_connection::{Answer, BooksFault, Coming, Connection, ExportFound, PendingReply, Query, TextNodes};
+use fen_connection::{Answer, ConnectionError, RemoteReply, Connection, ExportResponse, PendingReply, Query, TextNodes};
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -21,31 +21,31 @@ use tokio::sync::oneshot;
 const POSITIONS_MAX: usize = 1_024;
 
 /// Loans, deposits and the like that are asked for at once: a loan comes with its schedule.
-const ANSWERS_MAX: usize = 256;
+const REPORT_ITEMS_MAX: usize = 256;
 
 /// Transfers in a command that goes over the first connection: small ones of one client travel together.
-const SMALL: usize = 64;
+const SMALL_COMMAND_TRANSFERS_MAX: usize = 64;
 
 /// A cluster's books over the network, for programs that wait for their answers.
 pub struct Network {
     runtime: Handle,
     /// Its own threads, where it has some.
-    threads: Option<Arc<Runtime>>,
+    owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next: AtomicUsize,
     /// At least one.
     shards: Mutex<Option<usize>>,
     /// Where commands go one after the other: what says that the one before is answered.
-    last: Option<Mutex<Option<oneshot::Receiver<()>>>>,
+    previous_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
 
-impl From<ClientFault> for BooksFault {
-    fn from(fault: ClientFault) -> Self {
-        match fault {
-            ClientFault::Refused(reason) => Self::Refused(reason),
-            ClientFault::Setup(reason) => Self::Setup(reason),
-            ClientFault::Unreachable { .. } | ClientFault::NoRoom(_) | ClientFault::Garbled(_) => {
-                Self::Unreachable(fault.to_string())
+impl From<ClientError> for ConnectionError {
+    fn from(error: ClientError) -> Self {
+        match error {
+            ClientError::Refused(reason) => Self::Rejected(reason),
+            ClientError::Setup(reason) => Self::Config(reason),
+            ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
+                Self::Unreachable(error.to_string())
             }
         }
     }
@@ -56,7 +56,7 @@ impl Network {
     ///
     /// # Errors
     /// What `connect` says, or that no thread can be started.
-    pub fn reach<E: From<ClientFault>>(
+    pub fn reach<E: From<ClientError>>(
         connections: usize,
         connect: impl Fn() -> Result<Client, E>,
     ) -> Result<Self, E> {
@@ -64,36 +64,36 @@ impl Network {
             .worker_threads(2)
             .enable_all()
             .build()
-            .map_err(|error| ClientFault::Setup(format!("no thread can be started: {error}")))?;
+            .map_err(|error| ClientError::Setup(format!("no thread can be started: {error}")))?;
         let clients = {
-            let _inside = runtime.enter();
+            let _runtime_guard = runtime.enter();
             (0..connections.max(1)).map(|_| connect()).collect::<Result<_, _>>()?
         };
         let handle = runtime.handle().clone();
-        Ok(Self { threads: Some(Arc::new(runtime)), ..Self::with(handle, clients) })
+        Ok(Self { owned_runtime: Some(Arc::new(runtime)), ..Self::from_parts(handle, clients) })
     }
 
     /// Over a client that is there, with threads of others. To be asked where a thread may wait.
     pub fn on(runtime: Handle, client: Client) -> Self {
-        Self::with(runtime, vec![client])
+        Self::from_parts(runtime, vec![client])
     }
 
-    fn with(runtime: Handle, clients: Vec<Client>) -> Self {
+    fn from_parts(runtime: Handle, clients: Vec<Client>) -> Self {
         let (next, shards) = (AtomicUsize::new(0), Mutex::new(None));
-        Self { runtime, threads: None, clients, next, shards, last: None }
+        Self { runtime, owned_runtime: None, clients, next, shards, previous_done: None }
     }
 
     /// The same, where each command is sent when the one before has its answer: what was handed over first is done first,
     /// whichever node or connection carries it.
     #[must_use]
     pub fn in_order(self) -> Self {
-        Self { last: Some(Mutex::default()), ..self }
+        Self { previous_done: Some(Mutex::default()), ..self }
     }
 
     /// One of the connections, in turn: for what is no part of the books, such as the cluster's own state.
     pub fn client(&self) -> &Client {
-        let place = self.next.fetch_add(1, Ordering::Relaxed);
-        &self.clients[place % self.clients.len()]
+        let index = self.next.fetch_add(1, Ordering::Relaxed);
+        &self.clients[index % self.clients.len()]
     }
 
     /// Runs something that waits for the network.
@@ -102,44 +102,44 @@ impl Network {
     }
 
     /// Asks for many things in parts.
-    fn parts<I, T, F>(
+    fn query_in_chunks<I, T, F>(
         &self,
         ids: &[I],
-        most: usize,
-        mut ask: impl FnMut(&Client, Vec<I>) -> F,
-    ) -> Result<Vec<T>, BooksFault>
+        chunk_size: usize,
+        mut query: impl FnMut(&Client, Vec<I>) -> F,
+    ) -> Result<Vec<T>, ConnectionError>
     where
         I: Copy,
-        F: Future<Output = Result<Vec<T>, ClientFault>>,
+        F: Future<Output = Result<Vec<T>, ClientError>>,
     {
         let mut found = Vec::with_capacity(ids.len());
-        for part in ids.chunks(most) {
-            found.extend(self.block_on(ask(self.client(), part.to_vec()))?);
+        for chunk in ids.chunks(chunk_size) {
+            found.extend(self.block_on(query(self.client(), chunk.to_vec()))?);
         }
         Ok(found)
     }
 
     fn export_page(
         &self,
-        asked: &fen_ledger::export::ExportAsked,
+        request: &fen_ledger::export::ExportRequest,
         after: &str,
-    ) -> Result<ExportFound, BooksFault> {
-        let page = self.block_on(self.client().export(asked, after))?;
+    ) -> Result<ExportResponse, ConnectionError> {
+        let page = self.block_on(self.client().export(request, after))?;
         let lines: Result<_, String> = page.lines.iter().map(export::export_line).collect();
-        Ok(ExportFound {
-            lines: lines.map_err(BooksFault::Unreachable)?,
+        Ok(ExportResponse {
+            lines: lines.map_err(ConnectionError::Unreachable)?,
             next: Some(page.next).filter(|next| !next.is_empty()),
-            faults: page.faults,
+            errors: page.faults,
         })
     }
 
-    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::batches::BatchEntry>, BooksFault> {
+    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::batches::BatchEntry>, ConnectionError> {
         let mut all = Vec::new();
         let mut after = 0;
         loop {
             let (page, _) = self.block_on(self.client().batches(after, message_id))?;
             match page.last() {
-                Some(last) => after = last.file.key,
+                Some(previous_done) => after = previous_done.file.key,
                 None => return Ok(all),
             }
             all.extend(page);
@@ -148,69 +148,69 @@ impl Network {
 }
 
 impl Connection for Network {
-    fn submit(&self, command: Body) -> Result<PendingReply, BooksFault> {
-        let (left, coming) = Left::pair();
-        let is_small = matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL);
+    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
+        let (sender, receiver) = ReplySender::pair();
+        let is_small = matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
-        let turn = self.last.as_ref().map(|last| {
-            let (done, answered) = oneshot::channel();
-            (last.lock().unwrap_or_else(PoisonError::into_inner).replace(answered), done)
+        let ordering = self.previous_done.as_ref().map(|previous_done| {
+            let (done, done_rx) = oneshot::channel();
+            (previous_done.lock().unwrap_or_else(PoisonError::into_inner).replace(done_rx), done)
         });
         self.runtime.spawn(async move {
-            let (before, done) = turn.unzip();
-            if let Some(before) = before.flatten() {
+            let (previous, done) = ordering.unzip();
+            if let Some(previous) = previous.flatten() {
                 // One that failed lets the next one go, which then fails too or is told what is so.
-                drop(before.await);
+                drop(previous.await);
             }
-            left.leave(send(&client, &command).await.map_err(BooksFault::from));
+            sender.complete(send(&client, &command).await.map_err(ConnectionError::from));
             // Nobody may be behind it.
-            let _unwanted = done.map(|done: oneshot::Sender<()>| done.send(()));
+            let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
-        Ok(PendingReply::Coming(Box::new(coming)))
+        Ok(PendingReply::Remote(Box::new(receiver)))
     }
 
-    fn read(&self, query: Query) -> Result<Answer, BooksFault> {
+    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
         let client = self.client();
         Ok(match query {
-            Query::Accounts { ids } => Answer::Accounts(self.parts(&ids, EVENTS_MAX, |client, ids| {
+            Query::Accounts { ids } => Answer::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                 let client = client.clone();
                 async move { client.lookup_accounts(&ids).await }
             })?),
             Query::Positions { ids } => {
-                Answer::Positions(self.parts(&ids, POSITIONS_MAX, |client, ids| {
+                Answer::Positions(self.query_in_chunks(&ids, POSITIONS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_positions(&ids).await }
                 })?)
             }
-            Query::Transfers { ids } => Answer::Transfers(self.parts(&ids, EVENTS_MAX, |client, ids| {
+            Query::Transfers { ids } => Answer::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                 let client = client.clone();
                 async move { client.lookup_transfers(&ids).await }
             })?),
-            Query::Report { asked } => {
-                let replies: Result<Vec<String>, ClientFault> = (asked.clone().in_parts(ANSWERS_MAX).iter())
+            Query::Report { asked: request } => {
+                let replies: Result<Vec<String>, ClientError> = (request.clone().in_parts(REPORT_ITEMS_MAX).iter())
                     .map(|part| self.block_on(self.client().execute(&part.line())))
                     .collect();
                 Answer::Report(
-                    asked
+                    request
                         .answers(&replies?)
-                        .map_err(|_| ClientFault::Garbled("a report of another release"))?,
+                        .map_err(|_| ClientError::Garbled("a report of another release"))?,
                 )
             }
             Query::Moved { loan, events } => Answer::Moved(self.block_on(client.moved(loan, &events))?),
             Query::AccountTransfers { filter } => {
                 Answer::AccountTransfers(self.block_on(client.account_transfers(&filter))?)
             }
-            Query::Statement { asked, after } => {
-                Answer::Statement(self.block_on(client.statement(&asked, &after.unwrap_or_default()))?)
+            Query::Statement { asked: request, after } => {
+                Answer::Statement(self.block_on(client.statement(&request, &after.unwrap_or_default()))?)
             }
             Query::LoanPostings { loan, direction, limit } => {
                 Answer::LoanPostings(self.block_on(client.loan_postings(loan, direction, limit))?)
             }
-            Query::AskedBy { ids } => Answer::AskedBy(self.parts(&ids, EVENTS_MAX, |client, ids| {
+            Query::AskedBy { ids } => Answer::AskedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                 let client = client.clone();
                 async move { client.asked_by(&ids).await }
             })?),
-            Query::OpenedBy { ids } => Answer::OpenedBy(self.parts(&ids, EVENTS_MAX, |client, ids| {
+            Query::OpenedBy { ids } => Answer::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                 let client = client.clone();
                 async move { client.opened_by(&ids).await }
             })?),
@@ -222,7 +222,7 @@ impl Connection for Network {
                 let after = after.unwrap_or_default();
                 Answer::FindAccounts(self.block_on(client.search_accounts(&search, &period, &after))?)
             }
-            Query::Turnover { asked } => Answer::Turnover(self.block_on(client.turnover(&asked))?),
+            Query::Turnover { asked: request } => Answer::Turnover(self.block_on(client.turnover(&request))?),
             Query::TrialBalance { as_of } => {
                 Answer::TrialBalance(self.block_on(client.general_ledger(as_of))?)
             }
@@ -232,38 +232,38 @@ impl Connection for Network {
             Query::Digest {} => Answer::Digest(None),
             Query::Batches { message_id } => Answer::Batches(self.batches(&message_id.unwrap_or_default())?),
             Query::Standing { which } => Answer::Standing(self.block_on(client.standing(which))?),
-            Query::Export { asked, after } => {
-                Answer::Export(self.export_page(&asked, &after.unwrap_or_default())?)
+            Query::Export { asked: request, after } => {
+                Answer::Export(self.export_page(&request, &after.unwrap_or_default())?)
             }
         })
     }
 
-    fn execute_line(&self, line: &str) -> Result<String, BooksFault> {
+    fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
         Ok(self.block_on(self.client().execute(line))?)
     }
 
     fn shards(&self) -> Option<usize> {
-        let mut known = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
-        let shards = known.or_else(|| {
+        let mut cached = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = cached.or_else(|| {
             let status = self.block_on(self.client().status()).ok()?;
-            *known = Some(usize::try_from(status.shards_last).unwrap_or(1).max(1));
-            *known
+            *cached = Some(usize::try_from(status.shards_last).unwrap_or(1).max(1));
+            *cached
         });
         Some(shards.unwrap_or(1))
     }
 
     fn text_nodes(&self) -> Option<Arc<dyn TextNodes>> {
         let client = self.client().clone();
-        Some(Arc::new(Keepers { runtime: self.runtime.clone(), _threads: self.threads.clone(), client }))
+        Some(Arc::new(BlockingTextNodes { runtime: self.runtime.clone(), _owned_runtime: self.owned_runtime.clone(), client }))
     }
 }
 
-async fn lend(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientFault> {
-    answers::loan_reply(command, &client.loans(command).await?)
-        .ok_or(ClientFault::Garbled("a reply to another command, or one of another release"))
+async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientError> {
+    replies::loan_reply(command, &client.loans(command).await?)
+        .ok_or(ClientError::Garbled("a reply to another command, or one of another release"))
 }
 
-async fn send(client: &Client, command: &Body) -> Result<Reply, ClientFault> {
+async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
     Ok(match command {
         Body::Accounts(events) => Reply::Accounts(client.create_accounts(events).await?),
         Body::Transfers(events) => Reply::Transfers(client.create_transfers(events).await?),
@@ -274,68 +274,68 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientFault> {
         Body::Limits(events) => Reply::Limits(client.set_limits(events).await?),
         Body::ChainEnds(events) => Reply::ChainEnds(client.end_chains(events).await?),
         Body::Loans(packed) => {
-            let command = LoanCommand::decode(packed).map_err(ClientFault::Setup)?;
-            Reply::Loans(lend(client, &command).await?)
+            let command = LoanCommand::decode(packed).map_err(ClientError::Setup)?;
+            Reply::Loans(send_loan_command(client, &command).await?)
         }
         Body::Agreements(packed) => {
-            let command = AgreementCommand::decode(packed).map_err(ClientFault::Setup)?;
+            let command = AgreementCommand::decode(packed).map_err(ClientError::Setup)?;
             Reply::Agreements(client.deposits(&command).await?)
         }
         Body::Batch(packed) => {
-            let order = BatchOrder::decode(packed).map_err(ClientFault::Setup)?;
+            let order = BatchOrder::decode(packed).map_err(ClientError::Setup)?;
             Reply::Batch(client.batch(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
-            return Err(ClientFault::Setup("a cluster gives itself this command".to_owned()));
+            return Err(ClientError::Setup("a cluster gives itself this command".to_owned()));
         }
     })
 }
 
-type Reached = Result<Reply, BooksFault>;
-type ReachedSlot = Arc<(Mutex<Option<Reached>>, Condvar)>;
+type ReplyResult = Result<Reply, ConnectionError>;
+type ReplySlot = Arc<(Mutex<Option<ReplyResult>>, Condvar)>;
 
 /// Where a task leaves a reply; nothing left is a fault.
-struct Left(ReachedSlot);
+struct ReplySender(ReplySlot);
 
 /// Who waits for it. The thread sleeps meanwhile: on a machine that the nodes share, one that spins would be paid by them.
-struct Awaited(ReachedSlot);
+struct ReplyReceiver(ReplySlot);
 
-impl Left {
-    fn pair() -> (Self, Awaited) {
-        let place = ReachedSlot::default();
-        (Self(Arc::clone(&place)), Awaited(place))
+impl ReplySender {
+    fn pair() -> (Self, ReplyReceiver) {
+        let slot = ReplySlot::default();
+        (Self(Arc::clone(&slot)), ReplyReceiver(slot))
     }
 
-    fn leave(&self, reply: Reached) {
-        let (place, bell) = &*self.0;
-        place.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(reply);
-        bell.notify_one();
+    fn complete(&self, reply: ReplyResult) {
+        let (slot, condvar) = &*self.0;
+        slot.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(reply);
+        condvar.notify_one();
     }
 }
 
-impl Drop for Left {
+impl Drop for ReplySender {
     fn drop(&mut self) {
-        self.leave(Err(BooksFault::Unreachable("an answer was lost inside this process".to_owned())));
+        self.complete(Err(ConnectionError::Unreachable("an answer was lost inside this process".to_owned())));
     }
 }
 
-impl Coming for Awaited {
-    fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, BooksFault> {
-        let (place, bell) = &*self.0;
-        let mut reply = place.lock().unwrap_or_else(PoisonError::into_inner);
+impl RemoteReply for ReplyReceiver {
+    fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError> {
+        let (slot, condvar) = &*self.0;
+        let mut reply = slot.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
             if let Some(reply) = reply.take() {
                 return reply.map(Some);
             }
             let Some(deadline) = deadline else {
-                reply = bell.wait(reply).unwrap_or_else(PoisonError::into_inner);
+                reply = condvar.wait(reply).unwrap_or_else(PoisonError::into_inner);
                 continue;
             };
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            if remaining.is_zero() {
                 return Ok(None);
             }
-            reply = bell.wait_timeout(reply, left).unwrap_or_else(PoisonError::into_inner).0;
+            reply = condvar.wait_timeout(reply, remaining).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 }

@@ -1,17 +1,17 @@
 //! The nodes that a client knows: its connections to them, and which one it asks next.
 
-use crate::fault::ClientFault;
+use crate::error::ClientError;
 use crate::security::ClientSecurity;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
 /// A node that cannot be reached within this is given up.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A node with calls under way is pinged so often, and given up when it does not answer that in time: one that has
 /// stopped is told from one that has much to do.
-const PING_EVERY: Duration = Duration::from_secs(1);
-const PONG_PATIENCE: Duration = Duration::from_secs(2);
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
@@ -21,21 +21,21 @@ pub(crate) struct Nodes {
     channels: Vec<Channel>,
     preferred: usize,
     /// Those that have said something since they were given up last.
-    known: BTreeSet<usize>,
+    responsive: BTreeSet<usize>,
 }
 
 impl Nodes {
     /// These nodes; each is connected to when it is first asked.
-    pub(crate) fn at(addresses: &[String], security: Option<&ClientSecurity>) -> Result<Self, ClientFault> {
+    pub(crate) fn from_addresses(addresses: &[String], security: Option<&ClientSecurity>) -> Result<Self, ClientError> {
         let channels =
             addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
-        Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, known: BTreeSet::new() })
+        Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, responsive: BTreeSet::new() })
     }
 
     /// One node, over a connection that is there already.
-    pub(crate) fn over(channel: Channel) -> Self {
+    pub(crate) fn from_channel(channel: Channel) -> Self {
         let (addresses, channels) = (vec!["this node".to_owned()], vec![channel]);
-        Self { addresses, channels, preferred: 0, known: BTreeSet::new() }
+        Self { addresses, channels, preferred: 0, responsive: BTreeSet::new() }
     }
 
     pub(crate) fn addresses(&self) -> &[String] {
@@ -50,22 +50,22 @@ impl Nodes {
         (self.preferred, self.channels[self.preferred].clone())
     }
 
-    pub(crate) fn next_to(&self, index: usize) -> Channel {
+    pub(crate) fn channel_after(&self, index: usize) -> Channel {
         self.channels[(index + 1) % self.channels.len()].clone()
     }
 
     /// Whether a node is there as far as anybody knows; where no other one could be asked, it is taken for granted.
-    pub(crate) fn is_known(&self, index: usize) -> bool {
-        self.channels.len() < 2 || self.known.contains(&index)
+    pub(crate) fn is_responsive(&self, index: usize) -> bool {
+        self.channels.len() < 2 || self.responsive.contains(&index)
     }
 
-    pub(crate) fn note_known(&mut self, index: usize) {
-        self.known.insert(index);
+    pub(crate) fn mark_responsive(&mut self, index: usize) {
+        self.responsive.insert(index);
     }
 
     /// The next one's turn, unless somebody else has already moved on.
-    pub(crate) fn give_up(&mut self, index: usize) {
-        self.known.remove(&index);
+    pub(crate) fn mark_failed(&mut self, index: usize) {
+        self.responsive.remove(&index);
         if self.preferred == index {
             self.preferred = (index + 1) % self.channels.len();
         }
@@ -82,11 +82,11 @@ impl Nodes {
     }
 }
 
-fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientFault> {
-    let setup = |error: &dyn std::fmt::Display| ClientFault::Setup(format!("{address}: {error}"));
+fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientError> {
+    let setup_error = |error: &dyn std::fmt::Display| ClientError::Setup(format!("{address}: {error}"));
     let scheme = if security.is_some() { "https" } else { "http" };
     let mut endpoint =
-        Endpoint::from_shared(format!("{scheme}://{address}")).map_err(|error| setup(&error))?;
+        Endpoint::from_shared(format!("{scheme}://{address}")).map_err(|error| setup_error(&error))?;
     if let Some(security) = security {
         let mut tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(&security.authority))
@@ -95,12 +95,12 @@ fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, 
         if !security.certificate.is_empty() {
             tls = tls.identity(Identity::from_pem(&security.certificate, &security.key));
         }
-        endpoint = endpoint.tls_config(tls).map_err(|error| setup(&error))?;
+        endpoint = endpoint.tls_config(tls).map_err(|error| setup_error(&error))?;
     }
     Ok(endpoint
-        .connect_timeout(CONNECT_PATIENCE)
-        .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PONG_PATIENCE)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
         .tcp_nodelay(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)

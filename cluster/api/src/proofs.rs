@@ -3,17 +3,17 @@
 //! Each shard has a tree of its own, and so a digest of its own. The signer has the key; the cluster never has it.
 
 use crate::client::{Client, call, id_message};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField as _, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::history;
 use crate::wire;
-use fen_book::{BusinessDate, Stamp, TransferId};
+use fen_book::{BusinessDate, Timestamp, TransferId};
 use fen_ledger::LedgerTotals;
 use fen_ledger::proof::HistoryHead;
 use fen_proof::TreeHash;
 use fen_proof::tree::TreeHead;
 
-forms! {
+message_mappings! {
     LedgerTotals as LedgerTotals {
         accounts, debits_posted, credits_posted, debits_pending, credits_pending,
     }, ..wire::LedgerTotals::default();
@@ -21,11 +21,11 @@ forms! {
 
 /// A ledger's totals as their message; how many of its accounts are the bank's own is told where that is asked for.
 pub fn totals_message(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals {
-    wire::LedgerTotals { ledger, ..totals.tell() }
+    wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
 
 fn totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
-    Some((message.ledger, LedgerTotals::read(message).ok()?))
+    Some((message.ledger, LedgerTotals::from_wire(message).ok()?))
 }
 
 /// A shard's head as its message.
@@ -49,7 +49,7 @@ pub fn head(message: &wire::Head) -> Option<HistoryHead> {
         head: TreeHead { size: message.size, root: hash(&message.root)? },
         identity: message.identity,
         business_date: message.business_date.map(BusinessDate::new),
-        clock: Stamp::new(message.clock),
+        clock: Timestamp::new(message.clock),
         books: books.map(|books| books.try_into().ok()).map_or(Some(None), |books| books.map(Some))?,
         ledgers: message.ledgers.iter().map(totals).collect::<Option<_>>()?,
     })
@@ -65,15 +65,15 @@ pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| hash(bytes)).collect()
 }
 
-const GARBLED: ClientFault = ClientFault::Garbled("a hash, a sum or a record that is none");
+const MALFORMED: ClientError = ClientError::Garbled("a hash, a sum or a record that is none");
 
 impl Client {
     /// What a digest says of each shard, or of one; `0` is all.
-    pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientFault> {
+    pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
         let message = wire::HeadsRequest { shard, books };
-        let heads = call!(self.ask, history.get_heads(message)).await?.heads;
-        let read = |message: &wire::Head| Some((message.shard, head(message)?));
-        heads.iter().map(read).collect::<Option<_>>().ok_or(GARBLED)
+        let heads = call!(self.call, history.get_heads(message)).await?.heads;
+        let decode = |message: &wire::Head| Some((message.shard, head(message)?));
+        heads.iter().map(decode).collect::<Option<_>>().ok_or(MALFORMED)
     }
 
     /// That a transfer is among the first `size` records of a shard.
@@ -82,7 +82,7 @@ impl Client {
         shard: u32,
         transfer: TransferId,
         size: u64,
-    ) -> Result<wire::InclusionReply, ClientFault> {
+    ) -> Result<wire::InclusionReply, ClientError> {
         self.prove_inclusion(shard, transfer.get(), size, wire::InclusionRequest::default()).await
     }
 
@@ -92,9 +92,9 @@ impl Client {
         shard: u32,
         transfer: TransferId,
         size: u64,
-    ) -> Result<wire::InclusionReply, ClientFault> {
-        let asked = wire::InclusionRequest { with_caller: true, ..wire::InclusionRequest::default() };
-        self.prove_inclusion(shard, transfer.get(), size, asked).await
+    ) -> Result<wire::InclusionReply, ClientError> {
+        let request = wire::InclusionRequest { with_caller: true, ..wire::InclusionRequest::default() };
+        self.prove_inclusion(shard, transfer.get(), size, request).await
     }
 
     /// That an order which moved no money is among the first `size` records of a shard, by an excerpt; with the records before it that
@@ -105,10 +105,10 @@ impl Client {
         order: u128,
         size: u64,
         with_caller: bool,
-    ) -> Result<wire::InclusionReply, ClientFault> {
-        let asked =
+    ) -> Result<wire::InclusionReply, ClientError> {
+        let request =
             wire::InclusionRequest { is_order: true, with_caller, ..wire::InclusionRequest::default() };
-        self.prove_inclusion(shard, order, size, asked).await
+        self.prove_inclusion(shard, order, size, request).await
     }
 
     async fn prove_inclusion(
@@ -116,10 +116,10 @@ impl Client {
         shard: u32,
         id: u128,
         size: u64,
-        asked: wire::InclusionRequest,
-    ) -> Result<wire::InclusionReply, ClientFault> {
-        let message = wire::InclusionRequest { shard, transfer_id: Some(id_message(id)), size, ..asked };
-        call!(self.ask, history.prove_inclusion(message)).await
+        request: wire::InclusionRequest,
+    ) -> Result<wire::InclusionReply, ClientError> {
+        let message = wire::InclusionRequest { shard, transfer_id: Some(id_message(id)), size, ..request };
+        call!(self.call, history.prove_inclusion(message)).await
     }
 
     /// That the first `newer` records of a shard begin with its first `older`.
@@ -128,9 +128,9 @@ impl Client {
         shard: u32,
         older: u64,
         newer: u64,
-    ) -> Result<wire::ConsistencyReply, ClientFault> {
+    ) -> Result<wire::ConsistencyReply, ClientError> {
         let message = wire::ConsistencyRequest { shard, older, newer };
-        call!(self.ask, history.prove_consistency(message)).await
+        call!(self.call, history.prove_consistency(message)).await
     }
 }
 
@@ -140,24 +140,24 @@ mod tests {
     use fen_book::Amount;
 
     #[test]
-    fn a_head_arrives() {
+    fn head_round_trips() {
         let mut totals = LedgerTotals { accounts: 3, ..LedgerTotals::default() };
         totals.debits_posted.add(Amount::new(u128::MAX));
-        let told = HistoryHead {
+        let original = HistoryHead {
             head: TreeHead { size: 9, root: TreeHash::leaf(b"x") },
             identity: 7,
             business_date: Some(BusinessDate::new(-1)),
-            clock: Stamp::new(5),
+            clock: Timestamp::new(5),
             books: Some([3; 32]),
             ledgers: [(156, totals)].into(),
         };
-        for books in [None, told.books] {
-            let told = HistoryHead { books, ..told.clone() };
-            let heard = head(&head_message(2, &told)).unwrap();
-            assert_eq!(format!("{heard:?}"), format!("{told:?}"));
+        for books in [None, original.books] {
+            let original = HistoryHead { books, ..original.clone() };
+            let decoded = head(&head_message(2, &original)).unwrap();
+            assert_eq!(format!("{decoded:?}"), format!("{original:?}"));
         }
-        let odd = wire::Head { books: vec![1], ..head_message(2, &told) };
-        assert!(head(&odd).is_none() && head(&wire::Head::default()).is_none());
+        let invalid = wire::Head { books: vec![1], ..head_message(2, &original) };
+        assert!(head(&invalid).is_none() && head(&wire::Head::default()).is_none());
         assert!(path(&[vec![0; 32], vec![0; 31]]).is_none());
     }
 }

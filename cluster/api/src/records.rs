@@ -1,14 +1,14 @@
 //! The protocol's messages as the book's records, and back. Nothing is judged here: what a field may hold is for
 //! the book to say, with a status. Only what does not fit a record's field at all is refused.
 
-pub use crate::forms::{halves, wide};
+pub use crate::mapping::{halves, wide};
 
-use crate::forms::{MessageField as _, forms};
+use crate::mapping::{MessageField as _, message_mappings};
 use crate::wire;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_book::{
     Account, AccountFilter, AccountOpening, Amount, BalanceLine, Balances, ChainEnd, CreateAccountStatus,
-    CreateTransferStatus, LimitChange, OpenPending, Position, QueryFilter, Stamp, Transfer, TransferId,
+    CreateTransferStatus, LimitChange, OpenPending, Position, QueryFilter, Timestamp, Transfer, TransferId,
 };
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -17,7 +17,7 @@ pub const RECORD_BYTES: usize = 128;
 /// Bytes of a result.
 pub const RESULT_BYTES: usize = 16;
 
-forms! {
+message_mappings! {
     /// An account's message as its record.
     pub account,
     /// An account's record as its message.
@@ -78,7 +78,7 @@ pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
 /// A balance line's message, read.
 pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
     BalanceLine {
-        timestamp: Stamp::new(message.timestamp),
+        timestamp: Timestamp::new(message.timestamp),
         balances: Balances {
             debits_pending: Amount::new(wide(message.debits_pending)),
             debits_posted: Amount::new(wide(message.debits_posted)),
@@ -102,7 +102,7 @@ pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
     OpenPending {
         id: TransferId::new(wide(message.id)),
         amount: Amount::new(wide(message.amount)),
-        expires_at: Stamp::new(message.expires_at),
+        expires_at: Timestamp::new(message.expires_at),
     }
 }
 
@@ -124,7 +124,7 @@ pub fn position(message: &wire::Position) -> Result<Option<Position>, String> {
 
 /// A change of a limit, its message as its record.
 pub fn limit_change(message: &wire::LimitChange) -> LimitChange {
-    LimitChange::read(message).unwrap_or_default()
+    LimitChange::from_wire(message).unwrap_or_default()
 }
 
 /// Accounts as packed bytes.
@@ -157,16 +157,16 @@ pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PackedResult {
     /// The event's stamp, or the first one's for `exists`.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
     /// The status's number.
     pub status: u16,
 }
 
 /// Adds a result to packed ones.
-pub fn pack_result(into: &mut BytesMut, result: PackedResult) {
-    into.put_u64_le(result.timestamp.get());
-    into.put_u16_le(result.status);
-    into.put_bytes(0, RESULT_BYTES - 10);
+pub fn pack_result(buffer: &mut BytesMut, result: PackedResult) {
+    buffer.put_u64_le(result.timestamp.get());
+    buffer.put_u16_le(result.status);
+    buffer.put_bytes(0, RESULT_BYTES - 10);
 }
 
 /// Packed results, read; `None` where the bytes are no whole number of results.
@@ -177,7 +177,7 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
     let result = |bytes: &[u8]| {
         let (timestamp, rest) = bytes.split_first_chunk::<8>()?;
         let (status, _zeros) = rest.split_first_chunk::<2>()?;
-        let timestamp = Stamp::new(u64::from_le_bytes(*timestamp));
+        let timestamp = Timestamp::new(u64::from_le_bytes(*timestamp));
         Some(PackedResult { timestamp, status: u16::from_le_bytes(*status) })
     };
     bytes.chunks_exact(RESULT_BYTES).map(result).collect()

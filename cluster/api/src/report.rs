@@ -3,9 +3,9 @@
 //! It goes between nodes alone, and is no part of the protocol that clients speak; a node that does not know it is told without.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
-pub use crate::released::Told;
+pub use crate::deprecated::Told;
 
-use crate::standing::Standing;
+use crate::cluster_status::ClusterStatus;
 use crate::wire;
 use prost::Message;
 
@@ -102,7 +102,7 @@ impl EventKind {
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct ClusterReport {
     /// All put together.
-    pub standing: Standing,
+    pub standing: ClusterStatus,
     /// Each node's own report, by its id, where its release makes one.
     pub reports: Vec<(u64, NodeReport)>,
 }

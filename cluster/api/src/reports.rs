@@ -5,17 +5,17 @@
 //! [`include_day_end`]: a product, a month, a day stands once.
 
 use crate::client::{Client, call};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField, field, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField, field, message_mappings};
 use crate::services::ledger;
 use crate::wire;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
-use fen_book::{BusinessDate, Stamp};
+use fen_book::{BusinessDate, Timestamp};
 use fen_ledger::reports::{DayEndStatus, Portfolio, ProductPortfolio, Slice, TrialBalanceLine, Vintage};
 use std::collections::BTreeMap;
 
-forms! {
+message_mappings! {
     /// A line of the general ledger from its message.
     pub read_line,
     /// A line of the general ledger as its message.
@@ -40,61 +40,61 @@ pub fn line(message: &wire::GeneralLedgerLine) -> Option<TrialBalanceLine> {
 }
 
 impl MessageField<Option<String>> for Option<&'static str> {
-    fn tell(&self) -> Option<String> {
+    fn to_wire(&self) -> Option<String> {
         self.map(str::to_owned)
     }
 
     /// A newer release's role is no reason to tell nothing.
-    fn read(told: &Option<String>) -> Result<Self, String> {
-        let known = |name: &str| Role::ALL.iter().map(|role| role.name()).find(|known| *known == name);
-        Ok(told.as_deref().and_then(known))
+    fn from_wire(message: &Option<String>) -> Result<Self, String> {
+        let find_role = |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
+        Ok(message.as_deref().and_then(find_role))
     }
 }
 
 impl<const N: usize> MessageField<Vec<wire::Slice>> for [Slice; N] {
-    fn tell(&self) -> Vec<wire::Slice> {
-        self.iter().map(Slice::tell).collect()
+    fn to_wire(&self) -> Vec<wire::Slice> {
+        self.iter().map(Slice::to_wire).collect()
     }
 
-    fn read(told: &Vec<wire::Slice>) -> Result<Self, String> {
-        let slices = Vec::<Slice>::read(told)?;
+    fn from_wire(message: &Vec<wire::Slice>) -> Result<Self, String> {
+        let slices = Vec::<Slice>::from_wire(message)?;
         slices.try_into().map_err(|_| format!("must be {N}"))
     }
 }
 
 impl MessageField<wire::Funder> for (u128, Money) {
-    fn tell(&self) -> wire::Funder {
-        wire::Funder { id: self.0.tell(), at_stake: self.1.tell() }
+    fn to_wire(&self) -> wire::Funder {
+        wire::Funder { id: self.0.to_wire(), at_stake: self.1.to_wire() }
     }
 
-    fn read(told: &wire::Funder) -> Result<Self, String> {
-        Ok((field("id", &told.id)?, field("at_stake", &told.at_stake)?))
+    fn from_wire(message: &wire::Funder) -> Result<Self, String> {
+        Ok((field("id", &message.id)?, field("at_stake", &message.at_stake)?))
     }
 }
 
 impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
-    fn tell(&self) -> Vec<wire::Vintage> {
+    fn to_wire(&self) -> Vec<wire::Vintage> {
         let message = |((year, month), vintage): (&(i32, u32), &Vintage)| wire::Vintage {
             year: *year,
             month: *month,
-            ..vintage.tell()
+            ..vintage.to_wire()
         };
         self.iter().map(message).collect()
     }
 
-    fn read(told: &Vec<wire::Vintage>) -> Result<Self, String> {
-        told.iter().map(|told| Ok(((told.year, told.month), Vintage::read(told)?))).collect()
+    fn from_wire(message: &Vec<wire::Vintage>) -> Result<Self, String> {
+        message.iter().map(|message| Ok(((message.year, message.month), Vintage::from_wire(message)?))).collect()
     }
 }
 
 /// A portfolio as its message.
 pub fn portfolio_message(portfolio: &Portfolio) -> wire::Portfolio {
-    portfolio.tell()
+    portfolio.to_wire()
 }
 
 /// A portfolio from its message; `None` where it cannot be one.
 pub fn portfolio(message: &wire::Portfolio) -> Option<Portfolio> {
-    Portfolio::read(message).ok()
+    Portfolio::from_wire(message).ok()
 }
 
 /// How far day-end is, as its message.
@@ -102,13 +102,13 @@ pub fn day_end_message(status: &DayEndStatus) -> wire::DayEndStatus {
     wire::DayEndStatus {
         business_date: status.business_date.map(BusinessDate::get),
         last_closed: status.last_closed.map(|(day, _)| day.get()),
-        last_closed_at: status.last_closed.map_or(0, |(_, stamp)| stamp.get()),
+        last_closed_at: status.last_closed.map_or(0, |(_, timestamp)| timestamp.get()),
     }
 }
 
 /// How far day-end is, from its message.
 pub fn day_end(message: &wire::DayEndStatus) -> DayEndStatus {
-    let at = Stamp::new(message.last_closed_at);
+    let at = Timestamp::new(message.last_closed_at);
     DayEndStatus {
         business_date: message.business_date.map(BusinessDate::new),
         last_closed: message.last_closed.map(|day| (BusinessDate::new(day), at)),
@@ -128,58 +128,58 @@ pub fn include_day_end(sum: &mut DayEndStatus, part: &DayEndStatus) {
 pub fn include_portfolio(sum: &mut Portfolio, part: Portfolio) {
     sum.as_of = sum.as_of.min(part.as_of);
     for product in part.products {
-        let known = sum.products.iter_mut().find(|known| known.product_id == product.product_id);
-        match known {
-            Some(known) => include_product(known, &product),
+        let existing = sum.products.iter_mut().find(|existing| existing.product_id == product.product_id);
+        match existing {
+            Some(existing) => merge_product(existing, &product),
             None => sum.products.push(product),
         }
     }
 }
 
-fn include_slice(sum: &mut Slice, part: &Slice) {
+fn merge_slice(sum: &mut Slice, part: &Slice) {
     sum.loans = sum.loans.saturating_add(part.loans);
     sum.principal += part.principal;
     sum.provision += part.provision;
 }
 
-fn include_product(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
-    for (count, more) in [
+fn merge_product(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
+    for (count, addend) in [
         (&mut sum.approved, part.approved),
         (&mut sum.borrowers, part.borrowers),
         (&mut sum.closed, part.closed),
         (&mut sum.drawn_loans, part.drawn_loans),
         (&mut sum.first_time_loans, part.first_time_loans),
     ] {
-        *count = count.saturating_add(more);
+        *count = count.saturating_add(addend);
     }
-    for (money, more) in [
+    for (money, addend) in [
         (&mut sum.recovered, part.recovered),
         (&mut sum.drawn, part.drawn),
         (&mut sum.first_time_drawn, part.first_time_drawn),
         (&mut sum.subsidy_billed, part.subsidy_billed),
         (&mut sum.compensation_billed, part.compensation_billed),
     ] {
-        *money += more;
+        *money += addend;
     }
     let slices = [&mut sum.open, &mut sum.given_up, &mut sum.sold, &mut sum.non_accrual].into_iter();
     let slices = slices.chain(&mut sum.classes).chain(&mut sum.stages).chain(&mut sum.ageing);
-    let more = [&part.open, &part.given_up, &part.sold, &part.non_accrual].into_iter();
-    let more = more.chain(&part.classes).chain(&part.stages).chain(&part.ageing);
-    for (slice, more) in slices.zip(more) {
-        include_slice(slice, more);
+    let addend = [&part.open, &part.given_up, &part.sold, &part.non_accrual].into_iter();
+    let addend = addend.chain(&part.classes).chain(&part.stages).chain(&part.ageing);
+    for (slice, addend) in slices.zip(addend) {
+        merge_slice(slice, addend);
     }
     for (month, vintage) in &part.vintages {
-        let known = sum.vintages.entry(*month).or_default();
-        known.loans = known.loans.saturating_add(vintage.loans);
-        known.drawn += vintage.drawn;
-        known.principal += vintage.principal;
-        known.principal_past_due_30 += vintage.principal_past_due_30;
-        known.principal_past_due_90 += vintage.principal_past_due_90;
-        known.written_off += vintage.written_off;
+        let existing = sum.vintages.entry(*month).or_default();
+        existing.loans = existing.loans.saturating_add(vintage.loans);
+        existing.drawn += vintage.drawn;
+        existing.principal += vintage.principal;
+        existing.principal_past_due_30 += vintage.principal_past_due_30;
+        existing.principal_past_due_90 += vintage.principal_past_due_90;
+        existing.written_off += vintage.written_off;
     }
     for (id, stake) in &part.funders {
-        match sum.funders.iter_mut().find(|(known, _)| known == id) {
-            Some((_, known)) => *known += *stake,
+        match sum.funders.iter_mut().find(|(existing, _)| existing == id) {
+            Some((_, existing)) => *existing += *stake,
             None => sum.funders.push((*id, *stake)),
         }
     }
@@ -190,24 +190,24 @@ impl Client {
     pub async fn general_ledger(
         &self,
         as_of: Option<BusinessDate>,
-    ) -> Result<Vec<TrialBalanceLine>, ClientFault> {
+    ) -> Result<Vec<TrialBalanceLine>, ClientError> {
         let message = wire::GeneralLedgerRequest { as_of: as_of.map(BusinessDate::get) };
         let lines: Option<_> =
-            call!(self.ask, ledger.get_general_ledger(message)).await?.lines.iter().map(line).collect();
-        lines.ok_or(ClientFault::Garbled("a sum that is no number"))
+            call!(self.call, ledger.get_general_ledger(message)).await?.lines.iter().map(line).collect();
+        lines.ok_or(ClientError::Garbled("a sum that is no number"))
     }
 
     /// The loan book.
-    pub async fn portfolio(&self) -> Result<Portfolio, ClientFault> {
-        portfolio(&call!(self.ask, ledger.get_portfolio(wire::PortfolioRequest {})).await?)
-            .ok_or(ClientFault::Garbled("a portfolio of another release"))
+    pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
+        portfolio(&call!(self.call, ledger.get_portfolio(wire::PortfolioRequest {})).await?)
+            .ok_or(ClientError::Garbled("a portfolio of another release"))
     }
 
     /// How far day-end is.
-    pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientFault> {
-        let ask =
+    pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientError> {
+        let request =
             |channel| async move { ledger(channel).get_day_end_status(wire::DayEndStatusRequest {}).await };
-        Ok(day_end(&self.ask(ask).await?))
+        Ok(day_end(&self.call(request).await?))
     }
 }
 
@@ -230,12 +230,12 @@ mod tests {
     }
 
     #[test]
-    fn a_portfolio_comes_back_and_the_parts_of_shards_add_up() {
-        let of = |as_of, products| Portfolio { as_of: Some(BusinessDate::new(as_of)), products };
-        let one = of(9, vec![product_of(1, 100), product_of(2, 5)]);
+    fn portfolio_round_trips_and_merges_across_shards() {
+        let portfolio_of = |as_of, products| Portfolio { as_of: Some(BusinessDate::new(as_of)), products };
+        let one = portfolio_of(9, vec![product_of(1, 100), product_of(2, 5)]);
         assert_eq!(portfolio(&portfolio_message(&one)), Some(one.clone()));
         let mut sum = one;
-        include_portfolio(&mut sum, of(8, vec![product_of(3, 1), product_of(1, 40)]));
+        include_portfolio(&mut sum, portfolio_of(8, vec![product_of(3, 1), product_of(1, 40)]));
         assert_eq!(sum.as_of, Some(BusinessDate::new(8)));
         assert_eq!(sum.products.len(), 3);
         let first = &sum.products[0];
@@ -251,9 +251,9 @@ mod tests {
 
     #[test]
     fn a_day_is_closed_when_the_last_shard_has_closed_it() {
-        let at = |day: i32, stamp: u64| DayEndStatus {
+        let at = |day: i32, timestamp: u64| DayEndStatus {
             business_date: Some(BusinessDate::new(day + 1)),
-            last_closed: Some((BusinessDate::new(day), Stamp::new(stamp))),
+            last_closed: Some((BusinessDate::new(day), Timestamp::new(timestamp))),
         };
         for (one, other, both) in [(at(5, 9), at(5, 7), at(5, 9)), (at(6, 9), at(5, 7), at(5, 7))] {
             let mut sum = one;

@@ -1,20 +1,20 @@
 //! Searches and turnover on the wire: what is asked for and what is told, as messages and back, and the client's calls.
 
 use crate::client::{Client, call};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField, field, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField, field, message_mappings};
 use crate::services::history;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{Account, Code, LedgerCode, TimeoutSeconds};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{
-    AccountSearch, Direction, FoundTransfers, Period, Split, TransferSearch, Turnover, TurnoverAsked,
+    AccountSearch, Direction, FoundTransfers, Period, Split, TransferSearch, Turnover, TurnoverQuery,
     Turnovers,
 };
 use std::sync::Arc;
 
-forms! {
+message_mappings! {
     TransferSearch as TransferSearch {
         id, debit_account_id, credit_account_id, account_id, amount, pending_id, user_data_128, user_data_64, user_data_32, timeout, ledger, code,
         flags, flags_without,
@@ -32,14 +32,14 @@ forms! {
 impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Option<wire::WideRange>>
     for Bounds<T>
 {
-    fn tell(&self) -> Option<wire::WideRange> {
+    fn to_wire(&self) -> Option<wire::WideRange> {
         let (min, max) = self.ends()?;
-        Some(wire::WideRange { min: min.tell(), max: max.tell() })
+        Some(wire::WideRange { min: min.to_wire(), max: max.to_wire() })
     }
 
-    fn read(told: &Option<wire::WideRange>) -> Result<Self, String> {
-        let Some(wire::WideRange { min, max }) = told else { return Ok(Self::default()) };
-        Ok((T::read(min)?..=T::read(max)?).into())
+    fn from_wire(message: &Option<wire::WideRange>) -> Result<Self, String> {
+        let Some(wire::WideRange { min, max }) = message else { return Ok(Self::default()) };
+        Ok((T::from_wire(min)?..=T::from_wire(max)?).into())
     }
 }
 
@@ -48,9 +48,9 @@ trait RangeNumber: PartialOrd + Copy {
     const HIGHEST: Self;
 
     /// Nothing where it is beyond the highest.
-    fn of(number: u64) -> Option<Self>;
+    fn from_u64(to_u64: u64) -> Option<Self>;
 
-    fn number(self) -> u64;
+    fn to_u64(self) -> u64;
 }
 
 macro_rules! range_numbers {
@@ -58,11 +58,11 @@ macro_rules! range_numbers {
         impl RangeNumber for $type {
             const HIGHEST: Self = Self::MAX;
 
-            fn of(number: u64) -> Option<Self> {
+            fn from_u64(number: u64) -> Option<Self> {
                 <$whole>::try_from(number).ok().map(|$number| $of)
             }
 
-            fn number(self) -> u64 {
+            fn to_u64(self) -> u64 {
                 let $value = self;
                 u64::from($get)
             }
@@ -79,16 +79,16 @@ range_numbers! {
 }
 
 impl<T: RangeNumber> MessageField<Option<wire::Range>> for Bounds<T> {
-    fn tell(&self) -> Option<wire::Range> {
+    fn to_wire(&self) -> Option<wire::Range> {
         let (min, max) = self.ends()?;
-        Some(wire::Range { min: min.number(), max: max.number() })
+        Some(wire::Range { min: min.to_u64(), max: max.to_u64() })
     }
 
     /// The upper end is cut to what the field can have. A lower end beyond that is a range without a value.
-    fn read(told: &Option<wire::Range>) -> Result<Self, String> {
-        let Some(wire::Range { min, max }) = told else { return Ok(Self::default()) };
-        let ends = T::of(*min).map(|min| (min, T::of(*max).unwrap_or(T::HIGHEST)));
-        let (min, max) = ends.or(T::of(1).zip(T::of(0))).unwrap_or((T::HIGHEST, T::HIGHEST));
+    fn from_wire(message: &Option<wire::Range>) -> Result<Self, String> {
+        let Some(wire::Range { min, max }) = message else { return Ok(Self::default()) };
+        let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::HIGHEST)));
+        let (min, max) = bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::HIGHEST, T::HIGHEST));
         Ok((min..=max).into())
     }
 }
@@ -112,14 +112,14 @@ pub fn transfer_search_message(
         newest_first: search.direction.is_reversed(),
         limit: search.limit,
         after: after.to_owned(),
-        ..search.tell()
+        ..search.to_wire()
     }
 }
 
 /// A search for transfers from its message; its period is apart.
 pub fn transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
     let (direction, limit) = (direction(message.newest_first), limit(message.limit));
-    let search = TransferSearch { direction, limit, ..TransferSearch::read(message)? };
+    let search = TransferSearch { direction, limit, ..TransferSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
 
@@ -130,31 +130,31 @@ pub fn account_search_message(search: &AccountSearch, period: &Period, after: &s
         newest_first: search.direction.is_reversed(),
         limit: search.limit,
         after: after.to_owned(),
-        ..search.tell()
+        ..search.to_wire()
     }
 }
 
 /// A search for accounts from its message; its period is apart.
 pub fn account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
     let (direction, limit) = (direction(message.newest_first), limit(message.limit));
-    let search = AccountSearch { direction, limit, ..AccountSearch::read(message)? };
+    let search = AccountSearch { direction, limit, ..AccountSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
 
 /// What turnover is asked for, as its message.
-pub fn turnover_message(asked: &TurnoverAsked) -> wire::TurnoverRequest {
+pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
     wire::TurnoverRequest {
-        account_id: asked.account_id.tell(),
-        ledger: asked.ledger,
-        code: asked.code.tell(),
-        period: period_message(&asked.period),
-        by_day: asked.split == Split::Days,
+        account_id: request.account_id.to_wire(),
+        ledger: request.ledger,
+        code: request.code.to_wire(),
+        period: period_message(&request.period),
+        by_day: request.split == Split::Days,
     }
 }
 
 /// What turnover is asked for.
-pub fn turnover_asked(message: &wire::TurnoverRequest) -> Result<TurnoverAsked, String> {
-    Ok(TurnoverAsked {
+pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
+    Ok(TurnoverQuery {
         account_id: field("account_id", &message.account_id)?,
         ledger: message.ledger,
         code: field("code", &message.code)?,
@@ -165,12 +165,12 @@ pub fn turnover_asked(message: &wire::TurnoverRequest) -> Result<TurnoverAsked, 
 
 /// Turnover as its message.
 pub fn turnovers_message(found: &Turnovers) -> wire::Turnovers {
-    found.tell()
+    found.to_wire()
 }
 
 /// Turnover from its message; `None` where it cannot be one.
 pub fn turnovers(message: &wire::Turnovers) -> Option<Turnovers> {
-    Turnovers::read(message).ok()
+    Turnovers::from_wire(message).ok()
 }
 
 fn next(next: String) -> Option<String> {
@@ -185,13 +185,13 @@ impl Client {
         search: &TransferSearch,
         period: &Period,
         after: &str,
-    ) -> Result<(FoundTransfers, Option<String>), ClientFault> {
+    ) -> Result<(FoundTransfers, Option<String>), ClientError> {
         let message = transfer_search_message(search, period, after);
-        let found = call!(self.ask, history.search_transfers(message)).await?;
+        let found = call!(self.call, history.search_transfers(message)).await?;
         let transfers: Result<_, String> = found.transfers.iter().map(records::transfer).collect();
-        let transfers = transfers.map_err(|_| ClientFault::Garbled("a transfer that no book could hold"))?;
-        let faults = found.faults.into_iter().map(Arc::from).collect();
-        Ok((FoundTransfers { transfers, faults }, next(found.next)))
+        let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer that no book could hold"))?;
+        let errors = found.faults.into_iter().map(Arc::from).collect();
+        Ok((FoundTransfers { transfers, faults: errors }, next(found.next)))
     }
 
     /// The same of accounts.
@@ -200,30 +200,34 @@ impl Client {
         search: &AccountSearch,
         period: &Period,
         after: &str,
-    ) -> Result<(Vec<Account>, Option<String>), ClientFault> {
+    ) -> Result<(Vec<Account>, Option<String>), ClientError> {
         let message = account_search_message(search, period, after);
-        let found = call!(self.ask, history.search_accounts(message)).await?;
+        let found = call!(self.call, history.search_accounts(message)).await?;
         let accounts: Result<_, String> = found.accounts.iter().map(records::account).collect();
-        let accounts = accounts.map_err(|_| ClientFault::Garbled("an account that no book could hold"))?;
+        let accounts = accounts.map_err(|_| ClientError::Garbled("an account that no book could hold"))?;
         Ok((accounts, next(found.next)))
     }
 
     /// Sums and counts of all shards, by ledger and code.
-    pub async fn turnover(&self, asked: &TurnoverAsked) -> Result<Turnovers, ClientFault> {
-        let message = turnover_message(asked);
-        turnovers(&call!(self.ask, history.get_turnover(message)).await?)
-            .ok_or(ClientFault::Garbled("a sum that is no number"))
+    pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
+        let message = turnover_message(request);
+        turnovers(&call!(self.call, history.get_turnover(message)).await?)
+            .ok_or(ClientError::Garbled("a sum that is no number"))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{read_turnover_request as turnover_asked};
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::{AccountFlags, AccountId, Amount, BusinessDate, Stamp, TransferFlags, TransferId};
+    use fen_book::{AccountFlags, AccountId, Amount, BusinessDate, Timestamp, TransferFlags, TransferId};
 
     #[test]
-    fn what_is_searched_for_arrives() {
-        let period = Period::Stamps { min: Stamp::new(5), max: Stamp::new(9) };
+    fn search_requests_round_trip() {
+        let period = Period::Stamps { min: Timestamp::new(5), max: Timestamp::new(9) };
         let search = TransferSearch {
             id: Bounds::only(TransferId::new(u128::MAX - 1)),
             debit_account_id: Some(AccountId::new(0)),
@@ -256,23 +260,23 @@ mod tests {
         assert_eq!(account_search(&message), Ok((search, Period::All)));
         let all = transfer_search(&wire::TransferSearch::default()).unwrap().0;
         assert_eq!(all, TransferSearch { limit: FOUND_MAX, ..TransferSearch::default() });
-        let beyond = wire::Range { min: 70_000, max: u64::MAX };
-        let none = wire::TransferSearch { code: Some(beyond), ..wire::TransferSearch::default() };
+        let out_of_range = wire::Range { min: 70_000, max: u64::MAX };
+        let none = wire::TransferSearch { code: Some(out_of_range), ..wire::TransferSearch::default() };
         let (min, max) = transfer_search(&none).unwrap().0.code.ends().unwrap();
         assert!(min > max, "no transfer has such a code");
         assert!(transfer_search(&wire::TransferSearch { flags: 1 << 16, ..none }).is_err());
     }
 
     #[test]
-    fn turnover_arrives() {
-        let asked = TurnoverAsked {
+    fn turnover_round_trips() {
+        let request = TurnoverQuery {
             account_id: Some(AccountId::new(5)),
             ledger: Some(156),
             code: Some(7),
             period: Period::All,
             split: Split::Days,
         };
-        assert_eq!(turnover_asked(&turnover_message(&asked)), Ok(asked));
+        assert_eq!(read_turnover_request(&turnover_message(&request)), Ok(request));
         let mut line = Turnover { date: Some(BusinessDate::new(-1)), code: 9, ..Turnover::default() };
         line.posted.add(Amount::new(u128::MAX));
         line.posted.add(Amount::new(u128::MAX));

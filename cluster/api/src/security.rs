@@ -20,15 +20,15 @@ impl ClientSecurity {
     ///
     /// # Errors
     /// The file that cannot be read, and why.
-    pub fn in_folder(folder: &Path, server_name: &str) -> Result<Self, String> {
-        let text = |name: &str| {
-            let path = folder.join(name);
+    pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
+        let read_file = |name: &str| {
+            let path = directory.join(name);
             std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
         };
         Ok(Self {
-            authority: text("authority.pem")?,
-            certificate: text("client.pem")?,
-            key: text("client.key")?,
+            authority: read_file("authority.pem")?,
+            certificate: read_file("client.pem")?,
+            key: read_file("client.key")?,
             server_name: server_name.to_owned(),
         })
     }

@@ -2,7 +2,7 @@
 
 use crate::client::ClientFuture;
 use crate::services::cluster;
-use crate::{Client, ClientFault, MESSAGE_BYTES_MAX, wire};
+use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
 
 impl Client {
     /// The standby site of this name takes over. Where grants are in force, it is refused until a second person asks for the same.
@@ -17,11 +17,11 @@ impl Client {
 
     fn send_promote(&self, message: wire::PromoteRequest) -> ClientFuture<'_, ()> {
         Box::pin(async move {
-            let ask = |channel| {
+            let request = |channel| {
                 let message = message.clone();
                 async move { cluster(channel).promote(message).await }
             };
-            self.ask(ask).await.map(drop)
+            self.call(request).await.map(drop)
         })
     }
 
@@ -29,20 +29,20 @@ impl Client {
     pub fn fence(&self, id: &str, site: &str, term: u64) -> ClientFuture<'_, ()> {
         let message = wire::FenceRequest { cluster: id.to_owned(), site: site.to_owned(), term };
         Box::pin(async move {
-            let ask = |channel| {
+            let request = |channel| {
                 let message = message.clone();
                 async move { cluster(channel).fence(message).await }
             };
-            self.ask(ask).await.map(drop)
+            self.call(request).await.map(drop)
         })
     }
 
     /// What a cluster that was shut out has done behind this position of its feed: a page.
-    pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientFault> {
-        let ask = |channel| {
+    pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
+        let request = |channel| {
             let message = wire::LostRequest { from: from.to_owned() };
             async move { cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).list_lost(message).await }
         };
-        self.ask(ask).await
+        self.call(request).await
     }
 }

@@ -1,15 +1,15 @@
 //! Statements on the wire: what is asked for and what is told, as messages and back, and the client's calls.
 
 use crate::client::{Client, call, id_message};
-use crate::fault::ClientFault;
-use crate::forms::{MessageField as _, field, forms};
+use crate::error::ClientError;
+use crate::mapping::{MessageField as _, field, message_mappings};
 use crate::services::ledger;
-use crate::{answers, records, wire};
-use fen_book::{AccountId, BusinessDate, Stamp, Transfer};
+use crate::{replies, records, wire};
+use fen_book::{AccountId, BusinessDate, Timestamp, Transfer};
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Direction, LoanId, Period, Statement, StatementAsked, StatementLine};
+use fen_ledger::{Direction, LoanId, Period, Statement, StatementQuery, StatementLine};
 
-forms! {
+message_mappings! {
     StatementLine as StatementLine { transfer, booked_on, value_on, balances } and { number: record }, ..wire::StatementLine::default();
 }
 
@@ -17,13 +17,13 @@ forms! {
 pub fn period_message(period: &Period) -> Option<wire::Period> {
     use wire::period::Of;
     let days = |first: BusinessDate, last: BusinessDate| wire::Days { first: first.get(), last: last.get() };
-    let of = match *period {
+    let kind = match *period {
         Period::All => return None,
         Period::Stamps { min, max } => Of::Stamps(wire::Stamps { min: min.get(), max: max.get() }),
         Period::Booked { first, last } => Of::Booked(days(first, last)),
         Period::Valued { first, last } => Of::Valued(days(first, last)),
     };
-    Some(wire::Period { of: Some(of) })
+    Some(wire::Period { of: Some(kind) })
 }
 
 /// A period from its message.
@@ -32,15 +32,15 @@ pub fn period(message: Option<&wire::Period>) -> Period {
     let days = |days: &wire::Days| (BusinessDate::new(days.first), BusinessDate::new(days.last));
     match message.and_then(|period| period.of.as_ref()) {
         None => Period::All,
-        Some(Of::Stamps(stamps)) => {
-            Period::Stamps { min: Stamp::new(stamps.min), max: Stamp::new(stamps.max) }
+        Some(Of::Stamps(timestamps)) => {
+            Period::Stamps { min: Timestamp::new(timestamps.min), max: Timestamp::new(timestamps.max) }
         }
-        Some(Of::Booked(asked)) => {
-            let (first, last) = days(asked);
+        Some(Of::Booked(range)) => {
+            let (first, last) = days(range);
             Period::Booked { first, last }
         }
-        Some(Of::Valued(asked)) => {
-            let (first, last) = days(asked);
+        Some(Of::Valued(range)) => {
+            let (first, last) = days(range);
             Period::Valued { first, last }
         }
     }
@@ -51,48 +51,48 @@ fn direction(newest_first: bool) -> Direction {
 }
 
 /// The lines that a message asks for.
-fn lines(limit: u32) -> u32 {
+fn line_limit(limit: u32) -> u32 {
     if limit == 0 { LINES_MAX } else { limit.min(LINES_MAX) }
 }
 
 /// What is asked of one shard; the cursor is read by the gateway, which knows of how many shards it tells.
-pub fn statement_asked(message: &wire::StatementRequest) -> StatementAsked {
-    StatementAsked {
+pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
+    StatementQuery {
         account_id: AccountId::new(records::wide(message.account_id)),
         period: period(message.period.as_ref()),
         direction: direction(message.newest_first),
         after: None,
-        limit: lines(message.limit),
+        limit: line_limit(message.limit),
     }
 }
 
 /// What is asked, as its message.
-pub fn statement_request(asked: &StatementAsked, after: &str) -> wire::StatementRequest {
+pub fn statement_request(request: &StatementQuery, after: &str) -> wire::StatementRequest {
     wire::StatementRequest {
-        account_id: records::halves(asked.account_id.get()),
-        period: period_message(&asked.period),
-        newest_first: asked.direction.is_reversed(),
+        account_id: records::halves(request.account_id.get()),
+        period: period_message(&request.period),
+        newest_first: request.direction.is_reversed(),
         after: after.to_owned(),
-        limit: asked.limit,
+        limit: request.limit,
     }
 }
 
 /// A shard's page as its message.
 pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
-    let line = |line: &StatementLine| wire::StatementLine { shard, ..line.tell() };
+    let line = |line: &StatementLine| wire::StatementLine { shard, ..line.to_wire() };
     wire::Statement {
         account: Some(records::account_message(&statement.account)),
-        opening: statement.opening.tell(),
-        closing: statement.closing.tell(),
+        opening: statement.opening.to_wire(),
+        closing: statement.closing.to_wire(),
         lines: statement.lines.iter().map(line).collect(),
         next: statement.next.map_or_else(String::new, |next| next.to_string()),
-        faults: statement.faults.tell(),
+        faults: statement.faults.to_wire(),
     }
 }
 
 /// A line from its message.
 pub fn statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
-    StatementLine::read(message)
+    StatementLine::from_wire(message)
 }
 
 /// A page from its message, and where the next one begins; `None` where there is no such account.
@@ -100,8 +100,8 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
     let Some(account) = &message.account else { return Ok(None) };
     let statement = Statement {
         account: records::account(account)?,
-        opening: message.opening.map(answers::balances),
-        closing: message.closing.map(answers::balances),
+        opening: message.opening.map(replies::balances),
+        closing: message.closing.map(replies::balances),
         lines: field("lines", &message.lines)?,
         // The cursor of a cluster may name several shards: it is a text to everybody but the gateway.
         next: None,
@@ -111,8 +111,8 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
 }
 
 /// What is asked of a loan's postings.
-pub fn loan_statement_asked(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
-    (records::wide(message.loan_id), direction(message.newest_first), lines(message.limit))
+pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
+    (records::wide(message.loan_id), direction(message.newest_first), line_limit(message.limit))
 }
 
 /// A loan's postings from their message.
@@ -126,12 +126,12 @@ impl Client {
     /// what the page before told, and empty for the first one.
     pub async fn statement(
         &self,
-        asked: &StatementAsked,
+        request: &StatementQuery,
         after: &str,
-    ) -> Result<Option<(Statement, Option<String>)>, ClientFault> {
-        let message = statement_request(asked, after);
-        statement(&call!(self.ask, ledger.get_statement(message)).await?)
-            .map_err(|_| ClientFault::Garbled("an entry that no book could hold"))
+    ) -> Result<Option<(Statement, Option<String>)>, ClientError> {
+        let message = statement_request(request, after);
+        statement(&call!(self.call, ledger.get_statement(message)).await?)
+            .map_err(|_| ClientError::Garbled("an entry that no book could hold"))
     }
 
     /// What one loan's events posted.
@@ -140,42 +140,46 @@ impl Client {
         loan: LoanId,
         direction: Direction,
         limit: u32,
-    ) -> Result<Vec<Transfer>, ClientFault> {
+    ) -> Result<Vec<Transfer>, ClientError> {
         let message = wire::LoanStatementRequest {
             loan_id: Some(id_message(loan)),
             newest_first: direction.is_reversed(),
             limit,
         };
-        loan_postings(&call!(self.ask, ledger.get_loan_statement(message)).await?)
-            .map_err(|_| ClientFault::Garbled("a transfer that no book could hold"))
+        loan_postings(&call!(self.call, ledger.get_loan_statement(message)).await?)
+            .map_err(|_| ClientError::Garbled("a transfer that no book could hold"))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{read_statement_request as statement_asked, read_loan_statement_request as loan_statement_asked};
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_arrives() {
+    fn statement_requests_round_trip() {
         let day = BusinessDate::new;
         let periods = [
             Period::All,
-            Period::Stamps { min: Stamp::new(1), max: Stamp::new(u64::MAX) },
+            Period::Stamps { min: Timestamp::new(1), max: Timestamp::new(u64::MAX) },
             Period::Booked { first: day(-3), last: day(20_000) },
             Period::Valued { first: day(i32::MIN), last: day(i32::MAX) },
         ];
         for period in periods {
-            let asked = StatementAsked {
+            let request = StatementQuery {
                 account_id: AccountId::new(7 << 64),
                 period,
                 direction: Direction::NewestFirst,
                 after: None,
                 limit: 20,
             };
-            assert_eq!(statement_asked(&statement_request(&asked, "")), asked);
+            assert_eq!(read_statement_request(&statement_request(&request, "")), request);
         }
         let all = wire::StatementRequest::default();
-        assert_eq!(statement_asked(&all).limit, LINES_MAX);
+        assert_eq!(read_statement_request(&all).limit, LINES_MAX);
         assert_eq!(statement(&wire::Statement::default()), Ok(None));
     }
 }

@@ -2,21 +2,21 @@
 
 use crate::batches::batches;
 use crate::client::{Client, call};
-use crate::fault::ClientFault;
+use crate::error::ClientError;
 use crate::records::{halves, wide};
 use crate::wire;
-use fen_connection::{BooksFault, TextNodes, TextsPiece};
+use fen_connection::{ConnectionError, TextNodes, TextsChunk};
 use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
 
 /// The longest piece.
-pub const TEXTS_PIECE_BYTES_MAX: usize = 256 << 10;
+pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 
 impl Client {
     /// Has every node keep a piece; tells each that does not, with the reason.
-    pub async fn keep_texts(&self, piece: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientFault> {
-        call!(self.ask, batches.keep_texts(*piece)).await
+    pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
+        call!(self.call, batches.keep_texts(*chunk)).await
     }
 
     /// Reads so much of a file's texts from a place on, and how long all of it is; zero where no node has it.
@@ -25,19 +25,19 @@ impl Client {
         key: u128,
         offset: u64,
         length: u64,
-    ) -> Result<(Vec<u8>, u64), ClientFault> {
+    ) -> Result<(Vec<u8>, u64), ClientError> {
         let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
-        let piece = call!(self.ask, batches.read_texts(query)).await?;
-        Ok((piece.content, piece.size))
+        let chunk = call!(self.call, batches.read_texts(query)).await?;
+        Ok((chunk.content, chunk.size))
     }
 
     /// The keys of all files of which there are texts, or of those that pay loans out or repay them.
-    pub async fn list_texts(&self, of_loans: bool) -> Result<Vec<u128>, ClientFault> {
+    pub async fn list_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
         let mut keys = Vec::new();
         loop {
             let after = keys.last().copied().unwrap_or_default();
-            let query = wire::TextsQuery { key: halves(after), of_loans, offset: 0, length: 0 };
-            let page = call!(self.ask, batches.list_texts(query)).await?;
+            let query = wire::TextsQuery { key: halves(after), of_loans: loans_only, offset: 0, length: 0 };
+            let page = call!(self.call, batches.list_texts(query)).await?;
             if page.ids.is_empty() {
                 return Ok(keys);
             }
@@ -50,43 +50,47 @@ impl Client {
         &self,
         key: u128,
         (offset, length): (u64, u64),
-    ) -> Result<wire::TextsNodes, ClientFault> {
+    ) -> Result<wire::TextsNodes, ClientError> {
         let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
-        call!(self.ask, batches.erase_texts(query)).await
+        call!(self.call, batches.erase_texts(query)).await
     }
 }
 
 /// The nodes that a client reaches, for threads that wait for their answers.
-pub(crate) struct Keepers {
+pub(crate) struct BlockingTextNodes {
     pub(crate) runtime: Handle,
     /// Kept for as long as something is asked.
-    pub(crate) _threads: Option<Arc<Runtime>>,
+    pub(crate) _owned_runtime: Option<Arc<Runtime>>,
     pub(crate) client: Client,
 }
 
-impl fmt::Debug for Keepers {
+impl fmt::Debug for BlockingTextNodes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Keepers")
     }
 }
 
-impl TextNodes for Keepers {
-    fn keep(&self, piece: TextsPiece) -> Result<Vec<String>, BooksFault> {
-        debug_assert!(piece.content.len() <= TEXTS_PIECE_BYTES_MAX, "pieces are as the nodes take them");
-        let TextsPiece { key, has_loans, offset, content, size } = piece;
-        let piece = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
-        Ok(self.runtime.block_on(self.client.keep_texts(&piece))?.missing)
+impl TextNodes for BlockingTextNodes {
+    fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError> {
+        debug_assert!(chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX, "pieces are as the nodes take them");
+        let TextsChunk { key, has_loans, offset, content, size } = chunk;
+        let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
+        Ok(self.runtime.block_on(self.client.keep_texts(&chunk))?.missing)
     }
 
-    fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), BooksFault> {
+    fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
         Ok(self.runtime.block_on(self.client.read_texts(key, offset, length))?)
     }
 
-    fn keys(&self, of_loans: bool) -> Result<Vec<u128>, BooksFault> {
-        Ok(self.runtime.block_on(self.client.list_texts(of_loans))?)
+    fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
+        Ok(self.runtime.block_on(self.client.list_texts(loans_only))?)
     }
 
-    fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, BooksFault> {
+    fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
         Ok(self.runtime.block_on(self.client.erase_texts(key, part.unwrap_or_default()))?.missing)
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TEXTS_CHUNK_BYTES_MAX as TEXTS_PIECE_BYTES_MAX};

@@ -18,13 +18,13 @@ use tonic::transport::{Channel, Error};
 /// The environment's variable that names a token, or the file that has it.
 pub const TOKEN_VARIABLE: &str = "FEN_TOKEN";
 
-const READ_EVERY: Duration = Duration::from_secs(30);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A bearer token of the bank's own issuer. One in a file is read anew every half minute, and none is ever printed. Cheap to clone.
 #[derive(Clone)]
-pub struct Token(Arc<Mutex<Held>>);
+pub struct Token(Arc<Mutex<TokenState>>);
 
-struct Held {
+struct TokenState {
     header: HeaderValue,
     /// The file that has it, and when it was read.
     file: Option<(PathBuf, Instant)>,
@@ -64,7 +64,7 @@ impl Token {
     /// The text is none.
     pub fn new(text: &str) -> Result<Self, String> {
         let header = header(text).ok_or("this is no token, which is three parts with dots between")?;
-        Ok(Self(Arc::new(Mutex::new(Held { header, file: None }))))
+        Ok(Self(Arc::new(Mutex::new(TokenState { header, file: None }))))
     }
 
     /// The one in a file, now and whenever it is renewed.
@@ -72,8 +72,8 @@ impl Token {
     /// # Errors
     /// The file cannot be read, or holds none.
     pub fn in_file(file: &Path) -> Result<Self, String> {
-        let held = Held { header: read(file)?, file: Some((file.to_owned(), Instant::now())) };
-        Ok(Self(Arc::new(Mutex::new(held))))
+        let state = TokenState { header: read(file)?, file: Some((file.to_owned(), Instant::now())) };
+        Ok(Self(Arc::new(Mutex::new(state))))
     }
 
     /// The one that [`TOKEN_VARIABLE`] holds, or whose file it names; none where it is not set.
@@ -81,28 +81,28 @@ impl Token {
     /// # Errors
     /// It is neither.
     pub fn from_environment() -> Result<Option<Self>, String> {
-        let Some(set) = std::env::var_os(TOKEN_VARIABLE).filter(|set| !set.is_empty()) else {
+        let Some(value) = std::env::var_os(TOKEN_VARIABLE).filter(|value| !value.is_empty()) else {
             return Ok(None);
         };
-        let token = match set.to_str().filter(|text| is_token(text.trim()) && !Path::new(text).exists()) {
+        let token = match value.to_str().filter(|text| is_token(text.trim()) && !Path::new(text).exists()) {
             Some(text) => Self::new(text),
-            None => Self::in_file(Path::new(&set)),
+            None => Self::in_file(Path::new(&value)),
         };
         token.map(Some).map_err(|reason| format!("{TOKEN_VARIABLE}: {reason}"))
     }
 
     fn header(&self) -> HeaderValue {
-        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((file, read_at)) = held.file.take() {
-            if read_at.elapsed() < READ_EVERY {
-                held.file = Some((file, read_at));
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((file, read_at)) = state.file.take() {
+            if read_at.elapsed() < RELOAD_INTERVAL {
+                state.file = Some((file, read_at));
             } else {
                 // While it is being written, the one before serves.
-                held.header = read(&file).unwrap_or_else(|_| held.header.clone());
-                held.file = Some((file, Instant::now()));
+                state.header = read(&file).unwrap_or_else(|_| state.header.clone());
+                state.file = Some((file, Instant::now()));
             }
         }
-        held.header.clone()
+        state.header.clone()
     }
 }
 
@@ -111,15 +111,15 @@ impl ClientSecurity {
     ///
     /// # Errors
     /// As [`ClientSecurity::in_folder`].
-    pub fn for_token(folder: &Path, server_name: &str) -> Result<Self, String> {
-        if folder.join("client.pem").exists() {
-            return Self::in_folder(folder, server_name);
+    pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
+        if directory.join("client.pem").exists() {
+            return Self::in_folder(directory, server_name);
         }
-        let path = folder.join("authority.pem");
-        let authority =
+        let path = directory.join("authority.pem");
+        let ca_certificate =
             std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         Ok(Self {
-            authority,
+            authority: ca_certificate,
             certificate: String::new(),
             key: String::new(),
             server_name: server_name.to_owned(),
@@ -129,14 +129,14 @@ impl ClientSecurity {
 
 /// A connection on which each call bears the caller's token and reason, if there are any.
 #[derive(Clone)]
-pub(crate) struct Way {
+pub(crate) struct AuthChannel {
     pub(crate) channel: Channel,
     pub(crate) token: Option<Token>,
     /// See [`REASON_KEY`].
     pub(crate) reason: Option<HeaderValue>,
 }
 
-impl Service<Request<Body>> for Way {
+impl Service<Request<Body>> for AuthChannel {
     type Response = Response<Body>;
     type Error = Error;
     type Future = <Channel as Service<Request<Body>>>::Future;
@@ -161,12 +161,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_told_from_a_file_and_tells_nobody() {
+    fn tokens_are_distinguished_from_paths_and_never_printed() {
         let token = Token::new(" eyJh.eyJz.c2ln_-\n").unwrap();
         assert_eq!(token.header().to_str().unwrap(), "Bearer eyJh.eyJz.c2ln_-");
         assert_eq!(format!("{token:?} {:?}", token.header()), "Token Sensitive");
-        for wrong in ["", "a.b", "a.b.c.d", "a..c", "a b.c.d", "token.txt"] {
-            assert!(Token::new(wrong).is_err(), "{wrong}");
+        for invalid in ["", "a.b", "a.b.c.d", "a..c", "a b.c.d", "token.txt"] {
+            assert!(Token::new(invalid).is_err(), "{invalid}");
         }
         assert!(Token::in_file(Path::new("no/such/file")).unwrap_err().contains("no/such/file"));
     }

@@ -3,7 +3,7 @@
 //! Colours come from the style sheet, by the place of a series: `s0`, `s1`, and so on.
 
 use crate::layout::{TableColumn, table};
-use crate::words::Words;
+use crate::i18n::MessageCatalog;
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
@@ -17,10 +17,10 @@ const LABELS_MAX: usize = 8;
 /// The room of the bars of one label, at most, in hundredths.
 const BARS_MAX: i128 = WIDTH * 12;
 /// Letters of all labels that fit on one line.
-const LINE_LETTERS_MAX: usize = 36;
+const LINE_CHARS_MAX: usize = 36;
 
 /// Beyond it nothing is drawn, so that no sum of it overflows.
-const FARTHEST: i128 = i128::MAX / 4;
+const VALUE_MAX: i128 = i128::MAX / 4;
 
 /// One line, or the parts of one colour.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Chart<'a> {
     pub(crate) labels: &'a [String],
     pub(crate) series: &'a [Series],
     /// How a value is written.
-    pub(crate) show: &'a dyn Fn(i128) -> String,
+    pub(crate) format_value: &'a dyn Fn(i128) -> String,
     /// Whether its figures stand beside it: then it needs no table of its own.
     pub(crate) has_table: bool,
 }
@@ -75,7 +75,7 @@ struct Scale {
 
 impl Scale {
     fn of(low: i128, high: i128) -> Self {
-        let (low, high) = (low.clamp(-FARTHEST, 0), high.clamp(0, FARTHEST));
+        let (low, high) = (low.clamp(-VALUE_MAX, 0), high.clamp(0, VALUE_MAX));
         let span = high.saturating_sub(low).max(1);
         // 1, 2 or 5 times a power of ten, so that people can read between the lines.
         let mut step = 1_i128;
@@ -89,7 +89,7 @@ impl Scale {
     }
 
     /// The value at a line across, from below.
-    fn at(self, tick: i128) -> i128 {
+    fn value_at(self, tick: i128) -> i128 {
         self.low.saturating_add(self.step.saturating_mul(tick))
     }
 
@@ -97,20 +97,20 @@ impl Scale {
     fn y(self, value: i128) -> i128 {
         // A thousandth of a step is less than can be seen.
         let unit = (self.step / 1_000).max(1);
-        let value = value.clamp(-FARTHEST, FARTHEST);
+        let value = value.clamp(-VALUE_MAX, VALUE_MAX);
         let up = value.saturating_sub(self.low) / unit * HEIGHT / (self.step / unit * self.steps).max(1);
         HEIGHT - up
     }
 }
 
-fn at(number: usize) -> i128 {
+fn to_i128(number: usize) -> i128 {
     i128::try_from(number).unwrap_or(i128::MAX)
 }
 
 /// The room of a label: where it begins, and how wide it is, in hundredths.
-fn room(chart: &Chart<'_>, place: usize) -> (i128, i128) {
-    let width = WIDTH * 100 / at(chart.labels.len().max(1));
-    (width * at(place), width)
+fn column_bounds(chart: &Chart<'_>, index: usize) -> (i128, i128) {
+    let width = WIDTH * 100 / to_i128(chart.labels.len().max(1));
+    (width * to_i128(index), width)
 }
 
 /// The parts of a day, `2026`, `03` and `02`; nothing of other labels.
@@ -122,18 +122,18 @@ fn day_of(label: &str) -> Option<(&str, &str, &str)> {
 
 /// The labels at every so many places, so short that they fit: over many months days are told by year and month; over few by month
 /// and day, with the year where it begins.
-fn shown(labels: &[String], every: usize) -> Vec<(usize, String)> {
-    const MONTHS_OF_DAYS: u32 = 8;
+fn axis_labels(labels: &[String], every: usize) -> Vec<(usize, String)> {
+    const DAY_LABEL_MONTHS_MAX: u32 = 8;
     let month = |label: Option<&String>| {
         let (year, month, _) = day_of(label?)?;
         Some(year.parse::<u32>().ok()? * 12 + month.parse::<u32>().ok()?)
     };
     let months = month(labels.last()).zip(month(labels.first()));
-    let is_long = months.is_some_and(|(last, first)| last.saturating_sub(first) >= MONTHS_OF_DAYS);
+    let is_long = months.is_some_and(|(last, first)| last.saturating_sub(first) >= DAY_LABEL_MONTHS_MAX);
     let mut year_before = "";
     let mut out = Vec::new();
-    for (place, label) in labels.iter().enumerate().step_by(every) {
-        let told = match day_of(label) {
+    for (index, label) in labels.iter().enumerate().step_by(every) {
+        let text = match day_of(label) {
             None => label.clone(),
             Some((year, month, _)) if is_long => format!("{year}-{month}"),
             Some((year, month, day)) if year == year_before => format!("{month}-{day}"),
@@ -142,7 +142,7 @@ fn shown(labels: &[String], every: usize) -> Vec<(usize, String)> {
                 label.clone()
             }
         };
-        out.push((place, told));
+        out.push((index, text));
     }
     out
 }
@@ -151,17 +151,17 @@ fn hundredths(value: i128) -> String {
     format!("{}.{:02}", value / 100, value % 100)
 }
 
-fn value(series: &Series, place: usize) -> i128 {
-    series.values.get(place).copied().unwrap_or(0)
+fn value(series: &Series, index: usize) -> i128 {
+    series.values.get(index).copied().unwrap_or(0)
 }
 
 fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
-    let places = 0..chart.labels.len();
+    let indexes = 0..chart.labels.len();
     // A line has two ends.
     let shape = if shape == Shape::Line && chart.labels.len() == 1 { Shape::Bars } else { shape };
-    let sum = |place| chart.series.iter().map(|series| value(series, place)).fold(0, i128::saturating_add);
+    let sum = |index| chart.series.iter().map(|series| value(series, index)).fold(0, i128::saturating_add);
     let all: Vec<i128> = if shape == Shape::Stacked {
-        places.clone().map(sum).collect()
+        indexes.clone().map(sum).collect()
     } else {
         chart.series.iter().flat_map(|series| &series.values).copied().collect()
     };
@@ -170,75 +170,75 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
         figure.chart {
             figcaption { (chart.title) }
             @if chart.series.len() > 1 {
-                ul.legend { @for (place, series) in chart.series.iter().enumerate() {
-                    li class=(format!("s{place}")) { (series.name) }
+                ul.legend { @for (index, series) in chart.series.iter().enumerate() {
+                    li class=(format!("s{index}")) { (series.name) }
                 } }
             }
             div.plot {
                 div.scale aria-hidden="true" {
-                    @for tick in (0..=scale.steps).rev() { span { ((chart.show)(scale.at(tick))) } }
+                    @for tick in (0..=scale.steps).rev() { span { ((chart.format_value)(scale.value_at(tick))) } }
                 }
                 svg.area viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(chart.title) {
                     @for tick in 0..=scale.steps {
-                        @let y = scale.y(scale.at(tick));
+                        @let y = scale.y(scale.value_at(tick));
                         line.across x1="0" x2=(WIDTH) y1=(y) y2=(y) {}
                     }
-                    @for (place, series) in chart.series.iter().enumerate() {
+                    @for (index, series) in chart.series.iter().enumerate() {
                         @match shape {
-                            Shape::Line => (curve(chart, (place, series), scale)),
-                            Shape::Bars | Shape::Stacked => (columns(chart, place, scale, shape)),
+                            Shape::Line => (curve(chart, (index, series), scale)),
+                            Shape::Bars | Shape::Stacked => (columns(chart, index, scale, shape)),
                         }
                     }
-                    @for place in places.clone() {
-                        @let (x, width) = room(chart, place);
+                    @for index in indexes.clone() {
+                        @let (x, width) = column_bounds(chart, index);
                         rect.touch x=(hundredths(x)) y="0" width=(hundredths(width)) height=(HEIGHT) {
-                            title { (told(chart, place)) }
+                            title { (tooltip(chart, index)) }
                         }
                     }
                 }
-                (below(chart))
+                (x_axis(chart))
             }
-            @if !chart.has_table { details { summary { (Words::current().frame.shown_as) } (as_table(chart)) } }
+            @if !chart.has_table { details { summary { (MessageCatalog::current().frame.as_table) } (as_table(chart)) } }
         }
     }
 }
 
 /// The labels: of many some; of a few long ones all, on two lines.
-fn below(chart: &Chart<'_>) -> Markup {
+fn x_axis(chart: &Chart<'_>) -> Markup {
     let every = chart.labels.len().div_ceil(LABELS_MAX).max(1);
-    let labels = shown(chart.labels, every);
-    let letters: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
-    let is_on_two = every == 1 && letters > LINE_LETTERS_MAX;
+    let labels = axis_labels(chart.labels, every);
+    let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
+    let uses_two_lines = every == 1 && char_count > LINE_CHARS_MAX;
     html! {
-        svg.below.two[is_on_two] aria-hidden="true" {
-            @for (place, label) in &labels {
-                @let (x, width) = room(chart, *place);
-                @let is_other = place / every % 2 == 1;
-                text class=[(is_other && !is_on_two).then_some("more")] x=(format!("{}%", hundredths((x + width / 2) / 10)))
-                    y=(if is_other && is_on_two { "30" } else { "14" }) { (label) }
+        svg.below.two[uses_two_lines] aria-hidden="true" {
+            @for (index, label) in &labels {
+                @let (x, width) = column_bounds(chart, *index);
+                @let is_other = index / every % 2 == 1;
+                text class=[(is_other && !uses_two_lines).then_some("more")] x=(format!("{}%", hundredths((x + width / 2) / 10)))
+                    y=(if is_other && uses_two_lines { "30" } else { "14" }) { (label) }
             }
         }
     }
 }
 
 /// The line of a series; of the only one, what lies under it is shaded.
-fn curve(chart: &Chart<'_>, (place, series): (usize, &Series), scale: Scale) -> Markup {
+fn curve(chart: &Chart<'_>, (index, series): (usize, &Series), scale: Scale) -> Markup {
     let line = path(chart, series, scale);
-    let (first, last) = (room(chart, 0), room(chart, chart.labels.len().saturating_sub(1)));
-    let (from, to, ground) = (first.0 + first.1 / 2, last.0 + last.1 / 2, scale.y(0));
+    let (first, last) = (column_bounds(chart, 0), column_bounds(chart, chart.labels.len().saturating_sub(1)));
+    let (from, to, baseline) = (first.0 + first.1 / 2, last.0 + last.1 / 2, scale.y(0));
     html! {
         @if chart.series.len() == 1 && !line.is_empty() {
-            path.under d=(format!("{line}L{} {ground}L{} {ground}Z", hundredths(to), hundredths(from))) {}
+            path.under d=(format!("{line}L{} {baseline}L{} {baseline}Z", hundredths(to), hundredths(from))) {}
         }
-        path class=(format!("line s{place}")) d=(line) {}
+        path class=(format!("line s{index}")) d=(line) {}
     }
 }
 
 fn path(chart: &Chart<'_>, series: &Series, scale: Scale) -> String {
     let mut out = String::new();
-    for (place, value) in series.values.iter().enumerate().take(chart.labels.len()) {
-        let (x, width) = room(chart, place);
-        let pen = if place == 0 { 'M' } else { 'L' };
+    for (index, value) in series.values.iter().enumerate().take(chart.labels.len()) {
+        let (x, width) = column_bounds(chart, index);
+        let pen = if index == 0 { 'M' } else { 'L' };
         write!(out, "{pen}{} {}", hundredths(x + width / 2), scale.y(*value))
             .expect("writing to a string cannot fail");
     }
@@ -247,40 +247,40 @@ fn path(chart: &Chart<'_>, series: &Series, scale: Scale) -> String {
 
 /// The bars of one series.
 fn columns(chart: &Chart<'_>, series: usize, scale: Scale, shape: Shape) -> Markup {
-    let (beside, class) = (at(chart.series.len().max(1)), format!("bar s{series}"));
+    let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{series}"));
     html! {
-        @for place in 0..chart.labels.len() {
-            @let (x, width) = room(chart, place);
-            @let value_here = value(&chart.series[series], place);
-            @let below: i128 = if shape == Shape::Stacked {
-                chart.series[..series].iter().map(|below| value(below, place)).fold(0, i128::saturating_add)
+        @for index in 0..chart.labels.len() {
+            @let (x, width) = column_bounds(chart, index);
+            @let value_here = value(&chart.series[series], index);
+            @let base: i128 = if shape == Shape::Stacked {
+                chart.series[..series].iter().map(|base| value(base, index)).fold(0, i128::saturating_add)
             } else { 0 };
             @let all = (width * 8 / 10).min(BARS_MAX);
             @let x = x + (width - all) / 2;
-            @let (x, width) = if shape == Shape::Stacked { (x, all) } else { (x + all * at(series) / beside, all / beside) };
-            @let (one, other) = (scale.y(below), scale.y(below.saturating_add(value_here)));
+            @let (x, width) = if shape == Shape::Stacked { (x, all) } else { (x + all * to_i128(series) / series_count, all / series_count) };
+            @let (one, other) = (scale.y(base), scale.y(base.saturating_add(value_here)));
             rect class=(class) x=(hundredths(x)) width=(hundredths(width)) y=(one.min(other)) height=((one - other).abs()) {}
         }
     }
 }
 
 /// What stands at a label, for who points at it.
-fn told(chart: &Chart<'_>, place: usize) -> String {
-    let mut out = chart.labels[place].clone();
+fn tooltip(chart: &Chart<'_>, index: usize) -> String {
+    let mut out = chart.labels[index].clone();
     for series in chart.series {
-        write!(out, "\n{}: {}", series.name, (chart.show)(value(series, place)))
+        write!(out, "\n{}: {}", series.name, (chart.format_value)(value(series, index)))
             .expect("writing to a string cannot fail");
     }
     out
 }
 
 fn as_table(chart: &Chart<'_>) -> Markup {
-    let heads = chart.series.iter().map(|series| TableColumn::Figure(&series.name));
+    let headers = chart.series.iter().map(|series| TableColumn::Number(&series.name));
     let columns: Vec<TableColumn<'_>> =
-        [TableColumn::Text(Words::current().frame.at)].into_iter().chain(heads).collect();
-    let row = |place: usize| {
-        let values = chart.series.iter().map(|series| html! { ((chart.show)(value(series, place))) });
-        [html! { (chart.labels[place]) }].into_iter().chain(values).collect()
+        [TableColumn::Text(MessageCatalog::current().frame.at)].into_iter().chain(headers).collect();
+    let row = |index: usize| {
+        let values = chart.series.iter().map(|series| html! { ((chart.format_value)(value(series, index))) });
+        [html! { (chart.labels[index]) }].into_iter().chain(values).collect()
     };
     table(&columns, &(0..chart.labels.len()).map(row).collect::<Vec<_>>())
 }
@@ -303,26 +303,26 @@ mod tests {
     }
 
     #[test]
-    fn days_are_told_with_their_years() {
-        let told = |labels: &[&str], every| {
+    fn date_labels_show_the_year_when_it_changes() {
+        let formatted = |labels: &[&str], every| {
             let labels: Vec<String> = labels.iter().map(|label| (*label).to_owned()).collect();
-            shown(&labels, every).into_iter().map(|(_, label)| label).collect::<Vec<_>>()
+            axis_labels(&labels, every).into_iter().map(|(_, label)| label).collect::<Vec<_>>()
         };
         let around_new_year = ["2026-12-30", "2026-12-31", "2027-01-01", "2027-01-02"];
-        assert_eq!(told(&around_new_year, 1), ["2026-12-30", "12-31", "2027-01-01", "01-02"]);
-        assert_eq!(told(&around_new_year, 3), ["2026-12-30", "2027-01-02"]);
-        assert_eq!(told(&["2026-03-22", "2026-10-22", "2027-03-22"], 1), ["2026-03", "2026-10", "2027-03"]);
-        assert_eq!(told(&["14:05", "special mention"], 1), ["14:05", "special mention"]);
+        assert_eq!(formatted(&around_new_year, 1), ["2026-12-30", "12-31", "2027-01-01", "01-02"]);
+        assert_eq!(formatted(&around_new_year, 3), ["2026-12-30", "2027-01-02"]);
+        assert_eq!(formatted(&["2026-03-22", "2026-10-22", "2027-03-22"], 1), ["2026-03", "2026-10", "2027-03"]);
+        assert_eq!(formatted(&["14:05", "special mention"], 1), ["14:05", "special mention"]);
     }
 
     #[test]
-    fn a_chart_shows_its_values_and_text_stays_text() {
+    fn chart_shows_values_and_escapes_text() {
         let series = [Series { name: "<b>".to_owned(), values: vec![1, 3] }];
         let labels = ["March".to_owned(), "April".to_owned()];
-        let show = |value: i128| value.to_string();
-        let chart = Chart { title: "Loans", labels: &labels, series: &series, show: &show, has_table: false };
-        for drawn in [line(&chart), bars(&chart), stacked(&chart)] {
-            let text = drawn.into_string();
+        let format_value = |value: i128| value.to_string();
+        let chart = Chart { title: "Loans", labels: &labels, series: &series, format_value: &format_value, has_table: false };
+        for markup in [line(&chart), bars(&chart), stacked(&chart)] {
+            let text = markup.into_string();
             assert!(
                 text.contains("April") && text.contains("&lt;b&gt;: 3") && !text.contains("<b>"),
                 "{text}"

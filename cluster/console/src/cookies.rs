@@ -5,7 +5,7 @@ use axum::response::Response;
 use std::fmt::Write as _;
 
 /// What the page before has to say, in hexadecimal digits.
-pub(crate) const SAID: &str = "fen_said";
+pub(crate) const FLASH_COOKIE: &str = "fen_said";
 
 /// Bytes as hexadecimal digits.
 pub(crate) fn hex(bytes: &[u8]) -> String {
@@ -17,13 +17,13 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// Reads [`hex`] back, where it is text.
 pub(crate) fn unhex(digits: &str) -> Option<String> {
-    let bytes = (0..digits.len() / 2).map(|at| u8::from_str_radix(digits.get(at * 2..at * 2 + 2)?, 16).ok());
+    let bytes = (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
     String::from_utf8(bytes.collect::<Option<_>>()?).ok()
 }
 
 /// What the names of cookies end in: the port that was called. Browsers send one host's cookies to all its ports, and a machine
 /// may have several consoles.
-pub(crate) fn ending(headers: &HeaderMap) -> String {
+pub(crate) fn name_suffix(headers: &HeaderMap) -> String {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let port = host.rsplit_once(':').map_or("", |(_, port)| port);
     if port.parse::<u16>().is_ok() { format!("_{port}") } else { String::new() }
@@ -31,29 +31,29 @@ pub(crate) fn ending(headers: &HeaderMap) -> String {
 
 /// A cookie that the browser sent.
 pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let name = name.to_owned() + &ending(headers);
+    let name = name.to_owned() + &name_suffix(headers);
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(known, value)| *known == name && !value.is_empty()).map(|(_, value)| value)
+    pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value)
 }
 
 /// Names the cookies of a response as [`cookie`] looks for them.
-pub(crate) fn end_names(response: &mut Response, ending: &str) {
+pub(crate) fn append_name_suffix(response: &mut Response, suffix: &str) {
     let set: Vec<HeaderValue> = response.headers().get_all(header::SET_COOKIE).iter().cloned().collect();
     response.headers_mut().remove(header::SET_COOKIE);
     for cookie in set {
-        let named = cookie.to_str().ok().and_then(|cookie| cookie.split_once('='));
-        let named =
-            named.and_then(|(name, rest)| HeaderValue::from_str(&format!("{name}{ending}={rest}")).ok());
-        response.headers_mut().append(header::SET_COOKIE, named.unwrap_or(cookie));
+        let renamed = cookie.to_str().ok().and_then(|cookie| cookie.split_once('='));
+        let renamed =
+            renamed.and_then(|(name, rest)| HeaderValue::from_str(&format!("{name}{suffix}={rest}")).ok());
+        response.headers_mut().append(header::SET_COOKIE, renamed.unwrap_or(cookie));
     }
 }
 
 /// A cookie for the browser. It goes when the browser is closed; an empty one goes at once.
 pub(crate) fn set_cookie(response: &mut Response, name: &str, value: &str, is_secure: bool) {
     let secure = if is_secure { "; Secure" } else { "" };
-    let ends = if value.is_empty() { "; Max-Age=0" } else { "" };
-    let cookie = format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{ends}");
+    let max_age = if value.is_empty() { "; Max-Age=0" } else { "" };
+    let cookie = format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{max_age}");
     if let Ok(cookie) = HeaderValue::from_str(&cookie) {
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }

@@ -1,6 +1,6 @@
 //! The console of a ledger in this process: one person, who may do everything, and no nodes.
 
-use crate::host::{Host, Person, Proof, everything};
+use crate::host::{Host, User, Credential, all_permissions};
 use axum::http::Extensions;
 use fen_api::report::ClusterReport;
 use fen_connection::Connection;
@@ -30,8 +30,8 @@ impl Embedded {
 
     /// With a folder for payment files.
     #[must_use]
-    pub fn with_files(self, folder: impl Into<PathBuf>) -> Self {
-        Self { files: Some(folder.into()), ..self }
+    pub fn with_files(self, dir: impl Into<PathBuf>) -> Self {
+        Self { files: Some(dir.into()), ..self }
     }
 
     /// With names for customers.
@@ -42,30 +42,30 @@ impl Embedded {
 }
 
 impl Host for Embedded {
-    fn admit(&self, _connection: &Extensions, proof: Proof<'_>) -> Result<Person, String> {
-        let who = match proof {
-            Proof::Link { who, .. } => who,
-            Proof::Connection if self.is_open => "",
-            Proof::Connection => return Err("follow the link that `fen console` printed".to_owned()),
-            Proof::Token(_) => return Err("a ledger in a directory takes no tokens".to_owned()),
+    fn authenticate(&self, _connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
+        let principal = match proof {
+            Credential::Link { principal, .. } => principal,
+            Credential::Connection if self.is_open => "",
+            Credential::Connection => return Err("follow the link that `fen console` printed".to_owned()),
+            Credential::Token(_) => return Err("a ledger in a directory takes no tokens".to_owned()),
         };
         let (books, customers) = (self.books.clone(), self.customers.clone());
-        Ok(Person { who: who.to_owned(), may: everything(), books, customers, cluster: None })
+        Ok(User { principal: principal.to_owned(), permissions: all_permissions(), books, customers, cluster: None })
     }
 
     fn is_secure(&self) -> bool {
         false
     }
 
-    fn takes_tokens(&self) -> bool {
+    fn accepts_tokens(&self) -> bool {
         false
     }
 
-    fn standing(&self) -> BoxFuture<'_, Option<ClusterReport>> {
+    fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {
         Box::pin(async { None })
     }
 
-    fn files(&self) -> Option<PathBuf> {
+    fn files_directory(&self) -> Option<PathBuf> {
         self.files.clone()
     }
 }

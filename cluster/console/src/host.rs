@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// By what somebody shows who they are.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Proof<'a> {
+pub enum Credential<'a> {
     /// The connection alone: a client's certificate, or none at all.
     Connection,
     /// A bearer token of the bank's own issuer.
@@ -21,7 +21,7 @@ pub enum Proof<'a> {
     /// A one-time link.
     Link {
         /// The principal that it was made for; nobody is named where it is empty.
-        who: &'a str,
+        principal: &'a str,
         /// The certificate by which it was asked for.
         certificate: Option<&'a str>,
     },
@@ -29,11 +29,11 @@ pub enum Proof<'a> {
 
 /// Somebody who is let in, and what they reach.
 #[derive(Clone)]
-pub struct Person {
+pub struct User {
     /// As the cluster names them, `person/clerk-1`; empty where nobody is named.
-    pub who: String,
+    pub principal: String,
     /// What they may do. It decides what is offered; what is done is judged where it is done.
-    pub may: Permissions,
+    pub permissions: Permissions,
     /// The books, as they may use them.
     pub books: Arc<dyn Connection>,
     /// The customer file, as they may use it; `None` where nobody has a name.
@@ -48,24 +48,24 @@ pub trait Host: Send + Sync + 'static {
     ///
     /// # Errors
     /// In words, why nobody is let in by this.
-    fn admit(&self, connection: &Extensions, proof: Proof<'_>) -> Result<Person, String>;
+    fn authenticate(&self, connection: &Extensions, credential: Credential<'_>) -> Result<User, String>;
 
     /// Whether browsers reach it by TLS: then cookies go no other way.
     fn is_secure(&self) -> bool;
 
     /// Whether bearer tokens are taken.
-    fn takes_tokens(&self) -> bool;
+    fn accepts_tokens(&self) -> bool;
 
     /// How all nodes stand; `None` where there are none, as the books are a ledger in this process.
-    fn standing(&self) -> BoxFuture<'_, Option<ClusterReport>>;
+    fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>>;
 
     /// Before a token is refused as its key is unknown: looks whether the issuer has a new one.
-    fn look_for_key<'a>(&'a self, _token: &'a str) -> BoxFuture<'a, ()> {
+    fn refresh_keys<'a>(&'a self, _token: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
     /// Tells the other nodes that somebody has logged in by a link, or out.
-    fn tell_login(&self, _login: Login) -> BoxFuture<'_, ()> {
+    fn broadcast_login(&self, _login: Login) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 
@@ -75,13 +75,13 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// The folder in which payment files lie; without one none are taken.
-    fn files(&self) -> Option<PathBuf> {
+    fn files_directory(&self) -> Option<PathBuf> {
         None
     }
 }
 
 /// Everything that any role may do: for who may do all.
-pub fn everything() -> Permissions {
+pub fn all_permissions() -> Permissions {
     let anyone = Permissions::of(&[Permission::Anyone]);
     Role::ALL.into_iter().fold(anyone, |all, role| all.with(role.permissions()))
 }

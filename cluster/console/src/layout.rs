@@ -5,7 +5,7 @@
 
 use crate::menu::menu;
 use crate::session::Session;
-use crate::words::Words;
+use crate::i18n::MessageCatalog;
 use fen_access::role::Permission;
 use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
@@ -28,40 +28,40 @@ pub(crate) fn head(title: &str) -> Markup {
 
 /// A whole page. The menu stands beside it; where a screen is narrow, a link opens it.
 pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
-    let words = session.words();
+    let messages = session.messages();
     html! {
         (DOCTYPE)
-        html lang=(words.language) {
+        html lang=(messages.language) {
             (head(title))
             body {
-                a.skip href="#main" { (words.frame.skip) }
+                a.skip href="#main" { (messages.frame.skip) }
                 header {
                     a.name href="/console/" { "Fen" }
-                    a.menu href="#menu" { (words.frame.menu) }
+                    a.menu href="#menu" { (messages.frame.menu) }
                     @if session.may(Permission::ReadCustomers) {
                         form.search role="search" action="/console/search" {
-                            input type="search" name="q" aria-label=(words.frame.search_for)
-                                placeholder=(words.frame.search_for);
-                            button { (words.frame.search) }
+                            input type="search" name="q" aria-label=(messages.frame.search_for)
+                                placeholder=(messages.frame.search_for);
+                            button { (messages.frame.search) }
                         }
                     }
                     form.who method="post" action="/console/logout" {
                         input type="hidden" name="form" value=(session.token());
-                        @if !session.who.is_empty() { span { (session.who) } }
-                        button.plain { (words.frame.log_out) }
+                        @if !session.principal.is_empty() { span { (session.principal) } }
+                        button.plain { (messages.frame.log_out) }
                     }
                 }
                 (menu(session))
                 main #main tabindex="-1" {
                     h1 { (title) }
-                    @if let Some(said) = &session.said { p.message.good role="status" { (said) } }
+                    @if let Some(flash) = &session.flash { p.message.good role="status" { (flash) } }
                     (body)
                     footer {
                         // `live.js` shows it.
                         @if body.0.contains("data-live") {
-                            button.plain #pause type="button" hidden data-other=(words.frame.pause_no_more) { (words.frame.pause) }
+                            button.plain #pause type="button" hidden data-other=(messages.frame.resume) { (messages.frame.pause) }
                         }
-                        (languages(words))
+                        (languages(messages))
                     }
                 }
             }
@@ -70,12 +70,12 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
 }
 
 /// The way to the page in the other languages.
-pub(crate) fn languages(current: &Words) -> Markup {
-    let others = Words::ALL.iter().filter(|words| words.language != current.language);
+pub(crate) fn languages(current: &MessageCatalog) -> Markup {
+    let others = MessageCatalog::ALL.iter().filter(|messages| messages.language != current.language);
     html! {
-        p.quiet { @for words in others {
-            a href=(format!("/console/login/in/{}", words.language)) lang=(words.language) hreflang=(words.language) {
-                (words.own_name)
+        p.quiet { @for messages in others {
+            a href=(format!("/console/login/in/{}", messages.language)) lang=(messages.language) hreflang=(messages.language) {
+                (messages.native_name)
             }
         } }
     }
@@ -123,12 +123,12 @@ pub(crate) fn optional(label: &str, name: &str, kind: &str, value: &str) -> Mark
 }
 
 /// A choice among these, each a value and its words.
-pub(crate) fn choice(label: &str, name: &str, choices: &[(String, String)], chosen: &str) -> Markup {
+pub(crate) fn choice(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Markup {
     html! {
         label { span { (label) }
             select name=(name) {
-                @for (value, words) in choices {
-                    option value=(value) selected[value == chosen] { (words) }
+                @for (value, text) in choices {
+                    option value=(value) selected[value == selected] { (text) }
                 }
             }
         }
@@ -141,40 +141,40 @@ pub(crate) enum TableColumn<'a> {
     /// Texts, to the left.
     Text(&'a str),
     /// Figures, to the right.
-    Figure(&'a str),
+    Number(&'a str),
     /// Figures that are left out where a screen is narrow.
-    More(&'a str),
+    OptionalNumber(&'a str),
 }
 
 impl<'a> TableColumn<'a> {
     fn name(&self) -> &'a str {
         match self {
-            Self::Text(name) | Self::Figure(name) | Self::More(name) => name,
+            Self::Text(name) | Self::Number(name) | Self::OptionalNumber(name) => name,
         }
     }
 
     fn class(&self) -> Option<&'static str> {
         match self {
             Self::Text(_) => None,
-            Self::Figure(_) => Some("figure"),
-            Self::More(_) => Some("figure more"),
+            Self::Number(_) => Some("figure"),
+            Self::OptionalNumber(_) => Some("figure more"),
         }
     }
 }
 
 /// A table under its heads. Where a screen is narrow, it scrolls by itself.
 pub(crate) fn table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
-    drawn(columns, rows, "")
+    render_table(columns, rows, "")
 }
 
 /// The same for rows that are read one by one, such as entries and events: where a screen is narrow, each stands by itself.
 pub(crate) fn list(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
-    drawn(columns, rows, "rows")
+    render_table(columns, rows, "rows")
 }
 
-fn drawn(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) -> Markup {
+fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) -> Markup {
     if rows.is_empty() {
-        return html! { p.quiet { (Words::current().frame.nothing) } };
+        return html! { p.quiet { (MessageCatalog::current().frame.empty_list) } };
     }
     html! {
         div.wide tabindex="0" { table class=[Some(class).filter(|class| !class.is_empty())] {
@@ -191,47 +191,47 @@ fn drawn(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) -> Mark
 }
 
 /// A few figures, each under its name, large.
-pub(crate) fn figures(figures: &[(&str, Markup)]) -> Markup {
+pub(crate) fn items(items: &[(&str, Markup)]) -> Markup {
     html! {
-        dl.figures { @for (name, figure) in figures {
-            div { dt { (name) } dd class=[is_long(figure).then_some("long")] { (figure) } }
+        dl.figures { @for (name, value) in items {
+            div { dt { (name) } dd class=[is_long(value).then_some("long")] { (value) } }
         } }
     }
 }
 
 /// Whether a word of a figure is too long to be written large: amounts of many millions.
-fn is_long(figure: &Markup) -> bool {
-    const LARGE: usize = 15;
-    figure
+fn is_long(value: &Markup) -> bool {
+    const LARGE_CHARS_MAX: usize = 15;
+    value
         .0
         .split(['<', '>', ' '])
-        .any(|word| word.len() > LARGE && word.starts_with(|sign: char| sign.is_ascii_digit() || sign == '-'))
+        .any(|token| token.len() > LARGE_CHARS_MAX && token.starts_with(|character: char| character.is_ascii_digit() || character == '-'))
 }
 
 /// What can be done here: each under its name, which opens its form.
-pub(crate) fn acts(acts: &Markup) -> Markup {
-    html! { div.acts { (acts) } }
+pub(crate) fn content(content: &Markup) -> Markup {
+    html! { div.acts { (content) } }
 }
 
 /// Something that cannot be undone by a click: its name opens the button that does it.
-pub(crate) fn sure(name: &str, form: &Markup) -> Markup {
+pub(crate) fn confirmation(name: &str, form: &Markup) -> Markup {
     html! { details.sure { summary { (name) } (form) } }
 }
 
 /// How a message is meant.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Tone {
-    Good,
-    Careful,
-    Bad,
+pub(crate) enum Severity {
+    Success,
+    Warning,
+    Error,
 }
 
 /// Something to be read before all else.
-pub(crate) fn message(tone: Tone, text: &Markup) -> Markup {
-    let class = match tone {
-        Tone::Good => "message good",
-        Tone::Careful => "message careful",
-        Tone::Bad => "message bad",
+pub(crate) fn message(severity: Severity, text: &Markup) -> Markup {
+    let class = match severity {
+        Severity::Success => "message good",
+        Severity::Warning => "message careful",
+        Severity::Error => "message bad",
     };
     html! { div class=(class) { (text) } }
 }

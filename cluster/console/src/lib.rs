@@ -21,13 +21,13 @@
 //! a script but `live.js`; all works without it. A form is taken with its token only, and its id makes a second sending of
 //! it do nothing.
 
-mod asking;
+mod query;
 mod charts;
 mod cookies;
-mod done_forms;
+mod submitted_forms;
 mod embedded;
-mod entrance;
-mod fault;
+mod auth;
+mod error;
 mod host;
 mod jobs;
 mod layout;
@@ -37,14 +37,14 @@ mod names;
 mod operators;
 mod posted;
 mod route;
-mod seen;
+mod recent_customers;
 mod session;
 mod staff;
-mod sums;
-pub mod words;
+mod sum_cache;
+pub mod i18n;
 
 pub use embedded::Embedded;
-pub use host::{Host, Person, Proof, everything};
+pub use host::{Host, User, Credential, all_permissions};
 pub use logins::{Login, Logins};
 
 use axum::Router;
@@ -74,15 +74,15 @@ const LIVE: &str = include_str!("assets/live.js");
 
 /// All pages of the console, under `/console/`.
 pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
-    staff::tidy_uploads(&host);
-    let (sums, told, seen, done_forms) = Default::default();
-    let site = Site { host, logins, sums, told, seen, done_forms };
+    staff::clean_up_uploads(&host);
+    let (sums, lookups, recent_customers, done_forms) = Default::default();
+    let site = Site { host, logins, sums, lookups, recent_customers, done_forms };
     let pages = Router::new()
-        .merge(entrance::routes())
+        .merge(auth::routes())
         .merge(operators::routes())
         .merge(staff::routes())
-        .route("/console/{*rest}", any(|| async { fault::Fault::no_page() }))
-        .layer(middleware::from_fn_with_state(site.clone(), entrance::enter))
+        .route("/console/{*rest}", any(|| async { error::Error::no_page() }))
+        .layer(middleware::from_fn_with_state(site.clone(), auth::auth_middleware))
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX));
     Router::new()
         .route("/console/style.css", get(|| async { asset("text/css; charset=utf-8", STYLE) }))
@@ -103,22 +103,22 @@ pub async fn serve(listener: TcpListener, pages: Router) -> Infallible {
             continue;
         };
         let pages = TowerToHyperService::new(pages.clone());
-        let serving = protocol.serve_connection(TokioIo::new(stream), pages);
+        let connection = protocol.serve_connection(TokioIo::new(stream), pages);
         // However it ends, the browser asks again.
-        tokio::spawn(async move { drop(serving.await) });
+        tokio::spawn(async move { drop(connection.await) });
     }
 }
 
 /// What all pages share; its address changes with the release.
-fn asset(kind: &'static str, text: &'static str) -> impl IntoResponse {
-    let kept = HeaderValue::from_static("public, max-age=86400");
-    let sniffed = HeaderValue::from_static("nosniff");
-    let kind = HeaderValue::from_static(kind);
+fn asset(content_type: &'static str, text: &'static str) -> impl IntoResponse {
+    let cache_control = HeaderValue::from_static("public, max-age=86400");
+    let no_sniff = HeaderValue::from_static("nosniff");
+    let content_type = HeaderValue::from_static(content_type);
     (
         [
-            (header::CONTENT_TYPE, kind),
-            (header::CACHE_CONTROL, kept),
-            (header::X_CONTENT_TYPE_OPTIONS, sniffed),
+            (header::CONTENT_TYPE, content_type),
+            (header::CACHE_CONTROL, cache_control),
+            (header::X_CONTENT_TYPE_OPTIONS, no_sniff),
         ],
         text,
     )

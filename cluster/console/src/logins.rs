@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use uuid::Uuid;
 
 /// A link that nobody has followed ends after this.
-const LINK_FOR: Duration = Duration::from_hours(1);
+const LINK_LIFETIME: Duration = Duration::from_hours(1);
 /// Who has followed one is logged in for so long.
-const LOGIN_FOR: Duration = Duration::from_hours(12);
+const LOGIN_LIFETIME: Duration = Duration::from_hours(12);
 /// What no node knows is not asked for again so soon.
-const UNKNOWN_FOR: Duration = Duration::from_secs(10);
+const UNKNOWN_CACHE_TTL: Duration = Duration::from_secs(10);
 /// Links and logins at once; more push out those that end first.
-const KEPT_MAX: usize = 4_096;
+const ENTRIES_MAX: usize = 4_096;
 
 /// A login as nodes tell it each other: by a hash from which nobody can log in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -34,10 +34,10 @@ pub struct Login {
 /// What is known of a login.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum LoginState {
-    As(Holder),
+    Active(Holder),
     Ended,
     /// Another node may know it.
-    No,
+    Unknown,
 }
 
 /// See the module.
@@ -51,7 +51,7 @@ pub struct Logins {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Holder {
     /// As the cluster names them; empty where nobody is named.
-    pub(crate) who: String,
+    pub(crate) principal: String,
     /// The certificate by which the link was asked for.
     pub(crate) certificate: Option<String>,
 }
@@ -66,108 +66,108 @@ fn hash(secret: &str) -> String {
 }
 
 impl StoredLogins {
-    fn keep(&mut self, hash: String, holder: Option<Holder>, lasts: Duration) {
+    fn insert(&mut self, hash: String, holder: Option<Holder>, lifetime: Duration) {
         let now = Instant::now();
-        self.0.retain(|_, (_, until)| *until > now);
-        if self.0.len() >= KEPT_MAX {
-            let first = self.0.iter().min_by_key(|(_, (_, until))| *until).map(|(key, _)| key.clone());
+        self.0.retain(|_, (_, expires_at)| *expires_at > now);
+        if self.0.len() >= ENTRIES_MAX {
+            let first = self.0.iter().min_by_key(|(_, (_, expires_at))| *expires_at).map(|(key, _)| key.clone());
             first.map(|first| self.0.remove(&first));
         }
-        self.0.insert(hash, (holder, now + lasts));
+        self.0.insert(hash, (holder, now + lifetime));
     }
 
-    fn add(&mut self, holder: Holder, lasts: Duration) -> String {
+    fn add(&mut self, holder: Holder, lifetime: Duration) -> String {
         let secret = Uuid::new_v4().simple().to_string();
-        self.keep(hash(&secret), Some(holder), lasts);
+        self.insert(hash(&secret), Some(holder), lifetime);
         secret
     }
 
-    fn told(&self, hash: &str) -> Option<Login> {
-        let (holder, until) = self.0.get(hash)?;
-        let seconds = until.checked_duration_since(Instant::now())?.as_secs();
-        let (who, certificate) =
-            holder.clone().map_or((None, None), |holder| (Some(holder.who), holder.certificate));
-        Some(Login { hash: hash.to_owned(), who, certificate, seconds })
+    fn lookup(&self, hash: &str) -> Option<Login> {
+        let (holder, expires_at) = self.0.get(hash)?;
+        let seconds = expires_at.checked_duration_since(Instant::now())?.as_secs();
+        let (principal, certificate) =
+            holder.clone().map_or((None, None), |holder| (Some(holder.principal), holder.certificate));
+        Some(Login { hash: hash.to_owned(), who: principal, certificate, seconds })
     }
 }
 
 impl Login {
     fn holder(&self) -> Option<Holder> {
-        Some(Holder { who: self.who.clone()?, certificate: self.certificate.clone() })
+        Some(Holder { principal: self.who.clone()?, certificate: self.certificate.clone() })
     }
 }
 
-fn locked(kept: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLogins> {
-    kept.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(store: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLogins> {
+    store.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Logins {
     /// A link for somebody, which logs in one browser, once: a path on this console. Nobody is named where `who` is empty.
-    pub fn link(&self, who: &str) -> String {
-        self.link_of(who, None)
+    pub fn link(&self, state_of: &str) -> String {
+        self.link_with_certificate(state_of, None)
     }
 
     /// The same for the holder of a certificate, with which link and login end.
-    pub fn link_of(&self, who: &str, certificate: Option<&str>) -> String {
-        let holder = Holder { who: who.to_owned(), certificate: certificate.map(str::to_owned) };
-        format!("/console/login/{}", locked(&self.links).add(holder, LINK_FOR))
+    pub fn link_with_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
+        let holder = Holder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
+        format!("/console/login/{}", locked(&self.links).add(holder, LINK_LIFETIME))
     }
 
     /// Whose link this is, if it can be followed.
     pub(crate) fn holder_of_link(&self, secret: &str) -> Option<Holder> {
-        locked(&self.links).told(&hash(secret))?.holder()
+        locked(&self.links).lookup(&hash(secret))?.holder()
     }
 
     /// Follows a link; what the browser shows from then on, and what other nodes hear of it.
-    pub(crate) fn follow(&self, secret: &str) -> Option<(String, Login)> {
+    pub(crate) fn redeem(&self, secret: &str) -> Option<(String, Login)> {
         let mut links = locked(&self.links);
         let link = hash(secret);
-        let holder = links.told(&link)?.holder()?;
+        let holder = links.lookup(&link)?.holder()?;
         links.0.remove(&link);
         let mut logins = locked(&self.logins);
-        let shown = logins.add(holder, LOGIN_FOR);
-        let login = logins.told(&hash(&shown))?;
-        Some((shown, login))
+        let session_secret = logins.add(holder, LOGIN_LIFETIME);
+        let login = logins.lookup(&hash(&session_secret))?;
+        Some((session_secret, login))
     }
 
     /// Who is logged in by this.
-    pub(crate) fn who(&self, shown: &str) -> LoginState {
-        match locked(&self.logins).told(&hash(shown)) {
-            Some(login) => login.holder().map_or(LoginState::Ended, LoginState::As),
-            None => LoginState::No,
+    pub(crate) fn state_of(&self, session_secret: &str) -> LoginState {
+        match locked(&self.logins).lookup(&hash(session_secret)) {
+            Some(login) => login.holder().map_or(LoginState::Ended, LoginState::Active),
+            None => LoginState::Unknown,
         }
     }
 
     /// Logs out; what other nodes hear of it.
-    pub(crate) fn end(&self, shown: &str) -> Option<Login> {
-        let (mut logins, hash) = (locked(&self.logins), hash(shown));
+    pub(crate) fn end(&self, session_secret: &str) -> Option<Login> {
+        let (mut logins, hash) = (locked(&self.logins), hash(session_secret));
         let (holder, _) = logins.0.get_mut(&hash)?;
         *holder = None;
-        logins.told(&hash)
+        logins.lookup(&hash)
     }
 
     /// By what other nodes know a login.
-    pub(crate) fn hash_of(shown: &str) -> String {
-        hash(shown)
+    pub(crate) fn hash_of(session_secret: &str) -> String {
+        hash(session_secret)
     }
 
     /// No node knows this login.
-    pub(crate) fn is_unknown(&self, shown: &str) {
-        locked(&self.logins).keep(hash(shown), None, UNKNOWN_FOR);
+    pub(crate) fn mark_unknown(&self, session_secret: &str) {
+        locked(&self.logins).insert(hash(session_secret), None, UNKNOWN_CACHE_TTL);
     }
 
     /// What is known here of a login, for another node.
-    pub fn told(&self, hash: &str) -> Option<Login> {
-        locked(&self.logins).told(hash)
+    pub fn lookup(&self, hash: &str) -> Option<Login> {
+        locked(&self.logins).lookup(hash)
     }
 
     /// Another node tells of a login. One that has ended stays so.
-    pub fn learn(&self, login: &Login) {
+    pub fn apply_replicated(&self, login: &Login) {
         let mut logins = locked(&self.logins);
-        let has_ended = logins.told(&login.hash).is_some_and(|known| known.who.is_none());
+        let has_ended = logins.lookup(&login.hash).is_some_and(|known| known.who.is_none());
         if !has_ended || login.who.is_none() {
-            let lasts = Duration::from_secs(login.seconds).min(LOGIN_FOR);
-            logins.keep(login.hash.clone(), login.holder(), lasts);
+            let lifetime = Duration::from_secs(login.seconds).min(LOGIN_LIFETIME);
+            logins.insert(login.hash.clone(), login.holder(), lifetime);
         }
     }
 }
@@ -177,46 +177,46 @@ mod tests {
     use super::*;
 
     fn li() -> Holder {
-        Holder { who: "person/li".to_owned(), certificate: None }
+        Holder { principal: "person/li".to_owned(), certificate: None }
     }
 
     #[test]
-    fn a_login_bears_the_certificate_that_its_link_was_asked_for_by() {
-        let (here, there) = (Logins::default(), Logins::default());
-        let link = here.link_of("person/li", Some("17:ca"));
+    fn login_carries_the_certificate_of_its_link() {
+        let (local, remote) = (Logins::default(), Logins::default());
+        let link = local.link_with_certificate("person/li", Some("17:ca"));
         let holder = Holder { certificate: Some("17:ca".to_owned()), ..li() };
         let secret = link.rsplit('/').next().unwrap();
-        assert_eq!(here.holder_of_link(secret), Some(holder.clone()));
-        let (shown, login) = here.follow(secret).unwrap();
-        there.learn(&serde_json::from_str(&serde_json::to_string(&login).unwrap()).unwrap());
+        assert_eq!(local.holder_of_link(secret), Some(holder.clone()));
+        let (session_secret, login) = local.redeem(secret).unwrap();
+        remote.apply_replicated(&serde_json::from_str(&serde_json::to_string(&login).unwrap()).unwrap());
         assert_eq!(
-            (here.who(&shown), there.who(&shown)),
-            (LoginState::As(holder.clone()), LoginState::As(holder))
+            (local.state_of(&session_secret), remote.state_of(&session_secret)),
+            (LoginState::Active(holder.clone()), LoginState::Active(holder))
         );
     }
 
     #[test]
-    fn a_link_is_followed_once() {
+    fn link_is_single_use() {
         let logins = Logins::default();
         let link = logins.link("person/li");
         let secret = link.rsplit('/').next().unwrap();
-        let (shown, _) = logins.follow(secret).unwrap();
-        assert_eq!(logins.who(&shown), LoginState::As(li()));
-        assert_eq!((logins.follow(secret), logins.who(secret)), (None, LoginState::No));
-        logins.end(&shown);
-        assert_eq!(logins.who(&shown), LoginState::Ended);
+        let (session_secret, _) = logins.redeem(secret).unwrap();
+        assert_eq!(logins.state_of(&session_secret), LoginState::Active(li()));
+        assert_eq!((logins.redeem(secret), logins.state_of(secret)), (None, LoginState::Unknown));
+        logins.end(&session_secret);
+        assert_eq!(logins.state_of(&session_secret), LoginState::Ended);
     }
 
     #[test]
-    fn another_node_knows_a_login_until_it_ends() {
-        let (here, there) = (Logins::default(), Logins::default());
-        let link = here.link("person/li");
-        let (shown, login) = here.follow(link.rsplit('/').next().unwrap()).unwrap();
-        assert_eq!(there.who(&shown), LoginState::No);
-        there.learn(&login);
-        assert_eq!(there.who(&shown), LoginState::As(li()));
-        there.learn(&here.end(&shown).unwrap());
-        there.learn(&login);
-        assert_eq!(there.who(&shown), LoginState::Ended, "what has ended does not come back");
+    fn replicated_login_is_valid_until_it_ends() {
+        let (local, remote) = (Logins::default(), Logins::default());
+        let link = local.link("person/li");
+        let (session_secret, login) = local.redeem(link.rsplit('/').next().unwrap()).unwrap();
+        assert_eq!(remote.state_of(&session_secret), LoginState::Unknown);
+        remote.apply_replicated(&login);
+        assert_eq!(remote.state_of(&session_secret), LoginState::Active(li()));
+        remote.apply_replicated(&local.end(&session_secret).unwrap());
+        remote.apply_replicated(&login);
+        assert_eq!(remote.state_of(&session_secret), LoginState::Ended, "what has ended does not come back");
     }
 }

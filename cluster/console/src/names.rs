@@ -13,26 +13,26 @@ use fen_access::role::Permission;
 use maud::{Markup, PreEscaped, html};
 use std::collections::{BTreeSet, HashMap};
 
-const MARK: &str = "<!--customer ";
-const MARK_END: &str = "-->";
+const PLACEHOLDER_START: &str = "<!--customer ";
+const PLACEHOLDER_END: &str = "-->";
 
 /// Where a customer's name belongs.
 pub(crate) fn name_of(customer: u64) -> Markup {
-    PreEscaped(format!("{MARK}{customer}{MARK_END}"))
+    PreEscaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
 }
 
 /// The numbers in a page's marks.
-fn marked(page: &str) -> BTreeSet<u64> {
-    let marks = page.split(MARK).skip(1).filter_map(|rest| rest.split_once(MARK_END));
-    marks.filter_map(|(number, _)| number.parse().ok()).collect()
+fn placeholder_customers(page: &str) -> BTreeSet<u64> {
+    let placeholders = page.split(PLACEHOLDER_START).skip(1).filter_map(|rest| rest.split_once(PLACEHOLDER_END));
+    placeholders.filter_map(|(number, _)| number.parse().ok()).collect()
 }
 
 /// A page with these names in the places of its marks.
-fn filled(page: &str, names: &HashMap<u64, String>) -> String {
-    let mut parts = page.split(MARK);
+fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
+    let mut parts = page.split(PLACEHOLDER_START);
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let (number, rest) = part.split_once(MARK_END).unwrap_or(("", part));
+        let (number, rest) = part.split_once(PLACEHOLDER_END).unwrap_or(("", part));
         if let Some(name) = number.parse().ok().and_then(|number: u64| names.get(&number)) {
             out.push_str(&html! { " " span.person { (name) } }.into_string());
         }
@@ -43,21 +43,21 @@ fn filled(page: &str, names: &HashMap<u64, String>) -> String {
 
 /// Puts the names into a page.
 pub(crate) async fn fill(session: &Session, response: Response) -> Response {
-    let kind = response.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    if !kind.is_some_and(|kind| kind.starts_with("text/html")) || !session.may(Permission::ReadCustomers) {
+    let content_type = response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
+    if !content_type.is_some_and(|content_type| content_type.starts_with("text/html")) || !session.may(Permission::ReadCustomers) {
         return response;
     }
     let (mut head, body) = response.into_parts();
     let Ok(page) = to_bytes(body, usize::MAX).await else { return Response::from_parts(head, Body::empty()) };
     let customers: Vec<u64> =
-        std::str::from_utf8(&page).map(marked).unwrap_or_default().into_iter().collect();
+        std::str::from_utf8(&page).map(placeholder_customers).unwrap_or_default().into_iter().collect();
     if customers.is_empty() {
         return Response::from_parts(head, Body::from(page));
     }
-    let names = session.ask_customers(move |file| file.names(&customers)).await;
+    let names = session.query_customers(move |file| file.names(&customers)).await;
     let names = names.ok().flatten().unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(head, Body::from(filled(&String::from_utf8_lossy(&page), &names)))
+    Response::from_parts(head, Body::from(replace_placeholders(&String::from_utf8_lossy(&page), &names)))
 }
 
 #[cfg(test)]
@@ -65,12 +65,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_stand_where_their_marks_were_and_stay_text() {
+    fn names_replace_placeholders_and_are_escaped() {
         let page = html! { p { "1" (name_of(1)) ", 2" (name_of(2)) " <!--customer 3-->" } }.into_string();
-        assert_eq!(marked(&page), [1, 2].into(), "what somebody typed is no mark");
+        assert_eq!(placeholder_customers(&page), [1, 2].into(), "what somebody typed is no mark");
         let names = HashMap::from([(1, "<b>Anna".to_owned())]);
         assert_eq!(
-            filled(&page, &names),
+            replace_placeholders(&page, &names),
             "<p>1 <span class=\"person\">&lt;b&gt;Anna</span>, 2 &lt;!--customer 3--&gt;</p>"
         );
     }

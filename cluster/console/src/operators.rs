@@ -7,7 +7,7 @@ mod events;
 mod hour;
 mod nodes;
 mod overview;
-mod room;
+mod capacity;
 
 pub(crate) use overview::overview;
 
@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/nodes", get(nodes::page))
         .route("/console/nodes/drain", post(changes::drain))
         .route("/console/nodes/transfer", post(changes::transfer))
-        .route("/console/nodes/move", post(changes::move_member))
+        .route("/console/nodes/move", post(changes::move_replica))
         .route("/console/nodes/shard", post(changes::add_shard))
         .route("/console/nodes/add", post(changes::add_node))
         .route("/console/nodes/remove", post(changes::remove_node))

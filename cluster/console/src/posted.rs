@@ -1,10 +1,10 @@
 //! A form that was sent from a page of this console, and what the page after it says.
 
-use crate::cookies::{SAID, hex, set_cookie};
-use crate::done_forms::FormState;
-use crate::fault::Fault;
+use crate::cookies::{FLASH_COOKIE, hex, set_cookie};
+use crate::submitted_forms::FormState;
+use crate::error::Error;
 use crate::session::Session;
-use crate::words::Words;
+use crate::i18n::MessageCatalog;
 use axum::body::Bytes;
 use axum::extract::{Form, FromRequest, Multipart, Request};
 use axum::http::header;
@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
 /// The longest word to the next page: browsers keep 4 KiB.
-const SAID_MAX: usize = 1_500;
+const FLASH_BYTES_MAX: usize = 1_500;
 
 /// The fields of a form, with who sent it. Extracted, it has borne its token: a handler that takes it needs no other check
 /// against foreign sites. Every handler of a POST takes it.
@@ -36,11 +36,11 @@ pub(crate) struct Upload {
 impl PostedForm {
     /// A field, without the blanks around it; empty where there is none.
     pub(crate) fn text(&self, name: &str) -> &str {
-        self.fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value.trim())
+        self.fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.trim())
     }
 
     /// All fields as they were sent.
-    pub(crate) fn typed(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn raw_fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
@@ -48,30 +48,30 @@ impl PostedForm {
     ///
     /// # Errors
     /// The form has none.
-    pub(crate) fn id(&self) -> Result<u128, Fault> {
+    pub(crate) fn id(&self) -> Result<u128, Error> {
         let id: Option<Uuid> = self.text("id").parse().ok();
         id.map(|id| id.as_u128())
             .filter(|id| *id != 0)
-            .ok_or_else(|| Fault::wrong(Words::current().faults.no_id))
+            .ok_or_else(|| Error::bad_request(MessageCatalog::current().errors.no_id))
     }
 
     /// The page after a form that was done before, if this one was. For what it sets and the books know by no id: somebody may have changed it since.
     ///
     /// # Errors
     /// It has no id, or its page is so old that nobody knows.
-    pub(crate) fn was_done(&self, back: &str) -> Result<Option<Response>, Fault> {
-        let words = Words::current();
-        match self.session.done_forms.state(&self.session.who, self.id()?) {
+    pub(crate) fn already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
+        let messages = MessageCatalog::current();
+        match self.session.done_forms.state(&self.session.principal, self.id()?) {
             FormState::New => Ok(None),
-            FormState::Done => Ok(Some(done(&self.session, back, words.staff.done_before))),
-            FormState::Unknown => Err(Fault::old_form()),
+            FormState::Done => Ok(Some(redirect_with_flash(&self.session, return_path, messages.staff.already_processed))),
+            FormState::Unknown => Err(Error::stale_form()),
         }
     }
 
     /// It is done now: see [`PostedForm::was_done`].
-    pub(crate) fn note_done(&self) {
+    pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
-            self.session.done_forms.note(&self.session.who, form);
+            self.session.done_forms.record(&self.session.principal, form);
         }
     }
 
@@ -79,19 +79,19 @@ impl PostedForm {
     ///
     /// # Errors
     /// It is none.
-    pub(crate) fn number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Fault> {
+    pub(crate) fn number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
         let text = self.text(name);
-        text.parse().map_err(|_| Fault::wrong(format!("{name}: '{text}' is no whole number")))
+        text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is no whole number")))
     }
 
     /// All numbers under one name, as from boxes that were ticked.
     ///
     /// # Errors
     /// One is none.
-    pub(crate) fn numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Fault> {
-        let texts = self.fields.iter().filter(|(known, _)| known == name).map(|(_, value)| value.trim());
+    pub(crate) fn numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
+        let texts = self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim());
         let number = |text: &str| {
-            text.parse().map_err(|_| Fault::wrong(format!("{name}: '{text}' is no whole number")))
+            text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is no whole number")))
         };
         texts.map(number).collect()
     }
@@ -102,40 +102,40 @@ impl PostedForm {
     }
 
     /// The fields of a plain form. Who sent it is not looked at.
-    pub(crate) async fn fields(request: Request) -> Result<Vec<(String, String)>, Fault> {
+    pub(crate) async fn fields(request: Request) -> Result<Vec<(String, String)>, Error> {
         let fields = Form::<Vec<(String, String)>>::from_request(request, &()).await;
-        fields.map(|Form(fields)| fields).map_err(|fault| Fault::wrong(fault.to_string()))
+        fields.map(|Form(fields)| fields).map_err(|error| Error::bad_request(error.to_string()))
     }
 
     /// Reads it, and checks its token. Boxed, as every form's handler would have a copy of it otherwise.
-    pub(crate) fn of(request: Request) -> BoxFuture<'static, Result<Self, Fault>> {
+    pub(crate) fn of(request: Request) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(Self::read(request))
     }
 
-    async fn read(request: Request) -> Result<Self, Fault> {
-        let session = request.extensions().get::<Session>().cloned().ok_or_else(Fault::foreign_form)?;
-        let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        let (fields, files) = if kind.is_some_and(|kind| kind.starts_with("multipart/form-data")) {
-            parts(request).await?
+    async fn read(request: Request) -> Result<Self, Error> {
+        let session = request.extensions().get::<Session>().cloned().ok_or_else(Error::invalid_form_token)?;
+        let content_type = request.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
+        let (fields, files) = if content_type.is_some_and(|content_type| content_type.starts_with("multipart/form-data")) {
+            read_multipart(request).await?
         } else {
             (Self::fields(request).await?, Vec::new())
         };
         let posted = Self { session, fields, files };
         if posted.text("form") != posted.session.token() {
-            return Err(Fault::foreign_form());
+            return Err(Error::invalid_form_token());
         }
         Ok(posted)
     }
 }
 
-async fn parts(request: Request) -> Result<(Vec<(String, String)>, Vec<Upload>), Fault> {
-    let wrong = |fault: &dyn std::fmt::Display| Fault::wrong(fault.to_string());
-    let mut form = Multipart::from_request(request, &()).await.map_err(|fault| wrong(&fault))?;
+async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<Upload>), Error> {
+    let bad_request = |error: &dyn std::fmt::Display| Error::bad_request(error.to_string());
+    let mut form = Multipart::from_request(request, &()).await.map_err(|error| bad_request(&error))?;
     let (mut fields, mut files) = (Vec::new(), Vec::new());
-    while let Some(part) = form.next_field().await.map_err(|fault| wrong(&fault.body_text()))? {
+    while let Some(part) = form.next_field().await.map_err(|error| bad_request(&error.body_text()))? {
         let field = part.name().unwrap_or_default().to_owned();
         let name = part.file_name().map(str::to_owned);
-        let bytes = part.bytes().await.map_err(|fault| wrong(&fault.body_text()))?;
+        let bytes = part.bytes().await.map_err(|error| bad_request(&error.body_text()))?;
         match name {
             Some(name) => files.push(Upload { field, name, bytes }),
             None => fields.push((field, String::from_utf8_lossy(&bytes).into_owned())),
@@ -145,18 +145,18 @@ async fn parts(request: Request) -> Result<(Vec<(String, String)>, Vec<Upload>),
 }
 
 impl<S: Sync> FromRequest<S> for PostedForm {
-    type Rejection = Fault;
+    type Rejection = Error;
 
-    async fn from_request(request: Request, _state: &S) -> Result<Self, Fault> {
+    async fn from_request(request: Request, _state: &S) -> Result<Self, Error> {
         Self::of(request).await
     }
 }
 
 /// After something was done: goes to a page, which says it at its top. A reload of that page does nothing again.
-pub(crate) fn done(session: &Session, to: &str, said: &str) -> Response {
-    session.sums.have_changed(&session.who);
+pub(crate) fn redirect_with_flash(session: &Session, to: &str, flash: &str) -> Response {
+    session.sums.invalidate(&session.principal);
     let mut response = Redirect::to(to).into_response();
-    let end = said.floor_char_boundary(SAID_MAX);
-    set_cookie(&mut response, SAID, &hex(&said.as_bytes()[..end]), session.host.is_secure());
+    let end = flash.floor_char_boundary(FLASH_BYTES_MAX);
+    set_cookie(&mut response, FLASH_COOKIE, &hex(&flash.as_bytes()[..end]), session.host.is_secure());
     response
 }

@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 /// A handler without its type.
 #[derive(Clone)]
-struct Plain(Arc<dyn Fn(Request, Site) -> BoxFuture<'static, Response> + Send + Sync>);
+struct ErasedHandler(Arc<dyn Fn(Request, Site) -> BoxFuture<'static, Response> + Send + Sync>);
 
-impl Handler<(), Site> for Plain {
+impl Handler<(), Site> for ErasedHandler {
     type Future = BoxFuture<'static, Response>;
 
     fn call(self, request: Request, site: Site) -> Self::Future {
@@ -21,20 +21,20 @@ impl Handler<(), Site> for Plain {
     }
 }
 
-fn plain<T>(handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>) -> Plain {
-    Plain(Arc::new(move |request, site| handler.clone().call(request, site)))
+fn erase<T>(handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>) -> ErasedHandler {
+    ErasedHandler(Arc::new(move |request, site| handler.clone().call(request, site)))
 }
 
 /// A page.
 pub(crate) fn get<T>(
     handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
 ) -> MethodRouter<Site> {
-    routing::get(plain(handler))
+    routing::get(erase(handler))
 }
 
 /// What a form is sent to.
 pub(crate) fn post<T>(
     handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
 ) -> MethodRouter<Site> {
-    routing::post(plain(handler))
+    routing::post(erase(handler))
 }

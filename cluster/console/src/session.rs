@@ -10,27 +10,27 @@
 //! }
 //! ```
 
-use crate::asking;
+use crate::query;
 use crate::cookies::hex;
-use crate::done_forms::DoneForms;
-use crate::fault::Fault;
+use crate::submitted_forms::SubmittedForms;
+use crate::error::Error;
 use crate::host::Host;
 use crate::logins::Logins;
-use crate::seen::SeenCustomers;
-use crate::sums::{Adding, CachedSum, Good, PATIENCE, PageSums};
-use crate::words::Words;
+use crate::recent_customers::RecentCustomers;
+use crate::sum_cache::{Calculation, CachedSum, Freshness, WAIT_TIMEOUT, PageSums};
+use crate::i18n::MessageCatalog;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use fen_access::role::{Permission, Permissions};
 use fen_api::Client;
-use fen_connection::{BooksFault, Connection};
+use fen_connection::{ConnectionError, Connection};
 use fen_customers::CustomerFile;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long it is taken from memory who did something.
-const TOLD_FOR: Duration = Duration::from_mins(10);
+const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 
 /// The place where the console runs, and who has logged in there.
 #[derive(Clone)]
@@ -38,16 +38,16 @@ pub(crate) struct Site {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) logins: Arc<Logins>,
     pub(crate) sums: Arc<PageSums>,
-    pub(crate) told: Arc<PageSums>,
-    pub(crate) seen: Arc<SeenCustomers>,
-    pub(crate) done_forms: Arc<DoneForms>,
+    pub(crate) lookups: Arc<PageSums>,
+    pub(crate) recent_customers: Arc<RecentCustomers>,
+    pub(crate) done_forms: Arc<SubmittedForms>,
 }
 
 /// Somebody who is logged in, for as long as a request takes.
 #[derive(Clone)]
 pub(crate) struct Session {
     /// As the cluster names them, `person/clerk-1`; empty where nobody is named.
-    pub(crate) who: String,
+    pub(crate) principal: String,
     /// The books, as they may use them. Calls block: see [`Session::ask`].
     pub(crate) books: Arc<dyn Connection>,
     /// The customer file, as they may use it; see [`Session::ask_customers`].
@@ -58,21 +58,21 @@ pub(crate) struct Session {
     /// Sums over all accounts: see [`Session::sum`].
     pub(crate) sums: Arc<PageSums>,
     /// What is looked up for one page: see [`Session::told_later`].
-    pub(crate) told: Arc<PageSums>,
+    pub(crate) lookups: Arc<PageSums>,
     /// Whom they have looked at lately.
-    pub(crate) seen: Arc<SeenCustomers>,
+    pub(crate) recent_customers: Arc<RecentCustomers>,
     /// See [`PostedForm::was_done`](crate::posted::PostedForm::was_done).
-    pub(crate) done_forms: Arc<DoneForms>,
+    pub(crate) done_forms: Arc<SubmittedForms>,
     /// See [`Session::may`].
     pub(crate) permissions: Permissions,
     /// The secret of the browser's forms.
-    pub(crate) seed: Arc<str>,
+    pub(crate) form_secret: Arc<str>,
     /// What the page before has to say.
-    pub(crate) said: Option<String>,
+    pub(crate) flash: Option<String>,
     /// The path of this page.
     pub(crate) path: String,
     /// See [`Session::words`].
-    pub(crate) words: &'static Words,
+    pub(crate) messages: &'static MessageCatalog,
 }
 
 impl Session {
@@ -82,31 +82,31 @@ impl Session {
     }
 
     /// The words of their language.
-    pub(crate) fn words(&self) -> &'static Words {
-        self.words
+    pub(crate) fn messages(&self) -> &'static MessageCatalog {
+        self.messages
     }
 
     /// Asks the books something, on a thread that may wait.
     ///
     /// # Errors
     /// The page that says why there is no answer.
-    pub(crate) async fn ask<T: Send + 'static>(
+    pub(crate) async fn query<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&dyn Connection) -> Result<T, BooksFault> + Send + 'static,
-    ) -> Result<T, Fault> {
-        asking::ask(self.books.clone(), asking::question(ask)).await.map(asking::answer)
+        query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
+    ) -> Result<T, Error> {
+        query::run_query(self.books.clone(), query::erase_query(query)).await.map(query::result)
     }
 
     /// Asks the customer file, on a thread that may wait; `None` where there is none.
     ///
     /// # Errors
     /// The page that says why there is no answer.
-    pub(crate) async fn ask_customers<T: Send + 'static>(
+    pub(crate) async fn query_customers<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&dyn CustomerFile) -> Result<T, BooksFault> + Send + 'static,
-    ) -> Result<Option<T>, Fault> {
+        query: impl FnOnce(&dyn CustomerFile) -> Result<T, ConnectionError> + Send + 'static,
+    ) -> Result<Option<T>, Error> {
         let Some(file) = self.customers.clone() else { return Ok(None) };
-        self.ask(move |_books| ask(&*file)).await.map(Some)
+        self.query(move |_books| query(&*file)).await.map(Some)
     }
 
     /// What the books answer to a question that goes through all accounts or loans; `name` is the question's own.
@@ -116,12 +116,12 @@ impl Session {
     pub(crate) async fn sum<T: Send + Sync + 'static>(
         &self,
         name: impl Into<String>,
-        good: Good,
-        ask: impl Fn(&dyn Connection) -> Result<T, BooksFault> + Send + Sync + 'static,
-    ) -> Result<CachedSum<T>, Fault> {
-        let add: Adding = Arc::new(move |books| Ok(Arc::new(ask(books)?)));
-        let key = (self.who.clone(), name.into());
-        self.sums.find(&self.books, key, (good, PATIENCE), add).await.map(CachedSum::of)
+        validity: Freshness,
+        query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
+    ) -> Result<CachedSum<T>, Error> {
+        let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
+        let key = (self.principal.clone(), name.into());
+        self.sums.get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute).await.map(CachedSum::downcast)
     }
 
     /// The same for a question about one thing that history may answer slowly: such answers take no sum's place. `begun` is when the rest of
@@ -129,20 +129,20 @@ impl Session {
     ///
     /// # Errors
     /// See above.
-    pub(crate) async fn told_later<T: Send + Sync + 'static>(
+    pub(crate) async fn slow_lookup<T: Send + Sync + 'static>(
         &self,
-        (name, begun): (String, Instant),
-        ask: impl Fn(&dyn Connection) -> Result<T, BooksFault> + Send + Sync + 'static,
-    ) -> Result<CachedSum<T>, Fault> {
-        let add: Adding = Arc::new(move |books| Ok(Arc::new(ask(books)?)));
-        let good = (Good::For(TOLD_FOR), PATIENCE.max(begun.elapsed() * 4));
-        self.told.find(&self.books, (self.who.clone(), name), good, add).await.map(CachedSum::of)
+        (name, started_at): (String, Instant),
+        query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
+    ) -> Result<CachedSum<T>, Error> {
+        let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
+        let validity = (Freshness::For(LOOKUP_CACHE_TTL), WAIT_TIMEOUT.max(started_at.elapsed() * 4));
+        self.lookups.get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute).await.map(CachedSum::downcast)
     }
 
     /// What a form of this session bears.
     pub(crate) fn token(&self) -> String {
         let mut hasher = Sha256::new();
-        for part in [&*self.seed, "\n", &self.who] {
+        for part in [&*self.form_secret, "\n", &self.principal] {
             hasher.update(part.as_bytes());
         }
         hex(&hasher.finalize()[..16])
@@ -150,9 +150,9 @@ impl Session {
 }
 
 impl<S: Sync> FromRequestParts<S> for Session {
-    type Rejection = Fault;
+    type Rejection = Error;
 
-    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Fault> {
-        parts.extensions.get::<Self>().cloned().ok_or_else(Fault::no_page)
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Error> {
+        parts.extensions.get::<Self>().cloned().ok_or_else(Error::no_page)
     }
 }

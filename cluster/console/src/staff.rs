@@ -11,12 +11,12 @@ mod customer;
 mod day_end;
 mod deposit_products;
 mod details;
-mod entry;
+mod forms;
 mod files;
 mod lending;
 mod loan;
-mod loan_acts;
-mod paper;
+mod loan_actions;
+mod documents;
 mod payee;
 mod period;
 mod portfolio;
@@ -24,13 +24,13 @@ mod products;
 mod search;
 mod show;
 mod standing;
-mod start;
+mod home;
 mod transfer;
 mod trial_balance;
-mod works;
+mod background_jobs;
 
 pub(crate) use access::reason_form;
-pub(crate) use files::tidy_uploads;
+pub(crate) use files::clean_up_uploads;
 
 use crate::route::{get, post};
 use crate::session::Site;
@@ -39,13 +39,13 @@ use axum::{Extension, Router};
 /// Their pages.
 pub(crate) fn routes() -> Router<Site> {
     Router::new()
-        .route("/console", get(start::page))
-        .route("/console/", get(start::page))
+        .route("/console", get(home::page))
+        .route("/console/", get(home::page))
         .route("/console/periods", post(period::close))
         .route("/console/search", get(search::page))
         .route("/console/customers", get(customer::start))
         .route("/console/customers/{customer}", get(customer::page))
-        .route("/console/customers/{customer}/loans", post(lending::pay_out))
+        .route("/console/customers/{customer}/loans", post(lending::disburse))
         .route("/console/customers/{customer}/details", post(details::change))
         .route("/console/customers/{customer}/erase", post(details::erase))
         .route("/console/accounts", post(customer::open))
@@ -53,22 +53,22 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/accounts/{account}/pay", post(transfer::pay))
         .route("/console/accounts/{account}/reserve", post(transfer::reserve))
         .route("/console/accounts/{account}/cash", post(transfer::cash))
-        .route("/console/accounts/{account}/standing", post(standing::give))
+        .route("/console/accounts/{account}/standing", post(standing::create))
         .route("/console/accounts/{account}/standing/cancel", post(standing::cancel))
-        .route("/console/accounts/{account}/{act}", get(paper::of_account).merge(post(agreements::agree)))
+        .route("/console/accounts/{account}/{act}", get(documents::account_document).merge(post(agreements::agree)))
         .route("/console/transfers/{transfer}", get(transfer::page))
-        .route("/console/transfers/{transfer}/receipt.pdf", get(paper::receipt))
+        .route("/console/transfers/{transfer}/receipt.pdf", get(documents::receipt))
         .route("/console/transfers/{transfer}/post", post(transfer::post))
         .route("/console/transfers/{transfer}/release", post(transfer::release))
         .route("/console/transfers/{transfer}/reverse", post(transfer::reverse))
         .route("/console/loans/{loan}", get(loan::page))
-        .route("/console/loans/{loan}/{act}", get(paper::of_loan).merge(post(loan_acts::act_on)))
+        .route("/console/loans/{loan}/{act}", get(documents::loan_document).merge(post(loan_actions::handle_action)))
         .route("/console/files", get(files::page))
         .route("/console/files/check", post(files::check))
         .route("/console/files/submit", post(files::submit))
         .route("/console/files/template/{name}", get(files::template))
-        .route("/console/files/{file}", get(files::one))
-        .route("/console/files/{file}/{what}", get(files::answer).merge(post(files::decide)))
+        .route("/console/files/{file}", get(files::file_page))
+        .route("/console/files/{file}/{what}", get(files::status_report).merge(post(files::decide)))
         .route("/console/day-end", get(day_end::page).merge(post(day_end::close)))
         .route("/console/portfolio", get(portfolio::page))
         .route("/console/products", get(products::list))
@@ -79,5 +79,5 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/proposals", get(access::proposals))
         .route("/console/proposals/{proposal}/{what}", post(access::decide))
         .route("/console/audit", get(access::audit))
-        .layer(Extension(works::Works::default()))
+        .layer(Extension(background_jobs::BackgroundJobs::default()))
 }

@@ -6,6 +6,6 @@
 #[path = "../examples/small_bank/bank.rs"]
 mod bank;
 mod browser;
-mod frame;
+mod security;
 mod slow;
 mod staff;

@@ -12,7 +12,7 @@ use tower::ServiceExt as _;
 
 /// See the module.
 pub struct Browser {
-    pages: Router,
+    router: Router,
     cookies: BTreeMap<String, String>,
 }
 
@@ -22,24 +22,24 @@ pub struct Page {
     headers: axum::http::HeaderMap,
     pub text: String,
     /// Where it sends the browser.
-    pub to: Option<String>,
+    pub location: Option<String>,
 }
 
 impl Browser {
     /// Before a ledger in memory, which everybody may use.
-    pub fn before(books: Arc<dyn Connection>) -> Self {
-        Self::at(routes(Arc::new(Embedded::open_to_all(books)), Arc::new(Logins::default())))
+    pub fn for_ledger(connection: Arc<dyn Connection>) -> Self {
+        Self::new(routes(Arc::new(Embedded::open_to_all(connection)), Arc::new(Logins::default())))
     }
 
-    pub fn at(pages: Router) -> Self {
-        Self { pages, cookies: BTreeMap::new() }
+    pub fn new(router: Router) -> Self {
+        Self { router, cookies: BTreeMap::new() }
     }
 
     async fn send(&mut self, request: axum::http::request::Builder, body: String) -> Page {
         let cookies: Vec<String> =
             self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let request = request.header(header::COOKIE, cookies.join("; ")).body(Body::from(body)).unwrap();
-        let response: Response<Body> = self.pages.clone().oneshot(request).await.unwrap();
+        let response: Response<Body> = self.router.clone().oneshot(request).await.unwrap();
         for cookie in response.headers().get_all(header::SET_COOKIE) {
             let (name, rest) = cookie.to_str().unwrap().split_once('=').unwrap();
             let value = rest.split(';').next().unwrap();
@@ -49,16 +49,16 @@ impl Browser {
                 self.cookies.insert(name.to_owned(), value.to_owned());
             }
         }
-        let to = response.headers().get(header::LOCATION).map(|to| to.to_str().unwrap().to_owned());
+        let location = response.headers().get(header::LOCATION).map(|location| location.to_str().unwrap().to_owned());
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let bytes = axum::body::to_bytes(response.into_body(), 16 << 20).await.unwrap();
-        Page { status, headers, text: String::from_utf8(bytes.to_vec()).unwrap(), to }
+        Page { status, headers, text: String::from_utf8(bytes.to_vec()).unwrap(), location }
     }
 
     /// Opens a page, goes where it sends, and loads it again until its figures are there.
     pub async fn open(&mut self, path: &str) -> Page {
         loop {
-            let page = self.look(path).await;
+            let page = self.get(path).await;
             if !page.text.contains("data-live=\"soon\"") {
                 return page;
             }
@@ -66,10 +66,10 @@ impl Browser {
     }
 
     /// Opens a page as it is at first, and goes where it sends.
-    pub async fn look(&mut self, path: &str) -> Page {
+    pub async fn get(&mut self, path: &str) -> Page {
         let mut page = self.send(Request::get(path), String::new()).await;
-        while let Some(to) = page.to.clone() {
-            page = self.send(Request::get(to), String::new()).await;
+        while let Some(location) = page.location.clone() {
+            page = self.send(Request::get(location), String::new()).await;
         }
         page
     }
@@ -83,7 +83,7 @@ impl Browser {
     }
 
     /// As a page of another site has the browser send a form.
-    pub async fn foreign(&mut self, path: &str) -> Page {
+    pub async fn post_cross_site(&mut self, path: &str) -> Page {
         self.send(Request::post(path).header("sec-fetch-site", "cross-site"), String::new()).await
     }
 
@@ -119,11 +119,11 @@ impl Page {
     /// The hidden fields of a form.
     fn hidden(&self, action: &str) -> Vec<(String, String)> {
         let fields = self.form(action).split("<input type=\"hidden\"").skip(1).map(|field| {
-            let of = |name: &str| {
+            let attribute = |name: &str| {
                 let from = field.split(&format!("{name}=\"")).nth(1).unwrap();
                 from.split('"').next().unwrap().to_owned()
             };
-            (of("name"), of("value"))
+            (attribute("name"), attribute("value"))
         });
         fields.collect()
     }
@@ -137,10 +137,10 @@ impl Page {
     }
 
     /// What people read of it.
-    pub fn words(&self) -> String {
+    pub fn visible_text(&self) -> String {
         let mut out = String::new();
-        for piece in self.text.split('<') {
-            out.push_str(piece.split_once('>').map_or(piece, |(_, text)| text));
+        for fragment in self.text.split('<') {
+            out.push_str(fragment.split_once('>').map_or(fragment, |(_, text)| text));
             out.push(' ');
         }
         out.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -2,42 +2,42 @@
 
 use crate::bank::small_bank;
 use crate::browser::Browser;
-use fen_connection::{Answer, BooksFault, Connection, PendingReply, Query};
+use fen_connection::{Answer, ConnectionError, Connection, PendingReply, Query};
 use fen_ledger::{Body, Ledger};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
 /// Adds nothing up before it is let.
-struct Slow {
+struct SlowConnection {
     ledger: Arc<Ledger>,
-    is_let: Mutex<bool>,
-    lets: Condvar,
-    is_refused: AtomicBool,
+    is_allowed: Mutex<bool>,
+    allowed_changed: Condvar,
+    should_fail: AtomicBool,
 }
 
-impl Slow {
-    fn let_add(&self, is_let: bool) {
-        *self.is_let.lock().unwrap() = is_let;
-        self.lets.notify_all();
+impl SlowConnection {
+    fn allow_totals(&self, is_allowed: bool) {
+        *self.is_allowed.lock().unwrap() = is_allowed;
+        self.allowed_changed.notify_all();
     }
 }
 
-impl Connection for Slow {
-    fn submit(&self, command: Body) -> Result<PendingReply, BooksFault> {
+impl Connection for SlowConnection {
+    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
         Connection::submit(&*self.ledger, command)
     }
 
-    fn read(&self, query: Query) -> Result<Answer, BooksFault> {
+    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
         if matches!(query, Query::Portfolio {}) {
-            drop(self.lets.wait_while(self.is_let.lock().unwrap(), |is_let| !*is_let).unwrap());
-            if self.is_refused.load(Ordering::Relaxed) {
-                return Err(BooksFault::Unreachable("nobody adds it up".to_owned()));
+            drop(self.allowed_changed.wait_while(self.is_allowed.lock().unwrap(), |is_allowed| !*is_allowed).unwrap());
+            if self.should_fail.load(Ordering::Relaxed) {
+                return Err(ConnectionError::Unreachable("nobody adds it up".to_owned()));
             }
         }
         Connection::read(&*self.ledger, query)
     }
 
-    fn execute_line(&self, line: &str) -> Result<String, BooksFault> {
+    fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
         Connection::execute_line(&*self.ledger, line)
     }
 
@@ -47,26 +47,26 @@ impl Connection for Slow {
 }
 
 #[tokio::test]
-async fn a_page_says_that_figures_are_being_added_up_and_shows_them_when_they_are_there() {
-    let (is_let, lets, is_refused) = (Mutex::new(false), Condvar::new(), AtomicBool::new(false));
-    let books = Arc::new(Slow { ledger: small_bank(), is_let, lets, is_refused });
-    let mut manager = Browser::before(books.clone());
-    let coming = manager.look("/console/portfolio").await;
-    assert!(coming.words().contains("The figures are being added up."), "{}", coming.words());
+async fn page_shows_progress_until_totals_are_ready() {
+    let (is_allowed, allowed_changed, should_fail) = (Mutex::new(false), Condvar::new(), AtomicBool::new(false));
+    let connection = Arc::new(SlowConnection { ledger: small_bank(), is_allowed, allowed_changed, should_fail });
+    let mut manager = Browser::for_ledger(connection.clone());
+    let pending_page = manager.get("/console/portfolio").await;
+    assert!(pending_page.visible_text().contains("The figures are being added up."), "{}", pending_page.visible_text());
     // What needs no sum is there, and no page waits for the list of products.
-    assert!(manager.open("/console/customers/1001").await.words().contains("Pay out a loan"));
-    books.let_add(true);
-    let there = manager.open("/console/portfolio").await.words();
-    assert!(there.contains("Open loans 40") && !there.contains("being added up"), "{there}");
+    assert!(manager.open("/console/customers/1001").await.visible_text().contains("Pay out a loan"));
+    connection.allow_totals(true);
+    let ready_text = manager.open("/console/portfolio").await.visible_text();
+    assert!(ready_text.contains("Open loans 40") && !ready_text.contains("being added up"), "{ready_text}");
 
     // Who has changed something sees the figures before until newer ones are there.
-    books.let_add(false);
+    connection.allow_totals(false);
     let customer = manager.open("/console/customers/1001").await;
     let opened = manager.submit(&customer, "/console/accounts", &[("currency", "CNY")]).await;
     assert_eq!(opened.status, 303);
-    let older = manager.look("/console/portfolio").await.words();
-    assert!(older.contains("Open loans 40") && older.contains("Newer ones are being added up"), "{older}");
-    books.is_refused.store(true, Ordering::Relaxed);
-    books.let_add(true);
-    assert!(manager.open("/console/portfolio").await.words().contains("nobody adds it up"));
+    let stale_text = manager.get("/console/portfolio").await.visible_text();
+    assert!(stale_text.contains("Open loans 40") && stale_text.contains("Newer ones are being added up"), "{stale_text}");
+    connection.should_fail.store(true, Ordering::Relaxed);
+    connection.allow_totals(true);
+    assert!(manager.open("/console/portfolio").await.visible_text().contains("nobody adds it up"));
 }

@@ -5,14 +5,14 @@ use crate::browser::{Browser, Page};
 use fen_connection::Connection;
 use fen_console::{Embedded, Logins, routes};
 use fen_customers::CustomerStore;
-use fen_ledger::{AccountId, Ledger, Stamp};
+use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
 
 /// Cash, two customers of whom 1001 has 1,000.00, and a product.
 fn bank() -> Arc<Ledger> {
     // On 2 March 2026.
-    let ledger = Arc::new(Ledger::in_memory(Stamp::new(1_772_409_600_000_000_000)));
-    let books: &dyn Connection = &*ledger;
+    let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
+    let connection: &dyn Connection = &*ledger;
     for line in [
         r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1001},
             {"id":1001,"ledger":156,"code":1,"flags":["debits_must_not_exceed_credits"]},
@@ -21,62 +21,62 @@ fn bank() -> Arc<Ledger> {
         r#"{"op":"put_product","events":[{"id":"102","ledger":156,"amount_max":"5000000","rate_max":"24","rate_per":"year",
             "period":{"unit":"month","every":1},"interest_accrual":"per_period","day_count":"30/360"}]}"#,
     ] {
-        let reply = books.execute_line(line).unwrap();
+        let reply = connection.execute_line(line).unwrap();
         assert!(!reply.contains("must") && !reply.contains("error"), "{reply}");
     }
     ledger
 }
 
 fn balance(ledger: &Ledger, account: u128) -> i128 {
-    let found = ledger.lookup_accounts(&[AccountId::new(account)]).unwrap()[0].unwrap();
+    let record = ledger.lookup_accounts(&[AccountId::new(account)]).unwrap()[0].unwrap();
     let signed = |amount: fen_ledger::Amount| i128::try_from(amount.get()).unwrap();
-    signed(found.credits_posted) - signed(found.debits_posted)
+    signed(record.credits_posted) - signed(record.debits_posted)
 }
 
-fn says(page: &Page, texts: &[&str]) {
-    let words = page.words();
+fn assert_shows(page: &Page, texts: &[&str]) {
+    let page_text = page.visible_text();
     for text in texts {
-        assert!(words.contains(text), "{text} in {words}");
+        assert!(page_text.contains(text), "{text} in {page_text}");
     }
 }
 
 /// Fills in a form, and goes where it sends.
-async fn does(clerk: &mut Browser, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
-    let sent = clerk.submit(page, action, fields).await;
-    assert_eq!(sent.status, 303, "{}", sent.words());
-    clerk.open(&sent.to.unwrap()).await
+async fn submit_and_follow(teller: &mut Browser, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
+    let response = teller.submit(page, action, fields).await;
+    assert_eq!(response.status, 303, "{}", response.visible_text());
+    teller.open(&response.location.unwrap()).await
 }
 
 #[tokio::test]
-async fn a_payment_is_made_once_and_taken_back() {
+async fn payment_is_idempotent_and_reversible() {
     let ledger = bank();
-    let mut clerk = Browser::before(ledger.clone());
-    let customer = clerk.open("/console/search?q=1001").await;
-    says(&customer, &["Customer 1001", "1,000.00", "CNY"]);
-    let account = clerk.open("/console/accounts/1001").await;
-    says(&account, &["Balance 1,000.00 CNY", "Available 1,000.00"]);
+    let mut teller = Browser::for_ledger(ledger.clone());
+    let customer = teller.open("/console/search?q=1001").await;
+    assert_shows(&customer, &["Customer 1001", "1,000.00", "CNY"]);
+    let account = teller.open("/console/accounts/1001").await;
+    assert_shows(&account, &["Balance 1,000.00 CNY", "Available 1,000.00"]);
 
     let fields = [("to", "1002"), ("amount", "250.00"), ("sure", "yes")];
-    let sent = clerk.submit(&account, "/console/accounts/1001/pay", &fields).await;
-    let payment = clerk.open(&sent.to.unwrap()).await;
-    says(&payment, &["Paid 250.00 CNY from 1001 to 1002.", "Amount 250.00 CNY"]);
-    let again = clerk.submit(&account, "/console/accounts/1001/pay", &fields).await;
-    says(&clerk.open(&again.to.unwrap()).await, &["This was done before; nothing was done again."]);
+    let response = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
+    let payment = teller.open(&response.location.unwrap()).await;
+    assert_shows(&payment, &["Paid 250.00 CNY from 1001 to 1002.", "Amount 250.00 CNY"]);
+    let resubmitted = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
+    assert_shows(&teller.open(&resubmitted.location.unwrap()).await, &["This was done before; nothing was done again."]);
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (75_000, 25_000));
-    let account = clerk.open("/console/accounts/1001").await;
-    says(&account, &["Balance 750.00 CNY", "250.00 750.00", "1,000.00 1,000.00"]);
+    let account = teller.open("/console/accounts/1001").await;
+    assert_shows(&account, &["Balance 750.00 CNY", "250.00 750.00", "1,000.00 1,000.00"]);
 
-    let back = payment.text.split("action=\"").find(|form| form.contains("/reverse\"")).unwrap();
-    let action = back.split('"').next().unwrap();
-    says(&does(&mut clerk, &payment, action, &[]).await, &["paid 250.00 CNY back from 1002 to 1001."]);
+    let reverse_form = payment.text.split("action=\"").find(|form| form.contains("/reverse\"")).unwrap();
+    let action = reverse_form.split('"').next().unwrap();
+    assert_shows(&submit_and_follow(&mut teller, &payment, action, &[]).await, &["paid 250.00 CNY back from 1002 to 1001."]);
     assert_eq!(balance(&ledger, 1001), 100_000);
 }
 
 #[tokio::test]
-async fn a_refused_form_names_the_field_and_keeps_what_was_typed() {
+async fn rejected_form_marks_the_field_and_preserves_input() {
     let ledger = bank();
-    let mut clerk = Browser::before(ledger.clone());
-    let account = clerk.open("/console/accounts/1001").await;
+    let mut teller = Browser::for_ledger(ledger.clone());
+    let account = teller.open("/console/accounts/1001").await;
     for (to, amount, reason) in [
         ("1002", "1.000,00", "Invalid amount in CNY: write it like 1234.50."),
         ("1002", "0", "The amount must be above 0."),
@@ -86,22 +86,22 @@ async fn a_refused_form_names_the_field_and_keeps_what_was_typed() {
         ("1002", "1,000.01", "The paying account does not have enough money."),
     ] {
         let fields = [("to", to), ("amount", amount), ("sure", "yes")];
-        let refused = clerk.submit(&account, "/console/accounts/1001/pay", &fields).await;
-        assert_eq!(refused.status, 422, "{to} {amount}");
-        says(&refused, &["Not done:", reason, "1001 : Balance 1,000.00 CNY"]);
-        let kept = format!("name=\"amount\" value=\"{amount}\"");
-        assert!(refused.text.contains(&kept) && refused.text.contains("aria-invalid"), "{}", refused.text);
+        let rejected = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
+        assert_eq!(rejected.status, 422, "{to} {amount}");
+        assert_shows(&rejected, &["Not done:", reason, "1001 : Balance 1,000.00 CNY"]);
+        let preserved_input = format!("name=\"amount\" value=\"{amount}\"");
+        assert!(rejected.text.contains(&preserved_input) && rejected.text.contains("aria-invalid"), "{}", rejected.text);
     }
     assert_eq!(balance(&ledger, 1001), 100_000);
-    assert_eq!(clerk.open("/console/accounts/77").await.status, 404);
-    assert_eq!(clerk.open("/console/loans/anna").await.status, 404);
+    assert_eq!(teller.open("/console/accounts/77").await.status, 404);
+    assert_eq!(teller.open("/console/loans/anna").await.status, 404);
 }
 
 #[tokio::test]
-async fn a_reservation_is_paid_in_part_or_released() {
+async fn reservation_is_partially_posted_or_released() {
     let ledger = bank();
-    let mut clerk = Browser::before(ledger.clone());
-    for (amount, end, fields, said, left) in [
+    let mut teller = Browser::for_ledger(ledger.clone());
+    for (amount, end, fields, expected_message, expected_balance) in [
         (
             "400.00",
             "post",
@@ -111,24 +111,24 @@ async fn a_reservation_is_paid_in_part_or_released() {
         ),
         ("100.00", "release", &[][..], "Released 100.00 CNY of 1001.", 88_000),
     ] {
-        let account = clerk.open("/console/accounts/1001").await;
-        let typed = [("to", "1002"), ("amount", amount), ("hours", "48")];
-        let reserved = does(&mut clerk, &account, "/console/accounts/1001/reserve", &typed).await;
-        says(&reserved, &[&format!("Reserved {amount} CNY of 1001 for 1002.")]);
+        let account = teller.open("/console/accounts/1001").await;
+        let inputs = [("to", "1002"), ("amount", amount), ("hours", "48")];
+        let reserved = submit_and_follow(&mut teller, &account, "/console/accounts/1001/reserve", &inputs).await;
+        assert_shows(&reserved, &[&format!("Reserved {amount} CNY of 1001 for 1002.")]);
         let action =
             reserved.text.split("action=\"").find(|form| form.contains(&format!("/{end}\""))).unwrap();
         let action = action.split('"').next().unwrap().to_owned();
-        says(&does(&mut clerk, &reserved, &action, fields).await, &[said]);
-        assert_eq!(balance(&ledger, 1001), left);
+        assert_shows(&submit_and_follow(&mut teller, &reserved, &action, fields).await, &[expected_message]);
+        assert_eq!(balance(&ledger, 1001), expected_balance);
     }
 }
 
 #[tokio::test]
-async fn a_loan_is_paid_out_repaid_and_written_off() {
+async fn loan_is_disbursed_repaid_and_written_off() {
     let ledger = bank();
-    let mut officer = Browser::before(ledger.clone());
+    let mut officer = Browser::for_ledger(ledger.clone());
     let customer = officer.open("/console/customers/1001").await;
-    let typed = [
+    let inputs = [
         ("account", "1001"),
         ("product", "102"),
         ("amount", "12,000.00"),
@@ -138,10 +138,10 @@ async fn a_loan_is_paid_out_repaid_and_written_off() {
         ("on", "2026-03-02"),
     ];
     let action = "/console/customers/1001/loans";
-    let sent = officer.submit(&customer, action, &typed).await;
-    let at = sent.to.unwrap();
-    let loan = officer.open(&at).await;
-    says(
+    let response = officer.submit(&customer, action, &inputs).await;
+    let loan_url = response.location.unwrap();
+    let loan = officer.open(&loan_url).await;
+    assert_shows(
         &loan,
         &[
             "Paid out 12,000.00 CNY to 1001: 12 % a year",
@@ -150,40 +150,40 @@ async fn a_loan_is_paid_out_repaid_and_written_off() {
             "disbursed",
         ],
     );
-    assert_eq!(officer.submit(&customer, action, &typed).await.to.unwrap(), at, "sent twice, it is one loan");
+    assert_eq!(officer.submit(&customer, action, &inputs).await.location.unwrap(), loan_url, "sent twice, it is one loan");
     assert_eq!(balance(&ledger, 1001), 1_300_000);
-    says(
+    assert_shows(
         &officer.open("/console/portfolio").await,
         &["Principal outstanding 12,000.00", "current 1 12,000.00 100.00 %"],
     );
 
     let repaid =
-        does(&mut officer, &loan, &format!("{at}/repay"), &[("how", "amount"), ("amount", "1066.19")]).await;
-    says(&repaid, &["Repaid 1,066.19 CNY of loan", "Settlement amount now: 10,933.81."]);
+        submit_and_follow(&mut officer, &loan, &format!("{loan_url}/repay"), &[("how", "amount"), ("amount", "1066.19")]).await;
+    assert_shows(&repaid, &["Repaid 1,066.19 CNY of loan", "Settlement amount now: 10,933.81."]);
     let event =
         repaid.text.split("name=\"event\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
     // The latest event stands first.
-    let reversed = does(&mut officer, &repaid, &format!("{at}/reverse"), &[("event", &event)]).await;
-    says(&reversed, &["Settlement amount today 12,000.00", "reversed"]);
+    let reversed = submit_and_follow(&mut officer, &repaid, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
+    assert_shows(&reversed, &["Settlement amount today 12,000.00", "reversed"]);
     // Who pays all that is owed today settles the loan, and its form is taken once.
-    let all = [("how", "amount"), ("amount", "12,000.00"), ("from", "1001")];
-    let sent = officer.submit(&reversed, &format!("{at}/repay"), &all).await;
-    let settled = officer.open(&sent.to.unwrap()).await;
-    says(&settled, &["Repaid 12,000.00 CNY of loan", "Settlement amount now: 0.00.", "closed"]);
-    assert_eq!(officer.submit(&reversed, &format!("{at}/repay"), &all).await.status, 303);
+    let full_repayment = [("how", "amount"), ("amount", "12,000.00"), ("from", "1001")];
+    let response = officer.submit(&reversed, &format!("{loan_url}/repay"), &full_repayment).await;
+    let settled = officer.open(&response.location.unwrap()).await;
+    assert_shows(&settled, &["Repaid 12,000.00 CNY of loan", "Settlement amount now: 0.00.", "closed"]);
+    assert_eq!(officer.submit(&reversed, &format!("{loan_url}/repay"), &full_repayment).await.status, 303);
     assert_eq!(balance(&ledger, 1001), 100_000);
     let event =
         settled.text.split("name=\"event\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
-    let reversed = does(&mut officer, &settled, &format!("{at}/reverse"), &[("event", &event)]).await;
+    let reversed = submit_and_follow(&mut officer, &settled, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
 
-    let gone = does(&mut officer, &reversed, &format!("{at}/write_off"), &[]).await;
-    says(&gone, &["written off", "Written off 12,000.00", "Record a recovery"]);
-    says(&officer.open("/console/trial-balance").await, &["Debits equal credits.", "Loans: written off"]);
+    let written_off = submit_and_follow(&mut officer, &reversed, &format!("{loan_url}/write_off"), &[]).await;
+    assert_shows(&written_off, &["written off", "Written off 12,000.00", "Record a recovery"]);
+    assert_shows(&officer.open("/console/trial-balance").await, &["Debits equal credits.", "Loans: written off"]);
 }
 
 #[tokio::test]
-async fn wrong_terms_of_a_loan_are_named() {
-    let mut officer = Browser::before(bank());
+async fn invalid_loan_terms_are_reported() {
+    let mut officer = Browser::for_ledger(bank());
     let customer = officer.open("/console/customers/1001").await;
     for (field, value, reason) in [
         ("rate", "25", "The product does not allow this rate."),
@@ -193,7 +193,7 @@ async fn wrong_terms_of_a_loan_are_named() {
         ("product", "103", "There is no such product."),
         ("amount", "50,000.01", "The product lends no more than its largest amount."),
     ] {
-        let mut typed = vec![
+        let mut inputs = vec![
             ("account", "1001"),
             ("product", "102"),
             ("amount", "100.00"),
@@ -201,28 +201,28 @@ async fn wrong_terms_of_a_loan_are_named() {
             ("periods", "3"),
             ("on", "2026-03-02"),
         ];
-        typed.retain(|(name, _)| *name != field);
-        typed.push((field, value));
-        let refused = officer.submit(&customer, "/console/customers/1001/loans", &typed).await;
-        assert_eq!(refused.status, 422, "{field} {value}");
-        says(&refused, &[reason]);
-        assert!(refused.text.contains(&format!("value=\"{value}\"")), "{field} {value} is kept");
+        inputs.retain(|(name, _)| *name != field);
+        inputs.push((field, value));
+        let rejected = officer.submit(&customer, "/console/customers/1001/loans", &inputs).await;
+        assert_eq!(rejected.status, 422, "{field} {value}");
+        assert_shows(&rejected, &[reason]);
+        assert!(rejected.text.contains(&format!("value=\"{value}\"")), "{field} {value} is kept");
     }
 }
 
 #[tokio::test]
-async fn each_figure_leads_to_its_entries() {
-    let mut manager = Browser::before(bank());
+async fn each_amount_links_to_its_entries() {
+    let mut manager = Browser::for_ledger(bank());
     let balance = manager.open("/console/trial-balance").await;
-    says(&balance, &["code 1 2 0.00 1,000.00", "code 1001 1 1,000.00 0.00"]);
+    assert_shows(&balance, &["code 1 2 0.00 1,000.00", "code 1001 1 1,000.00 0.00"]);
     let accounts = manager.open("/console/trial-balance/156/1?as_of=").await;
-    says(&accounts, &["1001 0.00 1,000.00 1,000.00 Cr"]);
+    assert_shows(&accounts, &["1001 0.00 1,000.00 1,000.00 Cr"]);
     assert!(accounts.text.contains("/console/accounts/1001?to="));
     let schedule = manager.open("/console/schedule?product=102&calculate=1&principal=12000&currency=CNY&rate=12&rate_per=year&periods=12&unit=month&every=1&amortisation=equal_instalment&interest=declining&interest_accrual=per_period&day_count=30/360&disbursed_on=2026-03-02").await;
-    says(&schedule, &["1,066.19", "Annualised cost 12.6"]);
-    let wrong = manager.open("/console/schedule?calculate=1&principal=12000&currency=CNY&rate=12&periods=0&unit=month&interest=declining&amortisation=equal_instalment&interest_accrual=daily&day_count=act/365&disbursed_on=2026-03-02").await;
-    says(&wrong, &["periods"]);
-    says(
+    assert_shows(&schedule, &["1,066.19", "Annualised cost 12.6"]);
+    let invalid = manager.open("/console/schedule?calculate=1&principal=12000&currency=CNY&rate=12&periods=0&unit=month&interest=declining&amortisation=equal_instalment&interest_accrual=daily&day_count=act/365&disbursed_on=2026-03-02").await;
+    assert_shows(&invalid, &["periods"]);
+    assert_shows(
         &manager.open("/console/products/102").await,
         &["up to 50,000.00", "up to 24 % a year", "amount max 50,000.00"],
     );
@@ -234,15 +234,15 @@ const SALARIES: &str = r#"{"message_id":"SALARIES-1","initiator":"Employer"}
 "#;
 
 #[tokio::test]
-async fn a_payment_file_is_looked_at_released_by_a_second_person_and_answered() {
-    let (ledger, folder) = (bank(), tempfile::tempdir().unwrap());
-    std::fs::write(folder.path().join("rules.toml"), "[release]\nabove = \"50\"\n").unwrap();
-    let host = Embedded::open_to_all(ledger.clone()).with_files(folder.path());
-    let mut clerk = Browser::at(routes(Arc::new(host), Arc::new(Logins::default())));
-    let page = clerk.open("/console/files").await;
-    let looked = clerk.upload(&page, "/console/files/check", ("salaries.ndjson", SALARIES)).await;
-    says(
-        &looked,
+async fn payment_file_is_previewed_approved_and_reported() {
+    let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
+    std::fs::write(dir.path().join("rules.toml"), "[release]\nabove = \"50\"\n").unwrap();
+    let host = Embedded::open_to_all(ledger.clone()).with_files(dir.path());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let page = teller.open("/console/files").await;
+    let preview = teller.upload(&page, "/console/files/check", ("salaries.ndjson", SALARIES)).await;
+    assert_shows(
+        &preview,
         &[
             "SALARIES-1",
             "105.00 CNY",
@@ -253,177 +253,177 @@ async fn a_payment_file_is_looked_at_released_by_a_second_person_and_answered() 
     );
     assert_eq!(balance(&ledger, 1001), 100_000, "nothing is done yet");
 
-    let uploads = || std::fs::read_dir(folder.path().join("uploads")).unwrap().count();
+    let uploads = || std::fs::read_dir(dir.path().join("uploads")).unwrap().count();
     assert_eq!(uploads(), 1);
-    let file = does(&mut clerk, &looked, "/console/files/submit", &[("by", "anna")]).await;
-    says(&file, &["Submitted SALARIES-1.", "awaits release"]);
+    let file = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
+    assert_shows(&file, &["Submitted SALARIES-1.", "awaits release"]);
     assert_eq!(uploads(), 0, "what was submitted lies among the payment files");
-    let again = does(&mut clerk, &looked, "/console/files/submit", &[("by", "anna")]).await;
-    says(&again, &["Submitted SALARIES-1.", "awaits release"]);
-    let refused = clerk.upload(&page, "/console/files/check", ("odd.ndjson", "[]")).await;
-    assert_eq!((refused.status, uploads()), (422, 0), "what was refused is not kept");
+    let resubmitted = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
+    assert_shows(&resubmitted, &["Submitted SALARIES-1.", "awaits release"]);
+    let rejected = teller.upload(&page, "/console/files/check", ("odd.ndjson", "[]")).await;
+    assert_eq!((rejected.status, uploads()), (422, 0), "what was refused is not kept");
     let action = file.text.split("action=\"").find(|form| form.contains("/release\"")).unwrap();
     let action = action.split('"').next().unwrap().to_owned();
-    let refused = clerk.submit(&file, &action, &[("by", "anna")]).await;
-    assert_eq!(refused.status, 400);
-    let mut file = does(&mut clerk, &file, &action, &[("by", "bo")]).await;
-    let at = action.trim_end_matches("/release").to_owned();
+    let rejected = teller.submit(&file, &action, &[("by", "anna")]).await;
+    assert_eq!(rejected.status, 400);
+    let mut file = submit_and_follow(&mut teller, &file, &action, &[("by", "bo")]).await;
+    let file_url = action.trim_end_matches("/release").to_owned();
     // It is carried out behind the pages.
-    while !file.words().contains("State Done") {
+    while !file.visible_text().contains("State Done") {
         tokio::task::yield_now().await;
-        file = clerk.open(&at).await;
-        assert!(!file.words().contains("was stopped"), "{}", file.words());
+        file = teller.open(&file_url).await;
+        assert!(!file.visible_text().contains("was stopped"), "{}", file.visible_text());
     }
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (90_000, 10_000));
-    let answer = clerk.open(&format!("{at}/answer.csv")).await;
-    assert!(answer.text.contains("E1") && answer.text.contains("AC"), "{}", answer.text);
-    let statement = clerk.open("/console/accounts/1002").await;
+    let status_report = teller.open(&format!("{file_url}/answer.csv")).await;
+    assert!(status_report.text.contains("E1") && status_report.text.contains("AC"), "{}", status_report.text);
+    let statement = teller.open("/console/accounts/1002").await;
     assert!(statement.text.contains("&lt;script&gt;") && !statement.text.contains("<script>alert"));
-    let found = clerk.open("/console/search?q=ALERT+script").await;
-    assert!(found.text.contains("&lt;script&gt;alert(1)"), "{}", found.words());
-    says(&clerk.open("/console/search?q=landlord").await, &["Nothing was found."]);
+    let search_results = teller.open("/console/search?q=ALERT+script").await;
+    assert!(search_results.text.contains("&lt;script&gt;alert(1)"), "{}", search_results.visible_text());
+    assert_shows(&teller.open("/console/search?q=landlord").await, &["Nothing was found."]);
 }
 
 #[tokio::test]
-async fn each_template_is_taken_as_it_stands() {
-    let folder = tempfile::tempdir().unwrap();
-    let host = Embedded::open_to_all(bank()).with_files(folder.path());
-    let mut clerk = Browser::at(routes(Arc::new(host), Arc::new(Logins::default())));
-    let page = clerk.open("/console/files").await;
+async fn unmodified_templates_are_accepted() {
+    let dir = tempfile::tempdir().unwrap();
+    let host = Embedded::open_to_all(bank()).with_files(dir.path());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let page = teller.open("/console/files").await;
     for (name, sum) in
         [("payments.csv", "100.00 CNY"), ("loans.csv", "12,000.00 CNY"), ("repayments.csv", "500.00 CNY")]
     {
-        let template = clerk.open(&format!("/console/files/template/{name}")).await;
-        let looked = clerk.upload(&page, "/console/files/check", (name, &template.text)).await;
-        says(&looked, &[sum]);
+        let template = teller.open(&format!("/console/files/template/{name}")).await;
+        let preview = teller.upload(&page, "/console/files/check", (name, &template.text)).await;
+        assert_shows(&preview, &[sum]);
     }
 }
 
 #[tokio::test]
-async fn what_is_agreed_on_an_account_holds() {
+async fn account_holds_rules_and_limits_are_enforced() {
     let ledger = bank();
-    let books: &dyn Connection = &*ledger;
-    books
+    let connection: &dyn Connection = &*ledger;
+    connection
         .execute_line(r#"{"op":"put_deposit_product","id":"201","ledger":156,"annual_rate":"0.35"}"#)
         .unwrap();
-    let mut clerk = Browser::before(ledger.clone());
-    let at = |act: &str| format!("/console/accounts/1001/{act}");
-    let account = clerk.open("/console/accounts/1001").await;
-    let held = does(&mut clerk, &account, &at("hold"), &[("amount", "600.00")]).await;
-    says(&held, &["Held money", "Available 400.00"]);
+    let mut teller = Browser::for_ledger(ledger.clone());
+    let action_url = |operation: &str| format!("/console/accounts/1001/{operation}");
+    let account = teller.open("/console/accounts/1001").await;
+    let held = submit_and_follow(&mut teller, &account, &action_url("hold"), &[("amount", "600.00")]).await;
+    assert_shows(&held, &["Held money", "Available 400.00"]);
     let payment = [("to", "1002"), ("amount", "500.00"), ("sure", "yes")];
-    let refused = clerk.submit(&held, &at("pay"), &payment).await;
-    says(&refused, &["Money on the account is held"]);
-    let free = does(&mut clerk, &held, &at("release"), &[]).await;
-    says(&free, &["Available 1,000.00"]);
+    let rejected = teller.submit(&held, &action_url("pay"), &payment).await;
+    assert_shows(&rejected, &["Money on the account is held"]);
+    let unrestricted = submit_and_follow(&mut teller, &held, &action_url("release"), &[]).await;
+    assert_shows(&unrestricted, &["Available 1,000.00"]);
 
     let rule = [("payee_codes", "1001"), ("payment_max", "300.00")];
-    let ruled = does(&mut clerk, &free, &at("set_rule"), &rule).await;
-    says(&ruled, &["Spent 0.00 0 Payments", "Limit per payment 300.00"]);
-    let refused = clerk.submit(&ruled, &at("pay"), &payment).await;
-    says(&refused, &["does not allow this payee"]);
-    let free = does(&mut clerk, &ruled, &at("end_rule"), &[]).await;
+    let with_rule = submit_and_follow(&mut teller, &unrestricted, &action_url("set_rule"), &rule).await;
+    assert_shows(&with_rule, &["Spent 0.00 0 Payments", "Limit per payment 300.00"]);
+    let rejected = teller.submit(&with_rule, &action_url("pay"), &payment).await;
+    assert_shows(&rejected, &["does not allow this payee"]);
+    let unrestricted = submit_and_follow(&mut teller, &with_rule, &action_url("end_rule"), &[]).await;
 
-    let earning = [("product_id", "201"), ("on", "2026-03-02")];
-    says(
-        &does(&mut clerk, &free, &at("open_deposit"), &earning).await,
+    let deposit_fields = [("product_id", "201"), ("on", "2026-03-02")];
+    assert_shows(
+        &submit_and_follow(&mut teller, &unrestricted, &action_url("open_deposit"), &deposit_fields).await,
         &["Balance that earns interest 1,000.00"],
     );
-    let further = does(&mut clerk, &free, &at("set_limits"), &[("limit", "50.00")]).await;
-    says(&further, &["Overdraft limit 50.00", "Available 1,050.00"]);
+    let with_overdraft = submit_and_follow(&mut teller, &unrestricted, &action_url("set_limits"), &[("limit", "50.00")]).await;
+    assert_shows(&with_overdraft, &["Overdraft limit 50.00", "Available 1,050.00"]);
 }
 
 #[tokio::test]
-async fn money_is_put_away_by_a_product_from_a_list_and_not_all_of_it_by_mistake() {
+async fn term_deposit_of_the_full_balance_requires_confirmation() {
     let ledger = bank();
-    let books: &dyn Connection = &*ledger;
+    let connection: &dyn Connection = &*ledger;
     let product =
         r#"{"op":"put_deposit_product","id":"206","ledger":156,"annual_rate":"2.75","term":{"months":36}}"#;
-    books.execute_line(product).unwrap();
-    let mut clerk = Browser::before(ledger.clone());
-    let account = clerk.open("/console/accounts/1001").await;
-    says(&account, &["206: CNY, 2.75 %, for 36 months"]);
-    let (at, product) = ("/console/accounts/1001/open_deposit", [("product_id", "206")]);
-    let asked = clerk.submit(&account, at, &product).await;
-    assert_eq!(asked.status, 200);
-    says(&asked, &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"]);
-    assert!(!clerk.open("/console/accounts/1001").await.words().contains("Matures"), "nothing was done");
+    connection.execute_line(product).unwrap();
+    let mut teller = Browser::for_ledger(ledger.clone());
+    let account = teller.open("/console/accounts/1001").await;
+    assert_shows(&account, &["206: CNY, 2.75 %, for 36 months"]);
+    let (action_url, product) = ("/console/accounts/1001/open_deposit", [("product_id", "206")]);
+    let confirmation = teller.submit(&account, action_url, &product).await;
+    assert_eq!(confirmation.status, 200);
+    assert_shows(&confirmation, &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"]);
+    assert!(!teller.open("/console/accounts/1001").await.visible_text().contains("Matures"), "nothing was done");
 
-    let customer = clerk.open("/console/customers/1001").await;
-    let wrong = [("customer", "1001"), ("currency", "USD"), ("product_id", "206")];
-    let refused = clerk.submit(&customer, "/console/accounts", &wrong).await;
-    says(&refused, &["This product is in CNY."]);
+    let customer = teller.open("/console/customers/1001").await;
+    let invalid = [("customer", "1001"), ("currency", "USD"), ("product_id", "206")];
+    let rejected = teller.submit(&customer, "/console/accounts", &invalid).await;
+    assert_shows(&rejected, &["This product is in CNY."]);
     let opening = [("customer", "1001"), ("currency", "CNY"), ("product_id", "206")];
-    says(&does(&mut clerk, &customer, "/console/accounts", &opening).await, &["Opened account", "Matures"]);
+    assert_shows(&submit_and_follow(&mut teller, &customer, "/console/accounts", &opening).await, &["Opened account", "Matures"]);
 }
 
 #[tokio::test]
-async fn who_lends_begins_with_the_loans_that_are_late() {
-    let mut officer = Browser::before(small_bank());
+async fn credit_start_page_lists_overdue_loans() {
+    let mut officer = Browser::for_ledger(small_bank());
     let start = officer.open("/console/?as=credit").await;
-    says(&start, &["Overdue loans", "Loans to look at"]);
-    let has = |loan: u128| start.text.contains(&format!("/console/loans/{loan}\""));
-    assert!(has(FIRST_LOAN) && has(FIRST_LOAN + 5) && !has(FIRST_LOAN + 1), "{}", start.words());
+    assert_shows(&start, &["Overdue loans", "Loans to look at"]);
+    let links_to = |loan: u128| start.text.contains(&format!("/console/loans/{loan}\""));
+    assert!(links_to(FIRST_LOAN) && links_to(FIRST_LOAN + 5) && !links_to(FIRST_LOAN + 1), "{}", start.visible_text());
 }
 
 #[tokio::test]
-async fn a_day_is_closed_once() {
-    let (ledger, folder) = (bank(), tempfile::tempdir().unwrap());
-    let host = Embedded::open_to_all(ledger.clone()).with_files(folder.path());
-    let mut manager = Browser::at(routes(Arc::new(host), Arc::new(Logins::default())));
+async fn closing_a_day_is_idempotent() {
+    let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
+    let host = Embedded::open_to_all(ledger.clone()).with_files(dir.path());
+    let mut manager = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
     let page = manager.open("/console/day-end").await;
-    says(&page, &["Business date none yet"]);
-    let mut page = does(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
-    while !page.words().contains("Closed all days through 2026-03-02: 0 loans changed.") {
+    assert_shows(&page, &["Business date none yet"]);
+    let mut page = submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
+    while !page.visible_text().contains("Closed all days through 2026-03-02: 0 loans changed.") {
         tokio::task::yield_now().await;
         page = manager.open("/console/day-end").await;
     }
-    says(&page, &["Business date 2026-03-03"]);
-    let again = does(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
-    says(&again, &["2026-03-02 is closed already."]);
-    let wrong = manager.submit(&page, "/console/day-end", &[("through", "soon")]).await;
-    assert_eq!(wrong.status, 422);
+    assert_shows(&page, &["Business date 2026-03-03"]);
+    let resubmitted = submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
+    assert_shows(&resubmitted, &["2026-03-02 is closed already."]);
+    let invalid = manager.submit(&page, "/console/day-end", &[("through", "soon")]).await;
+    assert_eq!(invalid.status, 422);
 }
 
 #[tokio::test]
-async fn customers_have_names_on_every_page_until_they_are_erased() {
-    let (ledger, folder) = (bank(), tempfile::tempdir().unwrap());
-    let customers = Arc::new(CustomerStore::new(folder.path().join("customers"), 0));
+async fn customer_names_are_displayed_until_erased() {
+    let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
+    let customers = Arc::new(CustomerStore::new(dir.path().join("customers"), 0));
     let host = Embedded::open_to_all(ledger.clone()).with_customers(customers);
-    let mut clerk = Browser::at(routes(Arc::new(host), Arc::new(Logins::default())));
-    let customer = clerk.open("/console/customers/1001").await;
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let customer = teller.open("/console/customers/1001").await;
     let action = "/console/customers/1001/details";
-    let nameless = clerk.submit(&customer, action, &[("phone", "138")]).await;
-    assert_eq!(nameless.status, 422);
-    says(&nameless, &["Enter a name."]);
-    let named = [("name", "王伟"), ("other_name", "Wang <Wei>"), ("phone", "138 0013 8000")];
-    let page = does(&mut clerk, &customer, action, &named).await;
-    says(&page, &["王伟 · Customer 1001", "Saved the details of customer 1001.", "Telephone 138 0013 8000"]);
+    let without_name = teller.submit(&customer, action, &[("phone", "138")]).await;
+    assert_eq!(without_name.status, 422);
+    assert_shows(&without_name, &["Enter a name."]);
+    let details = [("name", "王伟"), ("other_name", "Wang <Wei>"), ("phone", "138 0013 8000")];
+    let page = submit_and_follow(&mut teller, &customer, action, &details).await;
+    assert_shows(&page, &["王伟 · Customer 1001", "Saved the details of customer 1001.", "Telephone 138 0013 8000"]);
     assert!(!page.text.contains("<Wei>"), "it stays text");
 
-    let account = clerk.open("/console/accounts/1001").await;
-    says(&account, &["Customer 1001 王伟"]);
+    let account = teller.open("/console/accounts/1001").await;
+    assert_shows(&account, &["Customer 1001 王伟"]);
     let fields = [("to", "1002"), ("amount", "250.00"), ("sure", "yes")];
-    does(&mut clerk, &account, "/console/accounts/1001/pay", &fields).await;
-    says(&clerk.open("/console/accounts/1002").await, &["1001 王伟 250.00 250.00"]);
+    submit_and_follow(&mut teller, &account, "/console/accounts/1001/pay", &fields).await;
+    assert_shows(&teller.open("/console/accounts/1002").await, &["1001 王伟 250.00 250.00"]);
     for text in ["WEI", "%E7%8E%8B", "13800138000"] {
-        says(&clerk.open(&format!("/console/search?q={text}")).await, &["王伟 · Customer 1001"]);
+        assert_shows(&teller.open(&format!("/console/search?q={text}")).await, &["王伟 · Customer 1001"]);
     }
 
-    let start = clerk.open("/console/customers").await;
+    let start = teller.open("/console/customers").await;
     let new = [("name", "Li Na"), ("currency", "CNY")];
-    let opened = does(&mut clerk, &start, "/console/accounts", &new).await;
-    says(&opened, &["Opened account", "Li Na"]);
-    let found = clerk.open("/console/search?q=na+li").await;
-    says(&found, &["Li Na · Customer", "Balance"]);
+    let opened = submit_and_follow(&mut teller, &start, "/console/accounts", &new).await;
+    assert_shows(&opened, &["Opened account", "Li Na"]);
+    let search_results = teller.open("/console/search?q=na+li").await;
+    assert_shows(&search_results, &["Li Na · Customer", "Balance"]);
 
     let erase = "/console/customers/1001/erase";
-    let refused = clerk.submit(&page, erase, &[]).await;
-    says(&refused, &["Account 1001 is not settled"]);
-    let account = clerk.open("/console/accounts/1001").await;
-    does(&mut clerk, &account, "/console/accounts/1001/pay", &[("to", "1002"), ("amount", "750.00")]).await;
-    let erased = does(&mut clerk, &page, erase, &[]).await;
-    says(&erased, &["Erased the name and the contacts of customer 1001."]);
-    says(&clerk.open("/console/search?q=WEI").await, &["Nothing was found."]);
-    assert!(!clerk.open("/console/accounts/1002").await.words().contains("王伟"));
+    let rejected = teller.submit(&page, erase, &[]).await;
+    assert_shows(&rejected, &["Account 1001 is not settled"]);
+    let account = teller.open("/console/accounts/1001").await;
+    submit_and_follow(&mut teller, &account, "/console/accounts/1001/pay", &[("to", "1002"), ("amount", "750.00")]).await;
+    let erased = submit_and_follow(&mut teller, &page, erase, &[]).await;
+    assert_shows(&erased, &["Erased the name and the contacts of customer 1001."]);
+    assert_shows(&teller.open("/console/search?q=WEI").await, &["Nothing was found."]);
+    assert!(!teller.open("/console/accounts/1002").await.visible_text().contains("王伟"));
 }

@@ -6,7 +6,7 @@
 //! 6  lane   u8, zero u8
 //! ```
 
-use crate::NetFault;
+use crate::NetError;
 use bytes::{Bytes, BytesMut};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -17,14 +17,14 @@ pub const HEADER_BYTES: usize = 32;
 const FRAME_SECONDS_MAX: u64 = 30;
 const MAGIC: [u8; 4] = *b"FEN1";
 /// Parts of at least this many bytes are written from where they lie; smaller ones are gathered first.
-const GATHER_BELOW_BYTES: usize = 16 * 1024;
+const COALESCE_BELOW_BYTES: usize = 16 * 1024;
 /// What a reader reserves before the first byte of a body has come: an announced length alone costs no memory.
 const RESERVE_BYTES_MAX: usize = 256 * 1024;
 
 /// One connection, one purpose.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(u8)]
-pub enum Lane {
+pub enum StreamKind {
     /// Votes, heartbeats, read barriers: small and urgent.
     Control = 1,
     /// The log's entries.
@@ -35,7 +35,7 @@ pub enum Lane {
     Forward = 4,
 }
 
-impl Lane {
+impl StreamKind {
     /// Every lane.
     pub const ALL: [Self; 4] = [Self::Control, Self::Append, Self::Snapshot, Self::Forward];
 
@@ -48,8 +48,8 @@ impl Lane {
         }
     }
 
-    pub(crate) fn from_wire(byte: u8) -> Result<Self, NetFault> {
-        Self::ALL.into_iter().find(|lane| *lane as u8 == byte).ok_or(NetFault::Garbled("unknown lane"))
+    pub(crate) fn from_wire(byte: u8) -> Result<Self, NetError> {
+        Self::ALL.into_iter().find(|lane| *lane as u8 == byte).ok_or(NetError::Malformed("unknown lane"))
     }
 }
 
@@ -59,7 +59,7 @@ pub struct Kind(pub u16);
 
 impl Kind {
     pub(crate) const HELLO: Self = Self(1);
-    pub(crate) const REFUSED: Self = Self(2);
+    pub(crate) const REJECTED: Self = Self(2);
     /// The answer to a request that cannot be served: the body is the reason, in words.
     pub const FAILED: Self = Self(3);
     /// The asker wants no more answers under this id.
@@ -92,9 +92,9 @@ impl FrameBody {
             0 => Bytes::new(),
             1 => self.0.swap_remove(0),
             _several => {
-                let mut whole = BytesMut::with_capacity(self.size());
-                self.0.iter().for_each(|part| whole.extend_from_slice(part));
-                whole.freeze()
+                let mut joined = BytesMut::with_capacity(self.size());
+                self.0.iter().for_each(|part| joined.extend_from_slice(part));
+                joined.freeze()
             }
         }
     }
@@ -131,7 +131,7 @@ pub struct Frame {
 }
 
 impl Frame {
-    fn header(&self, lane: Lane, length: u32) -> [u8; HEADER_BYTES] {
+    fn header(&self, lane: StreamKind, length: u32) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[0..4].copy_from_slice(&MAGIC);
         header[4..6].copy_from_slice(&self.kind.0.to_le_bytes());
@@ -139,8 +139,8 @@ impl Frame {
         header[8..12].copy_from_slice(&self.group.to_le_bytes());
         header[12..16].copy_from_slice(&length.to_le_bytes());
         header[16..24].copy_from_slice(&self.id.to_le_bytes());
-        let header_sum = crc32c::crc32c(&header[..24]);
-        header[24..28].copy_from_slice(&header_sum.to_le_bytes());
+        let header_checksum = crc32c::crc32c(&header[..24]);
+        header[24..28].copy_from_slice(&header_checksum.to_le_bytes());
         header[28..32].copy_from_slice(&self.body.checksum().to_le_bytes());
         header
     }
@@ -149,44 +149,44 @@ impl Frame {
 /// Gathers small frames into one write and sends large parts from where they lie.
 pub(crate) struct Writer<W> {
     stream: W,
-    lane: Lane,
-    gathered: BytesMut,
+    lane: StreamKind,
+    buffer: BytesMut,
 }
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
-    pub(crate) fn new(stream: W, lane: Lane) -> Self {
-        Self { stream, lane, gathered: BytesMut::with_capacity(2 * GATHER_BELOW_BYTES) }
+    pub(crate) fn new(stream: W, lane: StreamKind) -> Self {
+        Self { stream, lane, buffer: BytesMut::with_capacity(2 * COALESCE_BELOW_BYTES) }
     }
 
     /// Queues a frame; what it holds is on its way at the latest after [`Writer::flush`].
-    pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetFault> {
+    pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetError> {
         let (bytes, limit) = (frame.body.size(), self.lane.body_bytes_max());
         let length = u32::try_from(bytes).ok().filter(|_| bytes <= limit);
-        let length = length.ok_or(NetFault::TooLarge { bytes, limit })?;
-        self.gathered.extend_from_slice(&frame.header(self.lane, length));
+        let length = length.ok_or(NetError::TooLarge { bytes, limit })?;
+        self.buffer.extend_from_slice(&frame.header(self.lane, length));
         for part in &frame.body.0 {
-            if part.len() >= GATHER_BELOW_BYTES {
-                self.pass_on().await?;
+            if part.len() >= COALESCE_BELOW_BYTES {
+                self.write_buffer().await?;
                 self.stream.write_all(part).await?;
             } else {
-                self.gathered.extend_from_slice(part);
-                if self.gathered.len() >= GATHER_BELOW_BYTES {
-                    self.pass_on().await?;
+                self.buffer.extend_from_slice(part);
+                if self.buffer.len() >= COALESCE_BELOW_BYTES {
+                    self.write_buffer().await?;
                 }
             }
         }
         Ok(())
     }
 
-    pub(crate) async fn flush(&mut self) -> Result<(), NetFault> {
-        self.pass_on().await?;
+    pub(crate) async fn flush(&mut self) -> Result<(), NetError> {
+        self.write_buffer().await?;
         self.stream.flush().await?;
         Ok(())
     }
 
-    async fn pass_on(&mut self) -> Result<(), NetFault> {
-        self.stream.write_all(&self.gathered).await?;
-        self.gathered.clear();
+    async fn write_buffer(&mut self) -> Result<(), NetError> {
+        self.stream.write_all(&self.buffer).await?;
+        self.buffer.clear();
         Ok(())
     }
 }
@@ -195,56 +195,56 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
 /// within [`FRAME_SECONDS_MAX`].
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     stream: &mut R,
-    lane: Lane,
-) -> Result<Option<Frame>, NetFault> {
+    lane: StreamKind,
+) -> Result<Option<Frame>, NetError> {
     let mut header = [0; HEADER_BYTES];
-    let got = stream.read(&mut header).await?;
-    if got == 0 {
+    let bytes_read = stream.read(&mut header).await?;
+    if bytes_read == 0 {
         return Ok(None);
     }
     let limit = Duration::from_secs(FRAME_SECONDS_MAX);
-    let rest = tokio::time::timeout(limit, read_rest(stream, lane, header, got)).await;
-    rest.unwrap_or(Err(NetFault::Late { milliseconds: FRAME_SECONDS_MAX * 1_000 })).map(Some)
+    let rest = tokio::time::timeout(limit, read_rest(stream, lane, header, bytes_read)).await;
+    rest.unwrap_or(Err(NetError::Timeout { milliseconds: FRAME_SECONDS_MAX * 1_000 })).map(Some)
 }
 
 async fn read_rest<R: AsyncRead + Unpin>(
     stream: &mut R,
-    lane: Lane,
+    lane: StreamKind,
     mut header: [u8; HEADER_BYTES],
-    got: usize,
-) -> Result<Frame, NetFault> {
-    stream.read_exact(&mut header[got..]).await?;
-    let word = |at: usize| u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
+    bytes_read: usize,
+) -> Result<Frame, NetError> {
+    stream.read_exact(&mut header[bytes_read..]).await?;
+    let u32_at = |offset: usize| u32::from_le_bytes([header[offset], header[offset + 1], header[offset + 2], header[offset + 3]]);
     if header[0..4] != MAGIC {
-        return Err(NetFault::Garbled("not Fen's protocol"));
+        return Err(NetError::Malformed("not Fen's protocol"));
     }
-    if crc32c::crc32c(&header[..24]) != word(24) {
-        return Err(NetFault::Garbled("the header's checksum is wrong"));
+    if crc32c::crc32c(&header[..24]) != u32_at(24) {
+        return Err(NetError::Malformed("the header's checksum is wrong"));
     }
-    if Lane::from_wire(header[6])? != lane {
-        return Err(NetFault::Garbled("the frame belongs on another lane"));
+    if StreamKind::from_wire(header[6])? != lane {
+        return Err(NetError::Malformed("the frame belongs on another lane"));
     }
     let limit = lane.body_bytes_max();
-    let bytes = usize::try_from(word(12)).unwrap_or(usize::MAX);
+    let bytes = usize::try_from(u32_at(12)).unwrap_or(usize::MAX);
     if bytes > limit {
-        return Err(NetFault::TooLarge { bytes, limit });
+        return Err(NetError::TooLarge { bytes, limit });
     }
     let mut body = BytesMut::with_capacity(bytes.min(RESERVE_BYTES_MAX));
-    let mut rest = stream.take(u64::from(word(12)));
+    let mut rest = stream.take(u64::from(u32_at(12)));
     while body.len() < bytes {
         body.reserve((bytes - body.len()).min(body.len().max(RESERVE_BYTES_MAX)));
         if rest.read_buf(&mut body).await? == 0 {
-            return Err(NetFault::Garbled("the stream ends within a frame"));
+            return Err(NetError::Malformed("the stream ends within a frame"));
         }
     }
-    if crc32c::crc32c(&body) != word(28) {
-        return Err(NetFault::Garbled("the body's checksum is wrong"));
+    if crc32c::crc32c(&body) != u32_at(28) {
+        return Err(NetError::Malformed("the body's checksum is wrong"));
     }
     let mut id = [0; 8];
     id.copy_from_slice(&header[16..24]);
     Ok(Frame {
         kind: Kind(u16::from_le_bytes([header[4], header[5]])),
-        group: word(8),
+        group: u32_at(8),
         id: u64::from_le_bytes(id),
         body: FrameBody::from(body.freeze()),
     })
@@ -255,7 +255,7 @@ async fn read_rest<R: AsyncRead + Unpin>(
 /// # Panics
 /// Where no runtime can be made.
 #[cfg(any(test, feature = "fuzz"))]
-pub fn frames(bytes: &[u8], lane: Lane) -> (Vec<Frame>, Result<(), NetFault>) {
+pub fn frames(bytes: &[u8], lane: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let (mut stream, mut frames) = (bytes, Vec::new());
     runtime.expect("a runtime of one thread").block_on(async {
@@ -263,7 +263,7 @@ pub fn frames(bytes: &[u8], lane: Lane) -> (Vec<Frame>, Result<(), NetFault>) {
             match read(&mut stream, lane).await {
                 Ok(Some(frame)) => frames.push(frame),
                 Ok(None) => return (frames, Ok(())),
-                Err(fault) => return (frames, Err(fault)),
+                Err(error) => return (frames, Err(error)),
             }
         }
     })
@@ -274,7 +274,7 @@ pub fn frames(bytes: &[u8], lane: Lane) -> (Vec<Frame>, Result<(), NetFault>) {
 pub fn framed(body: &Bytes) -> Vec<u8> {
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
     let frame = Frame { kind: Kind(1), group: 1, id: 1, body: FrameBody::from(body.clone()) };
-    [&frame.header(Lane::Forward, length)[..], body].concat()
+    [&frame.header(StreamKind::Forward, length)[..], body].concat()
 }
 
 #[cfg(test)]
@@ -282,7 +282,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn written(frames: &[Frame], lane: Lane) -> Vec<u8> {
+    fn encode_frames(frames: &[Frame], lane: StreamKind) -> Vec<u8> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let mut bytes = Vec::new();
         runtime.block_on(async {
@@ -295,18 +295,18 @@ mod tests {
         bytes
     }
 
-    fn plain(frame: &Frame) -> (u16, u32, u64, Bytes) {
+    fn fields(frame: &Frame) -> (u16, u32, u64, Bytes) {
         (frame.kind.0, frame.group, frame.id, frame.body.clone().into_bytes())
     }
 
     proptest! {
         #[test]
-        fn any_bytes_are_frames_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            prop_assert!(frames(&bytes, Lane::Append).0.is_empty(), "chance makes no checksum");
+        fn random_bytes_are_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+            prop_assert!(frames(&bytes, StreamKind::Append).0.is_empty(), "chance makes no checksum");
         }
 
         #[test]
-        fn what_was_changed_on_the_way_is_never_handed_on(
+        fn corrupted_frames_are_never_delivered(
             bodies in prop::collection::vec((any::<u16>(), prop::collection::vec(any::<u8>(), 0..100)), 1..5),
             at in any::<prop::sample::Index>(),
             bit in 0..8_u8,
@@ -315,17 +315,17 @@ mod tests {
                 .into_iter()
                 .map(|(kind, body)| Frame { kind: Kind(kind), group: 5, id: 9, body: FrameBody::from(body) })
                 .collect();
-            let bytes = written(&sent, Lane::Forward);
-            let (whole, end) = frames(&bytes, Lane::Forward);
+            let bytes = encode_frames(&sent, StreamKind::Forward);
+            let (decoded, end) = frames(&bytes, StreamKind::Forward);
             prop_assert!(end.is_ok());
-            prop_assert_eq!(whole.iter().map(plain).collect::<Vec<_>>(), sent.iter().map(plain).collect::<Vec<_>>());
-            let mut changed = bytes.clone();
-            changed[at.index(bytes.len())] ^= 1 << bit;
+            prop_assert_eq!(decoded.iter().map(fields).collect::<Vec<_>>(), sent.iter().map(fields).collect::<Vec<_>>());
+            let mut corrupted = bytes.clone();
+            corrupted[at.index(bytes.len())] ^= 1 << bit;
             // The byte behind the lane is of no meaning, but the checksum covers it.
-            let (good, end) = frames(&changed, Lane::Forward);
+            let (good, end) = frames(&corrupted, StreamKind::Forward);
             prop_assert!(end.is_err() && good.len() < sent.len());
             let pairs = good.iter().zip(&sent);
-            prop_assert!(pairs.into_iter().all(|(good, sent)| plain(good) == plain(sent)));
+            prop_assert!(pairs.into_iter().all(|(good, sent)| fields(good) == fields(sent)));
         }
     }
 }

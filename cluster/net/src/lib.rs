@@ -18,7 +18,7 @@
 mod authority;
 mod connection;
 mod credentials;
-mod fault;
+mod error;
 mod frame;
 mod hello;
 mod ids;
@@ -26,26 +26,26 @@ mod known_peers;
 mod links;
 mod listener;
 mod release;
-mod repeats;
+mod log_limiter;
 mod security;
 mod stale_disk;
-mod wire;
+mod transport;
 
-pub use authority::{Authority, CERTIFICATE_DAYS};
+pub use authority::{CertificateAuthority, CERTIFICATE_DAYS};
 pub use credentials::{
-    AdmittedCallers, CertificateId, Credentials, Pem, certificate_ends, newest_lists, revoked_certificates,
+    ClientAuth, CertificateId, Credentials, Pem, certificate_expiry, newest_crls, revoked_certificates,
 };
-pub use fault::NetFault;
-pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, Lane};
+pub use error::NetError;
+pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, StreamKind};
 #[cfg(feature = "fuzz")]
 pub use frame::{framed, frames};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Peers, Who, another_folder};
+pub use known_peers::{Peers, Incarnation, data_dir_mismatch_message};
 pub use links::{CallSender, Link, LinkCall, Links};
-pub use listener::{Listener, ListenerStop, Outbox, Receive, Session};
-pub use release::{BEHAVIOUR_FIRST, PeerVersions, Release};
-pub use repeats::Repeats;
-pub use security::{NODES_NAME, OtherEnd, Reception, Security, certificate_names, node_name};
-pub use stale_disk::{DiskMemory, NodeStart, SeenDisk, SeenLog};
-pub use wire::{Door, Pipe, Stream, Tcp, Wire, Wired, listen_on};
+pub use listener::{Listener, ListenerHandle, Outbox, SessionFactory, Session};
+pub use release::{INITIAL_BEHAVIOUR, PeerVersions, Release};
+pub use log_limiter::LogRateLimiter;
+pub use security::{NODES_NAME, RemoteIdentity, ClientAcceptor, Security, certificate_names, node_name};
+pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog};
+pub use transport::{Acceptor, BoxedStream, Stream, Tcp, Transport, TransportFuture, listen_on};

@@ -3,11 +3,11 @@
 //! Nothing is sent twice from here. When a connection breaks, every call under way on it fails, and its caller
 //! decides. While a peer cannot be reached, calls to it fail at once, but for one attempt each back-off.
 
-use crate::connection::{GREETING_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
-use crate::frame::{self, Frame, FrameBody, Kind, Lane};
+use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
+use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
 use crate::hello::{self, Hello};
-use crate::wire::{Pipe, Tcp, Wire};
-use crate::{ClusterId, NetFault, NodeId, OtherEnd, PeerVersions, Security, node_name, security};
+use crate::transport::{BoxedStream, Tcp, Transport};
+use crate::{ClusterId, NetError, NodeId, RemoteIdentity, PeerVersions, Security, node_name, security};
 use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
@@ -18,11 +18,11 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 /// Answers that may wait for one asker. A peer that sends more than was asked for loses the connection.
-const ANSWERS_MAX: usize = 1_024;
-const BACK_OFF_FIRST: Duration = Duration::from_millis(20);
-const BACK_OFF_LONGEST: Duration = Duration::from_millis(500);
+const RESPONSES_MAX: usize = 1_024;
+const BACKOFF_INITIAL: Duration = Duration::from_millis(20);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
-type WaitingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
+type PendingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
 
 /// All of a node's connections to its peers.
 #[derive(Clone)]
@@ -32,55 +32,55 @@ pub struct Links {
 
 struct LinkContext {
     cluster: ClusterId,
-    own: NodeId,
+    local_id: NodeId,
     security: Security,
-    wire: Arc<dyn Wire>,
-    speech: PeerVersions,
-    links: Mutex<HashMap<(NodeId, String, Lane), Link>>,
+    wire: Arc<dyn Transport>,
+    peer_versions: PeerVersions,
+    links: Mutex<HashMap<(NodeId, String, StreamKind), Link>>,
 }
 
 impl Links {
     /// For a node that speaks as `own`, over TCP.
-    pub fn new(cluster: ClusterId, own: NodeId, security: Security) -> Self {
-        Self::over(Arc::new(Tcp), cluster, own, security)
+    pub fn new(cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
+        Self::over(Arc::new(Tcp), cluster, local_id, security)
     }
 
     /// The same over any wire.
-    pub fn over(wire: Arc<dyn Wire>, cluster: ClusterId, own: NodeId, security: Security) -> Self {
-        let (speech, links) = (PeerVersions::default(), Mutex::default());
-        Self { shared: Arc::new(LinkContext { cluster, own, security, wire, speech, links }) }
+    pub fn over(wire: Arc<dyn Transport>, cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
+        let (peer_versions, links) = (PeerVersions::default(), Mutex::default());
+        Self { shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links }) }
     }
 
     /// For a node that says this of itself; connections of before are not taken along.
     #[must_use]
-    pub fn speaking(&self, speech: PeerVersions) -> Self {
-        let LinkContext { cluster, own, .. } = *self.shared;
+    pub fn with_peer_versions(&self, peer_versions: PeerVersions) -> Self {
+        let LinkContext { cluster, local_id, .. } = *self.shared;
         let (security, wire) = (self.shared.security.clone(), self.shared.wire.clone());
         Self {
-            shared: Arc::new(LinkContext { cluster, own, security, wire, speech, links: Mutex::default() }),
+            shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links: Mutex::default() }),
         }
     }
 
     /// What this node says of itself.
-    pub fn speech(&self) -> &PeerVersions {
-        &self.shared.speech
+    pub fn peer_versions(&self) -> &PeerVersions {
+        &self.shared.peer_versions
     }
 
     /// The connection to a peer; not dialled before something is sent.
-    pub fn link(&self, to: NodeId, address: &str, lane: Lane) -> Link {
+    pub fn link(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry((to, address.to_owned(), lane)).or_insert_with(|| {
-            let release = self.shared.speech.own();
-            let hello = Hello { cluster: self.shared.cluster, from: self.shared.own, to, lane, release };
+            let release = self.shared.peer_versions.release();
+            let hello = Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, lane, release };
             Link::start(hello, address.to_owned(), &self.shared, false)
         });
         link.clone()
     }
 
     /// A connection of its own to this very address, whatever the directory says of the node.
-    pub fn visit(&self, to: NodeId, address: &str, lane: Lane) -> Link {
-        let release = self.shared.speech.own();
-        let hello = Hello { cluster: self.shared.cluster, from: self.shared.own, to, lane, release };
+    pub fn link_to_address(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
+        let release = self.shared.peer_versions.release();
+        let hello = Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, lane, release };
         Link::start(hello, address.to_owned(), &self.shared, true)
     }
 }
@@ -89,30 +89,30 @@ impl Links {
 #[derive(Clone)]
 pub struct Link {
     queue: mpsc::Sender<Frame>,
-    waiting: WaitingCalls,
+    pending_calls: PendingCalls,
     next_id: Arc<AtomicU64>,
     address: Arc<str>,
     protocol: Arc<AtomicU16>,
 }
 
 impl Link {
-    fn start(hello: Hello, address: String, of: &LinkContext, is_exact: bool) -> Self {
+    fn start(hello: Hello, address: String, context: &LinkContext, is_address_pinned: bool) -> Self {
         let (queue, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
-        let waiting = WaitingCalls::default();
+        let pending_calls = PendingCalls::default();
         let address: Arc<str> = address.into();
-        let protocol = Arc::new(AtomicU16::new(hello.release.protocol_oldest));
+        let protocol = Arc::new(AtomicU16::new(hello.release.protocol_min));
         let dialler = Dialler {
             hello,
             address: address.clone(),
-            is_exact,
-            security: of.security.clone(),
-            wire: of.wire.clone(),
-            speech: of.speech.clone(),
-            waiting: waiting.clone(),
+            is_address_pinned,
+            security: context.security.clone(),
+            wire: context.wire.clone(),
+            peer_versions: context.peer_versions.clone(),
+            pending_calls: pending_calls.clone(),
             protocol: protocol.clone(),
         };
         tokio::spawn(dialler.run(frames));
-        Self { queue, waiting, next_id: Arc::new(AtomicU64::new(1)), address, protocol }
+        Self { queue, pending_calls, next_id: Arc::new(AtomicU64::new(1)), address, protocol }
     }
 
     /// The protocol that both ends speak; the oldest that this node knows while there is no connection.
@@ -123,9 +123,9 @@ impl Link {
     /// Begins an exchange of frames under an id of its own.
     pub fn open(&self) -> LinkCall {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let (sender, answers) = mpsc::channel(ANSWERS_MAX);
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
-        LinkCall { link: self.clone(), id, answers, ends: false }
+        let (sender, responses) = mpsc::channel(RESPONSES_MAX);
+        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
+        LinkCall { link: self.clone(), id, responses, sends_end_on_drop: false }
     }
 
     /// One question, one answer.
@@ -134,20 +134,20 @@ impl Link {
         kind: Kind,
         group: u32,
         body: FrameBody,
-        patience: Duration,
-    ) -> Result<Bytes, NetFault> {
+        timeout: Duration,
+    ) -> Result<Bytes, NetError> {
         let mut call = self.open();
         let exchange = async {
             call.send(kind, group, body).await?;
             call.next().await
         };
-        let late = NetFault::Late { milliseconds: u64::try_from(patience.as_millis()).unwrap_or(u64::MAX) };
-        let answer = tokio::time::timeout(patience, exchange).await.map_err(|_| late)??;
-        Ok(answer.body.into_bytes())
+        let timeout_error = NetError::Timeout { milliseconds: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX) };
+        let response = tokio::time::timeout(timeout, exchange).await.map_err(|_| timeout_error)??;
+        Ok(response.body.into_bytes())
     }
 
-    fn gone(&self) -> NetFault {
-        NetFault::Unreachable { peer: self.address.to_string(), because: "the connection is down".to_owned() }
+    fn disconnected_error(&self) -> NetError {
+        NetError::Unreachable { peer: self.address.to_string(), reason: "the connection is down".to_owned() }
     }
 }
 
@@ -155,31 +155,31 @@ impl Link {
 pub struct LinkCall {
     link: Link,
     id: u64,
-    answers: mpsc::Receiver<Frame>,
-    ends: bool,
+    responses: mpsc::Receiver<Frame>,
+    sends_end_on_drop: bool,
 }
 
 impl LinkCall {
     /// Sends one frame; waits while the queue is full.
-    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetFault> {
+    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, group, id: self.id, body };
-        self.link.queue.send(frame).await.map_err(|_| self.link.gone())
+        self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
 
     /// The next answer.
-    pub async fn next(&mut self) -> Result<Frame, NetFault> {
-        let frame = self.answers.recv().await.ok_or_else(|| self.link.gone())?;
+    pub async fn next(&mut self) -> Result<Frame, NetError> {
+        let frame = self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?;
         if frame.kind == Kind::FAILED {
             let reason = frame.body.into_bytes();
-            return Err(NetFault::Refused(String::from_utf8_lossy(&reason).into_owned()));
+            return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
         }
         Ok(frame)
     }
 
     /// Tells the other side, when this is dropped, that no more answers are wanted: for exchanges that the other
     /// side keeps something for.
-    pub fn announce_end(&mut self) {
-        self.ends = true;
+    pub fn send_end_on_drop(&mut self) {
+        self.sends_end_on_drop = true;
     }
 
     /// A sender of its own, for a task that sends while another one receives.
@@ -197,16 +197,16 @@ pub struct CallSender {
 
 impl CallSender {
     /// As [`LinkCall::send`].
-    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetFault> {
+    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, group, id: self.id, body };
-        self.link.queue.send(frame).await.map_err(|_| self.link.gone())
+        self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
 }
 
 impl Drop for LinkCall {
     fn drop(&mut self) {
-        self.link.waiting.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
-        if self.ends {
+        self.link.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
+        if self.sends_end_on_drop {
             // A full queue loses the end; the other side then keeps a little until the connection breaks.
             let _lost = self.link.queue.try_send(Frame {
                 kind: Kind::END,
@@ -222,91 +222,91 @@ struct Dialler {
     hello: Hello,
     address: Arc<str>,
     /// Whether it is to go there and nowhere else.
-    is_exact: bool,
+    is_address_pinned: bool,
     security: Security,
-    wire: Arc<dyn Wire>,
-    speech: PeerVersions,
-    waiting: WaitingCalls,
+    wire: Arc<dyn Transport>,
+    peer_versions: PeerVersions,
+    pending_calls: PendingCalls,
     protocol: Arc<AtomicU16>,
 }
 
 impl Dialler {
     async fn run(self, mut frames: mpsc::Receiver<Frame>) {
-        let mut back_off = BACK_OFF_FIRST;
+        let mut backoff = BACKOFF_INITIAL;
         let mut not_before = Instant::now();
         while let Some(first) = frames.recv().await {
             if Instant::now() >= not_before {
                 match self.dial().await {
                     Ok((pipe, peer, protocol)) => {
                         self.protocol.store(protocol, Ordering::Relaxed);
-                        back_off = BACK_OFF_FIRST;
-                        self.speech.note(self.hello.to, None);
-                        let end = tokio::select! {
-                            end = self.converse(pipe, first, &mut frames) => end,
-                            fault = security::revoked(peer.as_ref()) => fault.to_string(),
+                        backoff = BACKOFF_INITIAL;
+                        self.peer_versions.record_connect_result(self.hello.to, None);
+                        let end_reason = tokio::select! {
+                            end_reason = self.run_connection(pipe, first, &mut frames) => end_reason,
+                            error = security::revoked(peer.as_ref()) => error.to_string(),
                         };
                         // Who answers next may be of another release.
-                        self.protocol.store(self.hello.release.protocol_oldest, Ordering::Relaxed);
-                        tracing::debug!(peer = %self.address, lane = ?self.hello.lane, end, "connection ended");
+                        self.protocol.store(self.hello.release.protocol_min, Ordering::Relaxed);
+                        tracing::debug!(peer = %self.address, lane = ?self.hello.lane, end = end_reason, "connection ended");
                     }
-                    Err(fault) => {
-                        self.note(&fault);
-                        back_off = (back_off * 2).min(BACK_OFF_LONGEST);
+                    Err(error) => {
+                        self.record_error(&error);
+                        backoff = (backoff * 2).min(BACKOFF_MAX);
                     }
                 }
-                not_before = Instant::now() + back_off;
+                not_before = Instant::now() + backoff;
             }
             // Callers that still wait will get no answer; what is still queued was never sent.
             while frames.try_recv().is_ok() {}
-            self.waiting.lock().unwrap_or_else(PoisonError::into_inner).clear();
+            self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).clear();
         }
     }
 
     /// That a peer is down is nothing special; that it refuses this node is for the operator, once for each reason.
-    fn note(&self, fault: &NetFault) {
-        let reason = fault.to_string();
+    fn record_error(&self, error: &NetError) {
+        let reason = error.to_string();
         // On whichever connection it was told last.
-        let is_known = self.speech.fault_of(self.hello.to).as_deref() == Some(reason.as_str());
-        self.speech.note(self.hello.to, Some(fault));
-        if matches!(fault, NetFault::Refused(_)) && !is_known {
+        let is_repeated = self.peer_versions.last_error(self.hello.to).as_deref() == Some(reason.as_str());
+        self.peer_versions.record_connect_result(self.hello.to, Some(error));
+        if matches!(error, NetError::Rejected(_)) && !is_repeated {
             tracing::warn!(peer = %self.address, %reason, "a peer refuses this node");
         } else {
             tracing::debug!(peer = %self.address, lane = ?self.hello.lane, %reason, "cannot connect");
         }
     }
 
-    async fn dial(&self) -> Result<(Pipe, Option<OtherEnd>, u16), NetFault> {
-        let limit = Duration::from_secs(GREETING_SECONDS_MAX);
-        let late = NetFault::Late { milliseconds: GREETING_SECONDS_MAX * 1_000 };
-        let (mut pipe, peer) = tokio::time::timeout(limit, self.connect()).await.map_err(|_| late)??;
-        let late = NetFault::Late { milliseconds: GREETING_SECONDS_MAX * 1_000 };
-        let protocol = tokio::time::timeout(limit, hello::greet(&mut pipe, self.hello, &self.speech))
+    async fn dial(&self) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
+        let handshake_timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
+        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+        let (mut pipe, peer) = tokio::time::timeout(handshake_timeout, self.connect()).await.map_err(|_| timeout_error)??;
+        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+        let protocol = tokio::time::timeout(handshake_timeout, hello::client_handshake(&mut pipe, self.hello, &self.peer_versions))
             .await
-            .map_err(|_| late)?
-            .map_err(security::told)?;
+            .map_err(|_| timeout_error)?
+            .map_err(security::map_handshake_error)?;
         Ok((pipe, peer, protocol))
     }
 
-    async fn connect(&self) -> Result<(Pipe, Option<OtherEnd>), NetFault> {
+    async fn connect(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         // A node may have moved since a group's membership was written down.
-        let moved = if self.is_exact { None } else { self.speech.address_of(self.hello.to) };
-        let stream = self.wire.dial(moved.as_deref().unwrap_or(&self.address)).await?;
+        let current_address = if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
+        let stream = self.wire.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
         match &self.security {
             Security::Plain => Ok((stream, None)),
             Security::Mutual(credentials) => {
                 let name = ServerName::try_from(node_name(self.hello.to))
-                    .map_err(|error| NetFault::Security(error.to_string()))?;
+                    .map_err(|error| NetError::Security(error.to_string()))?;
                 let connected = credentials.connector().connect(name, stream).await;
-                let tls = connected.map_err(|error| security::handshake_fault("the peer", error))?;
-                let peer = OtherEnd::new(credentials, tls.get_ref().1.peer_certificates());
+                let tls = connected.map_err(|error| security::handshake_error("the peer", error))?;
+                let peer = RemoteIdentity::new(credentials, tls.get_ref().1.peer_certificates());
                 Ok((Box::new(tls), Some(peer)))
             }
         }
     }
 
     /// Until either half ends; says which and why.
-    async fn converse(&self, pipe: Pipe, first: Frame, frames: &mut mpsc::Receiver<Frame>) -> String {
-        let (mut reading, writing) = tokio::io::split(pipe);
+    async fn run_connection(&self, pipe: BoxedStream, first: Frame, frames: &mut mpsc::Receiver<Frame>) -> String {
+        let (mut read_half, write_half) = tokio::io::split(pipe);
         let (queue, mut queued) = mpsc::channel(QUEUE_FRAMES_MAX);
         let feed = async {
             let mut next = Some(first);
@@ -319,31 +319,31 @@ impl Dialler {
             "nobody sends any more".to_owned()
         };
         let write = async {
-            match write_all(writing, self.hello.lane, &mut queued).await {
+            match write_all(write_half, self.hello.lane, &mut queued).await {
                 Ok(()) => "nothing more to write".to_owned(),
-                Err(fault) => fault.to_string(),
+                Err(error) => error.to_string(),
             }
         };
         let read = async {
             loop {
-                match frame::read(&mut reading, self.hello.lane).await {
+                match frame::read(&mut read_half, self.hello.lane).await {
                     Ok(Some(frame)) => {
                         if let Err(reason) = self.deliver(frame) {
                             return reason.to_owned();
                         }
                     }
                     Ok(None) => return "the peer closed it".to_owned(),
-                    Err(fault) => return fault.to_string(),
+                    Err(error) => return error.to_string(),
                 }
             }
         };
-        let broken = tokio::select! { end = feed => return end, end = write => end, end = read => end };
-        self.speech.lose(self.hello.to);
-        broken
+        let failure_reason = tokio::select! { end_reason = feed => return end_reason, end_reason = write => end_reason, end_reason = read => end_reason };
+        self.peer_versions.record_disconnect(self.hello.to);
+        failure_reason
     }
 
     fn deliver(&self, frame: Frame) -> Result<(), &'static str> {
-        let sender = self.waiting.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
+        let sender = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
         let Some(sender) = sender else { return Ok(()) };
         match sender.try_send(frame) {
             // A closed channel is a caller that has lost patience.

@@ -1,11 +1,11 @@
 //! The side that is called: takes connections in, hears who they are, and hands their frames on in order.
 
-use crate::connection::{GREETING_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
-use crate::frame::{self, Frame, FrameBody, Kind, Lane};
+use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
+use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
 use crate::hello::{self, Hello};
-use crate::repeats::Repeats;
-use crate::wire::{Door, Pipe, Tcp, Wire};
-use crate::{ClusterId, NetFault, NodeId, OtherEnd, PeerVersions, Security, security};
+use crate::log_limiter::LogRateLimiter;
+use crate::transport::{Acceptor, BoxedStream, Tcp, Transport};
+use crate::{ClusterId, NetError, NodeId, RemoteIdentity, PeerVersions, Security, security};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 const CONNECTIONS_MAX: usize = 1_024;
 
 /// Makes a session for each connection.
-pub trait Receive: Send + Sync + 'static {
+pub trait SessionFactory: Send + Sync + 'static {
     /// A peer has said who it is and what for.
     fn open(&self, hello: &Hello, outbox: Outbox) -> Box<dyn Session>;
 }
@@ -49,30 +49,30 @@ impl Outbox {
 }
 
 /// Dropped, it stops the listener and every connection that it took in.
-pub struct ListenerStop {
+pub struct ListenerHandle {
     _signal: watch::Sender<()>,
     address: SocketAddr,
-    turned_away: Arc<AtomicU64>,
+    rejected_connections: Arc<AtomicU64>,
 }
 
-impl ListenerStop {
+impl ListenerHandle {
     /// The address listened on, its port drawn where none was named.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Connections that were refused so far: strangers, garbled or truncated frames, other versions.
-    pub fn turned_away(&self) -> u64 {
-        self.turned_away.load(Ordering::Relaxed)
+    pub fn rejected_connections(&self) -> u64 {
+        self.rejected_connections.load(Ordering::Relaxed)
     }
 }
 
 /// See the module.
 pub struct Listener {
-    door: Box<dyn Door>,
-    own: (ClusterId, NodeId),
+    acceptor: Box<dyn Acceptor>,
+    local: (ClusterId, NodeId),
     security: Security,
-    speech: PeerVersions,
+    versions: PeerVersions,
 }
 
 impl Listener {
@@ -80,140 +80,140 @@ impl Listener {
     pub async fn bind(
         address: SocketAddr,
         cluster: ClusterId,
-        own: NodeId,
+        local: NodeId,
         security: Security,
-    ) -> Result<Self, NetFault> {
-        Self::bind_on(&Tcp, address, cluster, own, security).await
+    ) -> Result<Self, NetError> {
+        Self::bind_on(&Tcp, address, cluster, local, security).await
     }
 
     /// Listens on any wire.
     pub async fn bind_on(
-        wire: &dyn Wire,
+        wire: &dyn Transport,
         address: SocketAddr,
         cluster: ClusterId,
-        own: NodeId,
+        local: NodeId,
         security: Security,
-    ) -> Result<Self, NetFault> {
+    ) -> Result<Self, NetError> {
         if matches!(security, Security::Plain) && !address.ip().is_loopback() {
-            return Err(NetFault::Security(format!("plaintext on {address}: it is for loopback only")));
+            return Err(NetError::Security(format!("plaintext on {address}: it is for loopback only")));
         }
-        let door = wire.listen(address).await?;
-        Ok(Self { door, own: (cluster, own), security, speech: PeerVersions::default() })
+        let acceptor = wire.listen(address).await?;
+        Ok(Self { acceptor, local: (cluster, local), security, versions: PeerVersions::default() })
     }
 
     /// For a node that says this of itself.
     #[must_use]
-    pub fn speaking(self, speech: PeerVersions) -> Self {
-        Self { speech, ..self }
+    pub fn with_versions(self, versions: PeerVersions) -> Self {
+        Self { versions, ..self }
     }
 
     /// Takes connections in until the answer is dropped.
-    pub fn serve(self, receive: Arc<dyn Receive>) -> Result<ListenerStop, NetFault> {
+    pub fn serve(self, sessions: Arc<dyn SessionFactory>) -> Result<ListenerHandle, NetError> {
         let (signal, stopped) = watch::channel(());
-        let turned_away = Arc::new(AtomicU64::new(0));
-        let stop =
-            ListenerStop { _signal: signal, address: self.door.address(), turned_away: turned_away.clone() };
-        tokio::spawn(self.run(receive, stopped, turned_away));
-        Ok(stop)
+        let rejected_connections = Arc::new(AtomicU64::new(0));
+        let handle =
+            ListenerHandle { _signal: signal, address: self.acceptor.address(), rejected_connections: rejected_connections.clone() };
+        tokio::spawn(self.run(sessions, stopped, rejected_connections));
+        Ok(handle)
     }
 
     async fn run(
         mut self,
-        receive: Arc<dyn Receive>,
+        sessions: Arc<dyn SessionFactory>,
         mut stopped: watch::Receiver<()>,
-        turned_away: Arc<AtomicU64>,
+        rejected_connections: Arc<AtomicU64>,
     ) {
-        let (places, repeats) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arc::new(Repeats::default()));
+        let (permits, log_limiter) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arc::new(LogRateLimiter::default()));
         loop {
             let accepted = tokio::select! {
-                _ended = stopped.changed() => return,
-                accepted = self.door.accept() => accepted,
+                _changed = stopped.changed() => return,
+                accepted = self.acceptor.accept() => accepted,
             };
             // Out of descriptors, or a connection that was reset while it waited: neither is a reason to stop.
             let Ok((stream, peer)) = accepted else {
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
             };
-            let Ok(place) = places.clone().try_acquire_owned() else {
-                turned_away.fetch_add(1, Ordering::Relaxed);
-                count_refused("too_many");
+            let Ok(permit) = permits.clone().try_acquire_owned() else {
+                rejected_connections.fetch_add(1, Ordering::Relaxed);
+                count_rejected("too_many");
                 continue;
             };
-            let (own, security, speech) = (self.own, self.security.clone(), self.speech.clone());
-            let (receive, mut stopped, turned_away) = (receive.clone(), stopped.clone(), turned_away.clone());
-            let repeats = repeats.clone();
+            let (local, security, versions) = (self.local, self.security.clone(), self.versions.clone());
+            let (sessions, mut stopped, rejected_connections) = (sessions.clone(), stopped.clone(), rejected_connections.clone());
+            let log_limiter = log_limiter.clone();
             tokio::spawn(async move {
-                let end = tokio::select! {
-                    _ended = stopped.changed() => Ok(()),
-                    end = attend(stream, own, (security, &speech), &*receive) => end,
+                let result = tokio::select! {
+                    _changed = stopped.changed() => Ok(()),
+                    result = handle_connection(stream, local, (security, &versions), &*sessions) => result,
                 };
-                if let Err(fault) = end {
-                    turned_away.fetch_add(1, Ordering::Relaxed);
-                    count_refused(fault.class());
+                if let Err(error) = result {
+                    rejected_connections.fetch_add(1, Ordering::Relaxed);
+                    count_rejected(error.class());
                     // A refused peer tries again, several times a second.
-                    if let Some(times) = repeats.count(format!("{}: {fault}", peer.ip())) {
-                        tracing::warn!(%peer, %fault, times, "a peer's connection was refused or broken off");
+                    if let Some(occurrences) = log_limiter.count(format!("{}: {error}", peer.ip())) {
+                        tracing::warn!(%peer, fault = %error, times = occurrences, "a peer's connection was refused or broken off");
                     }
                 }
-                drop(place);
+                drop(permit);
             });
         }
     }
 }
 
-fn count_refused(reason: &'static str) {
+fn count_rejected(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "peers", "reason" => reason).increment(1);
 }
 
 /// One connection, from the handshake to its end.
-async fn attend(
-    stream: Pipe,
-    own: (ClusterId, NodeId),
-    (security, speech): (Security, &PeerVersions),
-    receive: &dyn Receive,
-) -> Result<(), NetFault> {
-    let limit = Duration::from_secs(GREETING_SECONDS_MAX);
-    let late = || NetFault::Late { milliseconds: GREETING_SECONDS_MAX * 1_000 };
-    let greeting = async {
-        let (mut pipe, caller) = secure(stream, security).await?;
-        let certificate = caller.as_ref().and_then(OtherEnd::certificate);
-        let hello = hello::welcome(&mut pipe, own, certificate, speech).await?;
-        Ok::<_, NetFault>((pipe, caller, hello))
+async fn handle_connection(
+    stream: BoxedStream,
+    local: (ClusterId, NodeId),
+    (security, versions): (Security, &PeerVersions),
+    sessions: &dyn SessionFactory,
+) -> Result<(), NetError> {
+    let timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
+    let timed_out = || NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+    let handshake = async {
+        let (mut connection, caller) = tls_handshake(stream, security).await?;
+        let certificate = caller.as_ref().and_then(RemoteIdentity::certificate);
+        let hello = hello::server_handshake(&mut connection, local, certificate, versions).await?;
+        Ok::<_, NetError>((connection, caller, hello))
     };
-    let (pipe, caller, hello) = tokio::time::timeout(limit, greeting).await.map_err(|_| late())??;
+    let (connection, caller, hello) = tokio::time::timeout(timeout, handshake).await.map_err(|_| timed_out())??;
     let (queue, queued) = mpsc::channel(QUEUE_FRAMES_MAX);
-    let mut session = receive.open(&hello, Outbox { queue });
+    let mut session = sessions.open(&hello, Outbox { queue });
     tokio::select! {
-        end = exchange(pipe, hello.lane, queued, &mut *session) => end,
-        fault = security::revoked(caller.as_ref()) => Err(fault),
+        result = exchange(connection, hello.lane, queued, &mut *session) => result,
+        error = security::revoked(caller.as_ref()) => Err(error),
     }
 }
 
 async fn exchange(
-    pipe: Pipe,
-    lane: Lane,
+    connection: BoxedStream,
+    stream_kind: StreamKind,
     mut queued: mpsc::Receiver<Frame>,
     session: &mut dyn Session,
-) -> Result<(), NetFault> {
-    let (mut reading, writing) = tokio::io::split(pipe);
+) -> Result<(), NetError> {
+    let (mut reader, writer) = tokio::io::split(connection);
     let read = async {
-        while let Some(frame) = frame::read(&mut reading, lane).await? {
+        while let Some(frame) = frame::read(&mut reader, stream_kind).await? {
             session.receive(frame).await;
         }
         Ok(())
     };
-    tokio::select! { end = read => end, end = write_all(writing, lane, &mut queued) => end }
+    tokio::select! { result = read => result, result = write_all(writer, stream_kind, &mut queued) => result }
 }
 
 /// The stream after the handshake, and who is at its other end.
-async fn secure(stream: Pipe, security: Security) -> Result<(Pipe, Option<OtherEnd>), NetFault> {
+async fn tls_handshake(stream: BoxedStream, security: Security) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
     match security {
         Security::Plain => Ok((stream, None)),
         Security::Mutual(credentials) => {
-            let tls = credentials.for_peers().accept(stream).await;
-            let tls = tls.map_err(|error| security::handshake_fault("the caller", error))?;
-            let caller = OtherEnd::new(&credentials, tls.get_ref().1.peer_certificates());
-            caller.certificate().ok_or(NetFault::Garbled("no certificate"))?;
+            let tls = credentials.peer_acceptor().accept(stream).await;
+            let tls = tls.map_err(|error| security::handshake_error("the caller", error))?;
+            let caller = RemoteIdentity::new(&credentials, tls.get_ref().1.peer_certificates());
+            caller.certificate().ok_or(NetError::Malformed("no certificate"))?;
             Ok((Box::new(tls), Some(caller)))
         }
     }

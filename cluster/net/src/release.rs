@@ -25,9 +25,9 @@
 //! A change of what an entry of a log does, a new command and a new change of the directory each add a line here, ask the
 //! books for their version where the old and the new way part, and propose nothing that the version in force does not know.
 
-use crate::known_peers::{KnownPeers, Peers, Who};
-use crate::stale_disk::{DiskMemory, OwnDisk, StaleDisk};
-use crate::{NetFault, NodeId};
+use crate::known_peers::{KnownPeers, Peers, Incarnation};
+use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
+use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
@@ -36,7 +36,7 @@ use tokio::sync::watch;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Release {
     /// The oldest protocol that it still speaks.
-    pub protocol_oldest: u16,
+    pub protocol_min: u16,
     /// The newest.
     pub protocol: u16,
     /// The newest behaviour; it knows all before.
@@ -45,57 +45,57 @@ pub struct Release {
 
 impl Release {
     /// This one.
-    pub const THIS: Self = Self { protocol_oldest: 3, protocol: 5, behaviour: 5 };
+    pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 5 };
 
     /// What the next release will say of itself; for tests of a cluster that is being renewed.
     pub const NEXT: Self = Self {
-        protocol_oldest: Self::THIS.protocol,
-        protocol: Self::THIS.protocol + 1,
-        behaviour: Self::THIS.behaviour + 1,
+        protocol_min: Self::CURRENT.protocol,
+        protocol: Self::CURRENT.protocol + 1,
+        behaviour: Self::CURRENT.behaviour + 1,
     };
 }
 
 /// The behaviour that a cluster begins with.
-pub const BEHAVIOUR_FIRST: u16 = 1;
+pub const INITIAL_BEHAVIOUR: u16 = 1;
 
 /// What a node says of itself in every hello, and asks of its peers. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct PeerVersions {
-    own: Release,
-    in_force: Arc<AtomicU16>,
-    who: Who,
-    disk: OwnDisk,
+    release: Release,
+    active_behaviour: Arc<AtomicU16>,
+    identity: Incarnation,
+    disk: LocalDisk,
     peers: Arc<Mutex<KnownPeers>>,
 }
 
 impl Default for PeerVersions {
     fn default() -> Self {
-        Self::new(Release::THIS)
+        Self::new(Release::CURRENT)
     }
 }
 
 impl PeerVersions {
     /// For a node of this release.
-    pub fn new(own: Release) -> Self {
-        let (who, disk, peers) = Default::default();
-        Self { own, in_force: Arc::new(AtomicU16::new(BEHAVIOUR_FIRST)), who, disk, peers }
+    pub fn new(release: Release) -> Self {
+        let (identity, disk, peers) = Default::default();
+        Self { release, active_behaviour: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)), identity, disk, peers }
     }
 
     /// For one that runs on this folder, as this start.
     #[must_use]
-    pub fn of(self, who: Who) -> Self {
-        Self { who, ..self }
+    pub fn with_identity(self, identity: Incarnation) -> Self {
+        Self { identity, ..self }
     }
 
     /// For one that remembers what was on its disk and on its peers'.
     #[must_use]
-    pub fn remembering(self, memory: Arc<dyn DiskMemory>) -> Self {
-        Self { disk: OwnDisk::new(memory), ..self }
+    pub fn with_disk_history(self, history: Arc<dyn DiskHistory>) -> Self {
+        Self { disk: LocalDisk::new(history), ..self }
     }
 
     /// Who this node is.
-    pub fn who(&self) -> Who {
-        self.who
+    pub fn identity(&self) -> Incarnation {
+        self.identity
     }
 
     /// Why this node runs on an older copy of its disk, once a peer knows that it does.
@@ -107,54 +107,54 @@ impl PeerVersions {
     ///
     /// # Errors
     /// Why it runs on an older copy of its disk, where that is known.
-    pub fn take_part(&self) -> Result<(), String> {
-        self.disk.take_part()
+    pub fn start_participating(&self) -> Result<(), String> {
+        self.disk.start_participating()
     }
 
     /// What a hello to a peer ends with.
-    pub(crate) fn introduce(&self, to: NodeId) -> Vec<u8> {
-        [&self.who.encode()[..], &self.disk.introduce(to)].concat()
+    pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
+        [&self.identity.encode()[..], &self.disk.hello_trailer(to)].concat()
     }
 
     /// Whether this node and a peer run on their newest disks, by what follows the peer's hello. Who has answered a hello knows
     /// what was seen of it.
     pub(crate) fn compare_disks(
         &self,
-        (own, peer): (NodeId, NodeId),
-        said: &[u8],
-        has_answered: bool,
-    ) -> Result<(), NetFault> {
-        let disk = said.get(Who::BYTES..).unwrap_or_default();
+        (local, peer): (NodeId, NodeId),
+        trailer: &[u8],
+        has_responded: bool,
+    ) -> Result<(), NetError> {
+        let disk = trailer.get(Incarnation::BYTES..).unwrap_or_default();
         let start =
-            self.disk.meet(own, peer, Who::decode(said), disk).map_err(|stale| self.refuse(peer, stale))?;
-        self.peers().found_newest(peer);
-        if let Some(reason) = self.disk.other_folder((own, self.who), disk) {
-            self.peers().note(peer, Some(&NetFault::Refused(reason)));
+            self.disk.check_peer(local, peer, Incarnation::decode(trailer), disk).map_err(|stale| self.reject(peer, stale))?;
+        self.peers().clear_stale(peer);
+        if let Some(reason) = self.disk.data_dir_mismatch((local, self.identity), disk) {
+            self.peers().record_result(peer, Some(&NetError::Rejected(reason)));
         }
-        if has_answered {
-            self.disk.note(peer, start);
+        if has_responded {
+            self.disk.record_start(peer, start);
         }
         Ok(())
     }
 
     /// A peer has refused this node's hello.
-    pub(crate) fn read_refusal(&self, nodes: (NodeId, NodeId), reason: &str) -> NetFault {
-        match self.disk.read_refusal(nodes, reason) {
+    pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
+        match self.disk.parse_rejection(nodes, reason) {
             // It does not refuse this node: it would refuse anybody.
             Some(StaleDisk::Peer(reason)) => {
-                self.peers().found_stale(nodes.1, reason.clone());
-                NetFault::Security(reason)
+                self.peers().mark_stale(nodes.1, reason.clone());
+                NetError::Security(reason)
             }
-            Some(StaleDisk::Own(_)) | None => NetFault::Refused(reason.to_owned()),
+            Some(StaleDisk::Local(_)) | None => NetError::Rejected(reason.to_owned()),
         }
     }
 
-    fn refuse(&self, peer: NodeId, stale: StaleDisk) -> NetFault {
+    fn reject(&self, peer: NodeId, stale: StaleDisk) -> NetError {
         match stale {
-            StaleDisk::Own(reason) => NetFault::Refused(reason),
+            StaleDisk::Local(reason) => NetError::Rejected(reason),
             StaleDisk::Peer(reason) => {
-                self.peers().found_stale(peer, reason.clone());
-                NetFault::Refused(reason)
+                self.peers().mark_stale(peer, reason.clone());
+                NetError::Rejected(reason)
             }
         }
     }
@@ -164,8 +164,8 @@ impl PeerVersions {
     }
 
     /// From now on peers are known by this.
-    pub fn know(&self, peers: Peers) {
-        self.peers().know(peers);
+    pub fn set_peers(&self, peers: Peers) {
+        self.peers().update(peers);
     }
 
     /// Where a peer is, if the directory says so.
@@ -174,63 +174,63 @@ impl PeerVersions {
     }
 
     /// A peer has answered at its own address.
-    pub fn hear(&self, node: NodeId, who: Who) {
-        self.peers().hear(node, who);
+    pub fn record_response(&self, node: NodeId, identity: Incarnation) {
+        self.peers().observe(node, identity);
     }
 
     /// A peer has ended a connection: it may have been started again.
-    pub(crate) fn lose(&self, node: NodeId) {
-        self.peers().lose(node);
+    pub(crate) fn record_disconnect(&self, node: NodeId) {
+        self.peers().forget_start_id(node);
     }
 
     /// Whether a caller with a node's id is that node.
-    pub(crate) fn admit(&self, node: NodeId, who: Who) -> Result<(), NetFault> {
-        self.peers().admit(node, who)
+    pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), NetError> {
+        self.peers().admit(node, identity)
     }
 
     /// A peer cannot be reached, or has taken this node in.
-    pub(crate) fn note(&self, peer: NodeId, fault: Option<&NetFault>) {
-        self.peers().note(peer, fault);
+    pub(crate) fn record_connect_result(&self, peer: NodeId, error: Option<&NetError>) {
+        self.peers().record_result(peer, error);
     }
 
     /// Why a peer could not be reached last; nothing once it was.
-    pub fn fault_of(&self, peer: NodeId) -> Option<String> {
-        self.peers().fault_of(peer)
+    pub fn last_error(&self, peer: NodeId) -> Option<String> {
+        self.peers().last_error(peer)
     }
 
     /// Who was not taken for the node that it says it is, lately, and why.
-    pub fn refused(&self) -> Vec<(u64, String)> {
-        self.peers().refused()
+    pub fn rejected_callers(&self) -> Vec<(u64, String)> {
+        self.peers().rejected()
     }
 
     /// Which peers refuse this node, and why.
-    pub fn refusals(&self) -> Vec<(u64, String)> {
-        self.peers().refusals()
+    pub fn rejections_by_peers(&self) -> Vec<(u64, String)> {
+        self.peers().rejections()
     }
 
     /// What this node knows.
-    pub fn own(&self) -> Release {
-        self.own
+    pub fn release(&self) -> Release {
+        self.release
     }
 
     /// From now on the cluster behaves as this version.
-    pub fn put_in_force(&self, behaviour: u16) {
-        self.in_force.fetch_max(behaviour, Ordering::Relaxed);
+    pub fn activate_behaviour(&self, behaviour: u16) {
+        self.active_behaviour.fetch_max(behaviour, Ordering::Relaxed);
     }
 
     /// Whether a peer may talk with this node, and in which protocol.
-    pub(crate) fn meet(&self, peer: Release) -> Result<u16, NetFault> {
-        let protocol = self.own.protocol.min(peer.protocol);
-        if protocol < self.own.protocol_oldest.max(peer.protocol_oldest) {
-            return Err(NetFault::Refused(format!(
+    pub(crate) fn negotiate(&self, peer: Release) -> Result<u16, NetError> {
+        let protocol = self.release.protocol.min(peer.protocol);
+        if protocol < self.release.protocol_min.max(peer.protocol_min) {
+            return Err(NetError::Rejected(format!(
                 "protocol versions {} to {}; this node speaks {} to {}",
-                peer.protocol_oldest, peer.protocol, self.own.protocol_oldest, self.own.protocol
+                peer.protocol_min, peer.protocol, self.release.protocol_min, self.release.protocol
             )));
         }
-        let in_force = self.in_force.load(Ordering::Relaxed);
-        if peer.behaviour < in_force {
-            return Err(NetFault::Refused(format!(
-                "the cluster behaves as version {in_force}, the caller knows {} at most: install the newer release there",
+        let active_behaviour = self.active_behaviour.load(Ordering::Relaxed);
+        if peer.behaviour < active_behaviour {
+            return Err(NetError::Rejected(format!(
+                "the cluster behaves as version {active_behaviour}, the caller knows {} at most: install the newer release there",
                 peer.behaviour
             )));
         }
@@ -243,14 +243,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neighbours_understand_each_other_until_the_older_one_is_too_old() {
-        let (this, next) = (PeerVersions::default(), PeerVersions::new(Release::NEXT));
-        assert_eq!(this.meet(Release::NEXT).unwrap(), Release::THIS.protocol);
-        assert_eq!(next.meet(Release::THIS).unwrap(), Release::THIS.protocol);
-        assert_eq!(next.meet(Release::NEXT).unwrap(), Release::NEXT.protocol);
-        next.put_in_force(Release::NEXT.behaviour);
-        assert!(next.meet(Release::THIS).unwrap_err().to_string().contains("install the newer release"));
-        let after = Release { protocol_oldest: Release::NEXT.protocol, ..Release::NEXT };
-        assert!(this.meet(after).unwrap_err().to_string().contains("this node speaks"));
+    fn adjacent_releases_are_compatible_until_behaviour_is_raised() {
+        let (current, next) = (PeerVersions::default(), PeerVersions::new(Release::NEXT));
+        assert_eq!(current.negotiate(Release::NEXT).unwrap(), Release::CURRENT.protocol);
+        assert_eq!(next.negotiate(Release::CURRENT).unwrap(), Release::CURRENT.protocol);
+        assert_eq!(next.negotiate(Release::NEXT).unwrap(), Release::NEXT.protocol);
+        next.activate_behaviour(Release::NEXT.behaviour);
+        assert!(next.negotiate(Release::CURRENT).unwrap_err().to_string().contains("install the newer release"));
+        let later_release = Release { protocol_min: Release::NEXT.protocol, ..Release::NEXT };
+        assert!(current.negotiate(later_release).unwrap_err().to_string().contains("this node speaks"));
     }
 }

@@ -3,8 +3,8 @@
 //! A node's certificate bears the name `node-<id>.fen`. Both sides present one; both check that it was signed by
 //! the cluster's authority, is not revoked, and bears the name that the other claims.
 
-use crate::credentials::{AdmittedCallers, Credentials, Pem, trouble};
-use crate::{NetFault, NodeId, Pipe};
+use crate::credentials::{ClientAuth, Credentials, Pem, security_error};
+use crate::{NetError, NodeId, BoxedStream};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::io;
@@ -28,12 +28,12 @@ pub enum Security {
 }
 
 /// Who is at the other end of a connection, as its certificate says.
-pub struct OtherEnd {
+pub struct RemoteIdentity {
     credentials: Credentials,
     chain: Vec<CertificateDer<'static>>,
 }
 
-impl OtherEnd {
+impl RemoteIdentity {
     pub(crate) fn new(credentials: &Credentials, chain: Option<&[CertificateDer<'static>]>) -> Self {
         Self { credentials: credentials.clone(), chain: chain.unwrap_or_default().to_vec() }
     }
@@ -44,72 +44,72 @@ impl OtherEnd {
     }
 
     /// Ends once that certificate is revoked: then the connection is to be closed.
-    pub async fn revoked(&self) -> NetFault {
+    pub async fn revoked(&self) -> NetError {
         self.credentials.until_revoked(&self.chain).await;
-        NetFault::Security("the certificate at the other end has been revoked".to_owned())
+        NetError::Security("the certificate at the other end has been revoked".to_owned())
     }
 }
 
 /// As [`OtherEnd::revoked`]; where there are no certificates it never ends.
-pub(crate) async fn revoked(other_end: Option<&OtherEnd>) -> NetFault {
-    match other_end {
-        Some(other_end) => other_end.revoked().await,
+pub(crate) async fn revoked(remote: Option<&RemoteIdentity>) -> NetError {
+    match remote {
+        Some(remote) => remote.revoked().await,
         None => std::future::pending().await,
     }
 }
 
 /// Tells a node's clients from strangers.
 #[derive(Clone)]
-pub struct Reception(Credentials, AdmittedCallers);
+pub struct ClientAcceptor(Credentials, ClientAuth);
 
-impl Reception {
+impl ClientAcceptor {
     /// From the same texts as [`Security::mutual`]: both sides show a certificate of the authority. They agree on HTTP/2 or
     /// HTTP/1.1.
     pub fn new(
-        authority: &str,
+        ca: &str,
         certificate: &str,
         key: &str,
-        callers: AdmittedCallers,
-    ) -> Result<Self, NetFault> {
-        Ok(Self(Credentials::new(Pem::of(authority, certificate, key))?, callers))
+        callers: ClientAuth,
+    ) -> Result<Self, NetError> {
+        Ok(Self(Credentials::new(Pem::of(ca, certificate, key))?, callers))
     }
 
     /// With credentials that are renewed while the node runs.
-    pub fn with(credentials: Credentials, callers: AdmittedCallers) -> Self {
+    pub fn with_credentials(credentials: Credentials, callers: ClientAuth) -> Self {
         Self(credentials, callers)
     }
 
     /// The stream of a client, and who they are, if they have shown a certificate.
-    pub async fn receive(&self, pipe: Pipe) -> Result<(Pipe, OtherEnd), NetFault> {
-        let tls = self.0.for_clients(self.1).accept(pipe).await;
-        let tls = tls.map_err(|error| handshake_fault("the caller", error))?;
-        let other_end = OtherEnd::new(&self.0, tls.get_ref().1.peer_certificates());
-        Ok((Box::new(tls), other_end))
+    pub async fn accept(&self, connection: BoxedStream) -> Result<(BoxedStream, RemoteIdentity), NetError> {
+        let tls = self.0.client_acceptor(self.1).accept(connection).await;
+        let tls = tls.map_err(|error| handshake_error("the caller", error))?;
+        let remote = RemoteIdentity::new(&self.0, tls.get_ref().1.peer_certificates());
+        Ok((Box::new(tls), remote))
     }
 }
 
 /// With TLS 1.3 a caller hears only after the handshake what the other end thinks of his certificate.
-pub(crate) fn told(fault: NetFault) -> NetFault {
-    match fault {
-        NetFault::Io(error) => handshake_fault("the peer", error),
-        NetFault::Unreachable { .. }
-        | NetFault::Late { .. }
-        | NetFault::Garbled(_)
-        | NetFault::TooLarge { .. }
-        | NetFault::Refused(_)
-        | NetFault::Security(_) => fault,
+pub(crate) fn map_handshake_error(error: NetError) -> NetError {
+    match error {
+        NetError::Io(error) => handshake_error("the peer", error),
+        NetError::Unreachable { .. }
+        | NetError::Timeout { .. }
+        | NetError::Malformed(_)
+        | NetError::TooLarge { .. }
+        | NetError::Rejected(_)
+        | NetError::Security(_) => error,
     }
 }
 
 /// Why a handshake failed, in words that say what to do; `other` is who is at the other end.
-pub(crate) fn handshake_fault(other: &str, error: io::Error) -> NetFault {
+pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
     if error.kind() != io::ErrorKind::InvalidData {
-        return NetFault::Io(error);
+        return NetError::Io(error);
     }
     let reason = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     match reason.and_then(|reason| certificate_reason(other, reason)) {
-        Some(words) => NetFault::Security(words),
-        None => trouble("handshake", error),
+        Some(message) => NetError::Security(message),
+        None => security_error("handshake", error),
     }
 }
 
@@ -122,7 +122,7 @@ fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
     Some(match error {
         Error::NoCertificatesPresented => format!("{other} shows no certificate"),
         Error::InvalidMessage(_) => format!("{other} does not speak TLS"),
-        Error::InvalidCertificate(wrong) => match wrong {
+        Error::InvalidCertificate(certificate_error) => match certificate_error {
             Wrong::Expired | Wrong::ExpiredContext { .. } => {
                 format!("the certificate of {other} has expired: issue a new one")
             }
@@ -161,19 +161,19 @@ fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
 
 impl Security {
     /// Mutual TLS from the authority's certificate and this node's certificate and key, all in PEM.
-    pub fn mutual(authority: &str, certificate: &str, key: &str) -> Result<Self, NetFault> {
-        Ok(Self::Mutual(Credentials::new(Pem::of(authority, certificate, key))?))
+    pub fn mutual(ca: &str, certificate: &str, key: &str) -> Result<Self, NetError> {
+        Ok(Self::Mutual(Credentials::new(Pem::of(ca, certificate, key))?))
     }
 
-    pub(crate) fn check_name(certificate: &[u8], name: &str) -> Result<(), NetFault> {
+    pub(crate) fn check_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
         let der = CertificateDer::from(certificate);
         let parsed =
-            webpki::EndEntityCert::try_from(&der).map_err(|error| trouble("peer's certificate", error))?;
+            webpki::EndEntityCert::try_from(&der).map_err(|error| security_error("peer's certificate", error))?;
         let expected =
-            ServerName::try_from(name.to_owned()).map_err(|error| trouble("peer's name", error))?;
+            ServerName::try_from(name.to_owned()).map_err(|error| security_error("peer's name", error))?;
         parsed
             .verify_is_valid_for_subject_name(&expected)
-            .map_err(|_| NetFault::Refused(format!("the certificate does not bear the name {name}")))
+            .map_err(|_| NetError::Rejected(format!("the certificate does not bear the name {name}")))
     }
 }
 
@@ -192,83 +192,83 @@ pub fn certificate_names(pem: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Authority, CertificateId};
+    use crate::{CertificateAuthority, CertificateId};
     use std::sync::Arc;
 
     /// What both ends say of a handshake: the one that is called, and the caller.
-    async fn told_by(called: Pem, caller: Pem, to: u64) -> [String; 2] {
-        let (called, caller) = (Credentials::new(called).unwrap(), Credentials::new(caller).unwrap());
-        let (here, there) = tokio::io::duplex(1 << 16);
+    async fn handshake_outcomes(server: Pem, client: Pem, to: u64) -> [String; 2] {
+        let (server, client) = (Credentials::new(server).unwrap(), Credentials::new(client).unwrap());
+        let (server_io, client_io) = tokio::io::duplex(1 << 16);
         let accept = async {
-            match called.for_peers().accept(here).await {
+            match server.peer_acceptor().accept(server_io).await {
                 Ok(mut tls) => tokio::io::AsyncWriteExt::write_all(&mut tls, b"well").await,
                 Err(error) => Err(error),
             }
         };
         let connect = async {
             let name = ServerName::try_from(node_name(NodeId(to))).unwrap();
-            let mut tls = caller.connector().connect(name, there).await?;
+            let mut tls = client.connector().connect(name, client_io).await?;
             tokio::io::AsyncReadExt::read_exact(&mut tls, &mut [0; 4]).await.map(drop)
         };
         let (accepted, connected) = tokio::join!(accept, connect);
-        let words = |other, end: io::Result<()>| {
-            end.map_or_else(|error| handshake_fault(other, error).to_string(), |()| "well".to_owned())
+        let describe = |other, result: io::Result<()>| {
+            result.map_or_else(|error| handshake_error(other, error).to_string(), |()| "well".to_owned())
         };
-        [words("the caller", accepted), words("the peer", connected)]
+        [describe("the caller", accepted), describe("the peer", connected)]
     }
 
     #[tokio::test]
-    async fn both_sides_name_why_a_certificate_is_refused() {
-        let (authority, other) = (Authority::create().unwrap(), Authority::create().unwrap());
-        let issue = |by: &Authority, node, days| {
-            let (certificate, key) = by.issue_until(&[node_name(NodeId(node))], days).unwrap();
-            Pem::of(authority.certificate(), &certificate, &key)
+    async fn both_sides_report_why_a_certificate_is_rejected() {
+        let (ca, other) = (CertificateAuthority::create().unwrap(), CertificateAuthority::create().unwrap());
+        let issue = |issuer: &CertificateAuthority, node, days| {
+            let (certificate, key) = issuer.issue_until(&[node_name(NodeId(node))], days).unwrap();
+            Pem::of(ca.certificate(), &certificate, &key)
         };
-        let well = || issue(&authority, 1, 90);
-        assert_eq!(told_by(well(), issue(&authority, 2, 90), 1).await, ["well", "well"]);
-        let expired = told_by(well(), issue(&authority, 2, -1), 1).await;
+        let valid = || issue(&ca, 1, 90);
+        assert_eq!(handshake_outcomes(valid(), issue(&ca, 2, 90), 1).await, ["well", "well"]);
+        let expired = handshake_outcomes(valid(), issue(&ca, 2, -1), 1).await;
         assert!(expired[0].contains("certificate of the caller has expired"), "{expired:?}");
         assert!(expired[1].contains("the peer says that this certificate has expired"), "{expired:?}");
-        let foreign = told_by(well(), issue(&other, 2, 90), 1).await;
+        let foreign = handshake_outcomes(valid(), issue(&other, 2, 90), 1).await;
         assert!(foreign[0].contains("of another authority"), "{foreign:?}");
         assert!(
             foreign[1].contains("the peer says that this certificate is of another authority"),
             "{foreign:?}"
         );
-        let named = told_by(well(), issue(&authority, 2, 90), 3).await;
-        assert!(named[0].contains("the caller says that this certificate bears another name"), "{named:?}");
-        assert!(named[1].contains("the certificate of the peer bears another name"), "{named:?}");
-        let lost = issue(&authority, 2, 90);
-        let revoked = authority.revoke("", &lost.certificate).unwrap();
-        let found = told_by(Pem { revoked: revoked.clone(), ..well() }, lost.clone(), 1).await;
-        assert!(found[0].contains("certificate of the caller has been revoked"), "{found:?}");
-        assert!(found[1].contains("the peer says that this certificate has been revoked"), "{found:?}");
-        assert_eq!(told_by(Pem { revoked, ..well() }, issue(&authority, 2, 90), 1).await, ["well", "well"]);
+        let wrong_name = handshake_outcomes(valid(), issue(&ca, 2, 90), 3).await;
+        assert!(wrong_name[0].contains("the caller says that this certificate bears another name"), "{wrong_name:?}");
+        assert!(wrong_name[1].contains("the certificate of the peer bears another name"), "{wrong_name:?}");
+        let lost = issue(&ca, 2, 90);
+        let revoked = ca.revoke("", &lost.certificate).unwrap();
+        let outcomes = handshake_outcomes(Pem { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
+        assert!(outcomes[0].contains("certificate of the caller has been revoked"), "{outcomes:?}");
+        assert!(outcomes[1].contains("the peer says that this certificate has been revoked"), "{outcomes:?}");
+        assert_eq!(handshake_outcomes(Pem { revoked, ..valid() }, issue(&ca, 2, 90), 1).await, ["well", "well"]);
     }
 
     #[test]
-    fn lists_of_revoked_certificates_follow_each_other_by_number_and_keep_all() {
-        let authority = Authority::create().unwrap();
+    fn revocation_lists_are_numbered_and_cumulative() {
+        let ca = CertificateAuthority::create().unwrap();
         let (key, request) = rcgen_request();
         // Two certificates of one request are two.
         let [first, second] =
-            [(); 2].map(|()| authority.certify(&request, ("clerk", "fen://person/clerk"), 1).unwrap());
+            [(); 2].map(|()| ca.sign_request(&request, ("clerk", "fen://person/clerk"), 1).unwrap());
         assert!(key.contains("PRIVATE KEY"));
         let id =
             |pem: &str| CertificateId::of(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
         assert_ne!(id(&first), id(&second));
         let listed = |list: &str| crate::revoked_certificates(list).unwrap();
-        let one = authority.revoke("", &first).unwrap();
+        let one = ca.revoke("", &first).unwrap();
         assert_eq!(listed(&one), [id(&first)].into());
         // Within the same second, and from another copy of the folder, whose list is what the cluster knows.
-        let other = authority.revoke("", &second).unwrap();
-        let both = authority.revoke(&format!("{one}\n{other}"), &second).unwrap();
+        let other = ca.revoke("", &second).unwrap();
+        let both = ca.revoke(&format!("{one}\n{other}"), &second).unwrap();
         assert_eq!(listed(&both), [id(&first), id(&second)].into());
         for lists in [format!("{both}\n{one}\n{other}"), format!("{other}\n{one}\n{both}")] {
-            assert_eq!(crate::newest_lists(&lists).unwrap().trim(), both.trim());
+            assert_eq!(crate::newest_crls(&lists).unwrap().trim(), both.trim());
         }
-        let (certificate, key) = authority.issue(&[node_name(NodeId(1))]).unwrap();
-        let pem = Pem::of(authority.certificate(), &certificate, &key);
+        let (certificate, key) = ca.issue(&[node_name(NodeId(1))]).unwrap();
+        let pem = Pem::of(ca.certificate(), &certificate, &key);
         let credentials = Credentials::new(Pem { revoked: one, ..pem }).unwrap();
         assert!(credentials.is_revoked(&id(&first)) && !credentials.is_revoked(&id(&second)));
     }
@@ -280,50 +280,50 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn credentials_are_renewed_as_a_whole_and_open_connections_hear_of_a_revocation() {
-        let authority = Authority::create().unwrap();
+    async fn renewal_is_atomic_and_revocation_reaches_open_connections() {
+        let ca = CertificateAuthority::create().unwrap();
         let issue = |node, days| {
-            let (certificate, key) = authority.issue_until(&[node_name(NodeId(node))], days).unwrap();
-            Pem::of(authority.certificate(), &certificate, &key)
+            let (certificate, key) = ca.issue_until(&[node_name(NodeId(node))], days).unwrap();
+            Pem::of(ca.certificate(), &certificate, &key)
         };
         let (first, second) = (issue(1, 5), issue(1, 90));
         let credentials = Credentials::new(first.clone()).unwrap();
-        let ends = credentials.ends().unwrap();
+        let expiry = credentials.expires_at().unwrap();
         assert!(!credentials.renew(first.clone()).unwrap(), "nothing is new");
-        let half = Pem { certificate: second.certificate.clone(), ..first.clone() };
-        assert!(credentials.renew(half).is_err(), "the key is still the old one");
-        assert_eq!(credentials.ends(), Some(ends));
+        let mismatched = Pem { certificate: second.certificate.clone(), ..first.clone() };
+        assert!(credentials.renew(mismatched).is_err(), "the key is still the old one");
+        assert_eq!(credentials.expires_at(), Some(expiry));
         assert!(credentials.renew(second.clone()).unwrap());
         // Issued within the same moments.
-        let later = credentials.ends().unwrap() - ends - 85 * 86_400;
-        assert!((0..60).contains(&later), "{later}");
+        let drift_seconds = credentials.expires_at().unwrap() - expiry - 85 * 86_400;
+        assert!((0..60).contains(&drift_seconds), "{drift_seconds}");
 
         let [lost, other] = [2, 3].map(|node| issue(node, 90).certificate);
-        let of = |pem: &str| {
+        let remote_for = |pem: &str| {
             let der = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-            Arc::new(OtherEnd::new(&credentials, Some(&[der])))
+            Arc::new(RemoteIdentity::new(&credentials, Some(&[der])))
         };
-        let (open, stays) = (of(&lost), of(&other));
+        let (open, unaffected) = (remote_for(&lost), remote_for(&other));
         let closed = tokio::spawn(async move { open.revoked().await.to_string() });
-        let list = authority.revoke("", &lost).unwrap();
-        let foreign = Authority::create().unwrap();
-        let of_another = foreign.revoke("", &foreign.issue(&["x".to_owned()]).unwrap().0).unwrap();
-        assert!(credentials.renew(Pem { revoked: of_another, ..second.clone() }).is_err());
+        let list = ca.revoke("", &lost).unwrap();
+        let foreign = CertificateAuthority::create().unwrap();
+        let foreign_list = foreign.revoke("", &foreign.issue(&["x".to_owned()]).unwrap().0).unwrap();
+        assert!(credentials.renew(Pem { revoked: foreign_list, ..second.clone() }).is_err());
         credentials.renew(Pem { revoked: list.clone(), ..second.clone() }).unwrap();
         assert!(closed.await.unwrap().contains("revoked"));
-        let waits = tokio::time::timeout(std::time::Duration::from_millis(50), stays.revoked()).await;
-        assert!(waits.is_err(), "nobody has revoked the other one");
-        let both = authority.revoke(&list, &other).unwrap();
+        let wait_result = tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.revoked()).await;
+        assert!(wait_result.is_err(), "nobody has revoked the other one");
+        let both = ca.revoke(&list, &other).unwrap();
         for lists in [format!("{both}\n{list}"), format!("{list}\n{both}")] {
             assert_eq!(
-                crate::newest_lists(&lists).unwrap().trim(),
+                crate::newest_crls(&lists).unwrap().trim(),
                 both.trim(),
                 "an older list takes nothing back"
             );
         }
-        assert_eq!(crate::newest_lists("no list").unwrap(), "");
+        assert_eq!(crate::newest_crls("no list").unwrap(), "");
         credentials.renew(Pem { revoked: both, ..second }).unwrap();
-        stays.revoked().await;
-        of(&lost).revoked().await;
+        unaffected.revoked().await;
+        remote_for(&lost).revoked().await;
     }
 }

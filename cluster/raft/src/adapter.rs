@@ -1,10 +1,10 @@
 //! The machine as the replication library wants it: applies in order, gives out snapshots, takes them in.
 
-use crate::codec::{BytesReader, Ink};
+use crate::codec::{BytesReader, BytesWriter};
 use crate::executor::Executor;
-use crate::machine::{Job, MachineHandle, Mark, StateMachine, StateSnapshot, StateSnapshotContent};
-use crate::replay::Replay;
-use crate::words::{LogId, LogPlace, MachineAnswer, Members, Membership, Peer, StoredMembership, Types};
+use crate::state_machine::{Job, MachineHandle, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent};
+use crate::replay::ReplayBacklog;
+use crate::types::{LogId, LogPosition, MachineResponse, Members, Membership, Peer, StoredMembership, Types};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -18,14 +18,14 @@ pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, Arc<d
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 
 /// An entry takes as long to apply again as so many bytes of large ones: some 27 us, whatever is in it.
-const ENTRY_BYTES: u64 = 4 << 10;
+const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 /// See the module.
 pub(crate) struct Adapter {
-    desk: MachineHandle,
+    worker: MachineHandle,
     last: Option<LogId>,
     membership: StoredMembership,
-    replay: Arc<Replay>,
+    replay: Arc<ReplayBacklog>,
 }
 
 impl Adapter {
@@ -34,48 +34,48 @@ impl Adapter {
         executor: &Executor,
         name: &str,
         machine: Box<dyn StateMachine>,
-        replay: Arc<Replay>,
+        replay: Arc<ReplayBacklog>,
     ) -> io::Result<(Self, MachineHandle)> {
-        let mark = machine.mark();
-        let (last, membership) = unmark(&mark)?;
-        let desk = MachineHandle::start(executor, name, machine, replay.clone())?;
-        Ok((Self { desk: desk.clone(), last, membership, replay }, desk))
+        let mark = machine.meta();
+        let (last, membership) = decode_mark(&mark)?;
+        let worker = MachineHandle::start(executor, name, machine, replay.clone())?;
+        Ok((Self { worker: worker.clone(), last, membership, replay }, worker))
     }
 
-    fn mark(&self) -> Mark {
-        let membership = Ink::default().stored_membership(&self.membership).done().into();
-        Mark { place: self.last.map(LogPlace::of), membership }
+    fn mark(&self) -> SnapshotMark {
+        let membership = BytesWriter::default().stored_membership(&self.membership).finish().into();
+        SnapshotMark { position: self.last.map(LogPosition::of), membership }
     }
 }
 
-fn unmark(mark: &Mark) -> io::Result<(Option<LogId>, StoredMembership)> {
+fn decode_mark(mark: &SnapshotMark) -> io::Result<(Option<LogId>, StoredMembership)> {
     let membership = if mark.membership.is_empty() {
         StoredMembership::default()
     } else {
         BytesReader(mark.membership.clone()).stored_membership()?
     };
-    Ok((mark.place.map(LogPlace::log_id), membership))
+    Ok((mark.position.map(LogPosition::log_id), membership))
 }
 
 fn snapshot(state_snapshot: StateSnapshot) -> io::Result<Snapshot> {
-    let (last_log_id, last_membership) = unmark(&state_snapshot.mark)?;
+    let (last_log_id, last_membership) = decode_mark(&state_snapshot.meta)?;
     Ok(Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: state_snapshot.content })
 }
 
-pub(crate) fn mark_of(meta: &SnapshotMeta) -> Mark {
-    let membership: Bytes = Ink::default().stored_membership(&meta.last_membership).done().into();
-    Mark { place: meta.last_log_id.map(LogPlace::of), membership }
+pub(crate) fn mark_of(meta: &SnapshotMeta) -> SnapshotMark {
+    let membership: Bytes = BytesWriter::default().stored_membership(&meta.last_membership).finish().into();
+    SnapshotMark { position: meta.last_log_id.map(LogPosition::of), membership }
 }
 
-impl Mark {
+impl SnapshotMark {
     /// Where the log of a group begins that has these voters and goes on from a snapshot, which members that lack it get.
-    pub fn first(voters: &Members) -> Self {
-        let place = LogPlace { term: 0, index: 1 };
+    pub fn initial(voters: &Members) -> Self {
+        let position = LogPosition { term: 0, index: 1 };
         let nodes: BTreeMap<u64, Peer> = voters.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
         let ids: BTreeSet<u64> = nodes.keys().copied().collect();
         let membership = Membership::new(vec![ids], nodes).expect("every voter has its address");
-        let stored = StoredMembership::new(Some(place.log_id()), membership);
-        Self { place: Some(place), membership: Ink::default().stored_membership(&stored).done().into() }
+        let stored = StoredMembership::new(Some(position.log_id()), membership);
+        Self { position: Some(position), membership: BytesWriter::default().stored_membership(&stored).finish().into() }
     }
 }
 
@@ -96,31 +96,31 @@ impl RaftStateMachine<Types> for Adapter {
             self.last = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Normal(entry_batch) => {
-                    self.replay.add(ENTRY_BYTES + entry_batch.body.len() as u64);
-                    let place = LogPlace::of(entry.log_id);
-                    self.desk.send(Job::Apply { place, entry_batch, answer: responder }).await?;
+                    self.replay.add(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
+                    let position = LogPosition::of(entry.log_id);
+                    self.worker.send(Job::Apply { position, entry_batch, responder }).await?;
                 }
                 EntryPayload::Blank => {
                     if let Some(responder) = responder {
-                        responder.send(MachineAnswer::default());
+                        responder.send(MachineResponse::default());
                     }
                 }
                 EntryPayload::Membership(membership) => {
                     self.membership = StoredMembership::new(Some(entry.log_id), membership);
                     if let Some(responder) = responder {
-                        responder.send(MachineAnswer::default());
+                        responder.send(MachineResponse::default());
                     }
                 }
             }
         }
-        self.desk.ask(Job::Barrier).await
+        self.worker.call(Job::Barrier).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         // Queued here, so that it stands before every entry that is applied later.
         let (sender, state_snapshot) = oneshot::channel();
-        let queued = self.desk.send(Job::Checkpoint(self.mark(), sender)).await;
-        self.replay.begin_again();
+        let queued = self.worker.send(Job::Checkpoint(self.mark(), sender)).await;
+        self.replay.reset();
         Builder { state_snapshot: Some(queued.map(|()| state_snapshot)) }
     }
 
@@ -129,21 +129,21 @@ impl RaftStateMachine<Types> for Adapter {
         meta: &SnapshotMeta,
         snapshot: Arc<dyn StateSnapshotContent>,
     ) -> Result<(), io::Error> {
-        let state_snapshot = StateSnapshot { mark: mark_of(meta), content: snapshot };
-        self.desk.ask(|done| Job::Install(state_snapshot, done)).await?;
+        let state_snapshot = StateSnapshot { meta: mark_of(meta), content: snapshot };
+        self.worker.call(|done| Job::Install(state_snapshot, done)).await?;
         self.last = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        self.replay.begin_again();
+        self.replay.reset();
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         // What lies before every log is no snapshot of this one.
         let state_snapshot = self
-            .desk
-            .ask(Job::StateSnapshot)
+            .worker
+            .call(Job::StateSnapshot)
             .await?
-            .filter(|state_snapshot| state_snapshot.mark.place.is_some());
+            .filter(|state_snapshot| state_snapshot.meta.position.is_some());
         state_snapshot.map(snapshot).transpose()
     }
 }

@@ -9,11 +9,11 @@
 //! than with ticks alone. The library decides about it, by its own measure. A leader that no majority answers is quiet by turns.
 
 use crate::adapter::Adapter;
-use crate::idle::{self, Activity, Follower, IdleGroups, Pace};
-use crate::lease::{self, Heard};
-use crate::site::Tempo;
-use crate::words::{GroupId, IdleGroup, LogId, LogPlace, Peer, Types};
-use fen_net::{Lane, Link, Links, NodeId};
+use crate::idle::{self, Activity, Follower, IdleGroups, HeartbeatSchedule};
+use crate::lease::{self, LeaderContact};
+use crate::context::RaftTiming;
+use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, Types};
+use fen_net::{StreamKind, Link, Links, NodeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, Raft, RaftMetrics, ServerState};
 use std::sync::Arc;
@@ -31,53 +31,53 @@ const LIBRARY_HEARTBEAT: Duration = Duration::from_secs(1);
 pub(crate) struct HeartbeatClock {
     pub(crate) group: GroupId,
     pub(crate) raft: Raft<Types, Adapter>,
-    pub(crate) heard: Heard,
+    pub(crate) leader_contact: LeaderContact,
     pub(crate) activity: Activity,
     pub(crate) idle_groups: Arc<IdleGroups>,
     pub(crate) links: Links,
-    pub(crate) tempo: Tempo,
-    pub(crate) held_up: watch::Receiver<bool>,
+    pub(crate) timing: RaftTiming,
+    pub(crate) disk_stalled: watch::Receiver<bool>,
 }
 
 impl HeartbeatClock {
     /// Keeps a group's time on this node until the group stops.
-    pub(crate) async fn keep(mut self) {
+    pub(crate) async fn run_until_stopped(mut self) {
         self.run().await;
         self.activity.wake();
-        self.activity.settle();
+        self.activity.finish_waking();
     }
 
     async fn run(&mut self) {
-        let often = Duration::from_millis(self.tempo.heartbeat_ms);
+        let active_interval = Duration::from_millis(self.timing.heartbeat_ms);
         // The library counts the shortest wait from the end of the leader's lease, which lasts as long as the longest one.
-        let lease = self.heard.lease;
-        let waits = [self.tempo.election_ms_min, self.tempo.election_ms_max].map(Duration::from_millis);
-        let seldom = (often * 2).min(lease / 2).max(often);
+        let lease = self.leader_contact.lease;
+        let election_timeouts = [self.timing.election_ms_min, self.timing.election_ms_max].map(Duration::from_millis);
+        let idle_interval = (active_interval * 2).min(lease / 2).max(active_interval);
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
-        let (mut last, mut written_at) = (None, Instant::now());
+        let (mut last_seen_index, mut written_at) = (None, Instant::now());
         // Since when the library of this leader sends heartbeats.
         let mut awake_since = None;
-        let mut patience = lease;
+        let mut election_timeout = lease;
         loop {
-            let leads = server.borrow_and_update().state == ServerState::Leader;
-            let end = metrics.borrow_watched().last_log_index;
-            if end != last {
-                (last, written_at) = (end, Instant::now());
+            let is_leader = server.borrow_and_update().state == ServerState::Leader;
+            let last_index = metrics.borrow_watched().last_log_index;
+            if last_index != last_seen_index {
+                (last_seen_index, written_at) = (last_index, Instant::now());
             }
-            let is_still = written_at.elapsed() >= IDLE_AFTER;
-            let pace = Pace { since: self.heard.since, interval: if is_still { seldom } else { often } };
-            let is_held_up = *self.held_up.borrow_and_update();
-            let silence = self.heard.silence();
-            if silence.is_some_and(|silence| silence < lease) {
-                patience = self.heard.patience(waits[0], waits[1]);
+            let is_idle = written_at.elapsed() >= IDLE_AFTER;
+            let schedule = HeartbeatSchedule { origin: self.leader_contact.origin, interval: if is_idle { idle_interval } else { active_interval } };
+            let is_disk_stalled = *self.disk_stalled.borrow_and_update();
+            let since_contact = self.leader_contact.elapsed();
+            if since_contact.is_some_and(|since_contact| since_contact < lease) {
+                election_timeout = self.leader_contact.tick_delay(election_timeouts[0], election_timeouts[1]);
             }
-            let silence = silence.filter(|silence| *silence < patience);
+            let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
             // While the disk keeps a group waiting, its clock rests. Ticks would pile up until there is no room for the one that the
             // library sends to itself: then it would stand still for ever.
-            self.raft.runtime_config().tick(!is_held_up && !leads && silence.is_none());
-            if leads && !is_held_up {
-                if is_still && let Some((idle, followers)) = self.idle_group() {
-                    if !self.stay_idle(idle, followers, pace).await {
+            self.raft.runtime_config().tick(!is_disk_stalled && !is_leader && since_contact.is_none());
+            if is_leader && !is_disk_stalled {
+                if is_idle && let Some((idle, followers)) = self.idle_group() {
+                    if !self.stay_idle(idle, followers, schedule).await {
                         return;
                     }
                     (written_at, awake_since) = (Instant::now(), None);
@@ -88,20 +88,20 @@ impl HeartbeatClock {
                 }
             } else {
                 awake_since = None;
-                self.activity.settle();
+                self.activity.finish_waking();
             }
             let now = Instant::now();
-            let pause = match silence {
-                Some(silence) if !leads && silence < lease => {
-                    let left = lease.saturating_sub(silence);
-                    left + Pace { interval: often, ..pace }.until_next(now + left)
+            let pause = match since_contact {
+                Some(since_contact) if !is_leader && since_contact < lease => {
+                    let remaining = lease.saturating_sub(since_contact);
+                    remaining + HeartbeatSchedule { interval: active_interval, ..schedule }.until_next(now + remaining)
                 }
-                Some(silence) if !leads => patience.saturating_sub(silence),
-                _ => pace.until_next(now),
+                Some(since_contact) if !is_leader => election_timeout.saturating_sub(since_contact),
+                _ => schedule.until_next(now),
             };
             tokio::select! {
                 changed = server.changed() => if changed.is_err() { return },
-                changed = self.held_up.changed() => if changed.is_err() { return },
+                changed = self.disk_stalled.changed() => if changed.is_err() { return },
                 () = tokio::time::sleep(pause) => {}
             }
         }
@@ -109,18 +109,18 @@ impl HeartbeatClock {
 
     /// Sends a heartbeat, unless it is this leader's turn to be quiet. Says whether the library still runs.
     async fn send_heartbeat(&self, awake_since: Instant) -> bool {
-        let (lease, often) = (self.heard.lease, Duration::from_millis(self.tempo.heartbeat_ms));
+        let (lease, active_interval) = (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
-        let (is_ready, unanswered) = {
+        let (is_ready, since_ack) = {
             let metrics = metrics.borrow_watched();
-            (is_ready(&metrics, lease), unanswered_for(&metrics))
+            (is_ready(&metrics, lease), time_since_quorum_ack(&metrics))
         };
         if is_ready || awake_since.elapsed() >= lease {
-            self.activity.settle();
+            self.activity.finish_waking();
         }
-        let unanswered = unanswered.unwrap_or(Duration::MAX).min(awake_since.elapsed());
-        let is_quiet = lease::is_quiet(unanswered, lease, 2 * lease + often);
-        self.activity.be_quiet(is_quiet);
+        let since_ack = since_ack.unwrap_or(Duration::MAX).min(awake_since.elapsed());
+        let is_quiet = lease::is_quiet(since_ack, lease, 2 * lease + active_interval);
+        self.activity.set_quiet(is_quiet);
         is_quiet || self.raft.trigger().heartbeat().await.is_ok()
     }
 
@@ -128,59 +128,59 @@ impl HeartbeatClock {
     fn idle_group(&self) -> Option<(IdleGroup, Vec<(Follower, Link)>)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let own = metrics.id;
-        let end = metrics.cluster_committed.filter(|end| metrics.last_log_index == Some(end.index))?;
-        let has_all = |(node, matching): (&u64, &Option<LogId>)| *node == own || *matching == Some(end);
-        let is_answered = unanswered_for(&metrics).is_some_and(|ago| ago < self.heard.lease);
-        let members = &metrics.membership_config;
-        if !is_answered
-            || !members.voter_ids().any(|voter| voter == own)
-            || !metrics.replication.iter().flatten().all(has_all)
+        let local_id = metrics.id;
+        let committed = metrics.cluster_committed.filter(|committed| metrics.last_log_index == Some(committed.index))?;
+        let is_caught_up = |(node, matching): (&u64, &Option<LogId>)| *node == local_id || *matching == Some(committed);
+        let is_acked = time_since_quorum_ack(&metrics).is_some_and(|elapsed| elapsed < self.leader_contact.lease);
+        let membership = &metrics.membership_config;
+        if !is_acked
+            || !membership.voter_ids().any(|voter| voter == local_id)
+            || !metrics.replication.iter().flatten().all(is_caught_up)
         {
             return None;
         }
         let follower = |(node, peer): (&u64, &Peer)| {
             let node = NodeId(*node);
-            ((node, peer.address.clone()), self.links.link(node, &peer.address, Lane::Control))
+            ((node, peer.address.clone()), self.links.link(node, &peer.address, StreamKind::Control))
         };
-        let followers: Vec<_> = members.nodes().filter(|(node, _)| **node != own).map(follower).collect();
-        let idle = IdleGroup { group: self.group, term: metrics.current_term, end: LogPlace::of(end) };
-        followers.iter().all(|(_, link)| link.protocol() >= idle::SINCE).then_some((idle, followers))
+        let followers: Vec<_> = membership.nodes().filter(|(node, _)| **node != local_id).map(follower).collect();
+        let idle = IdleGroup { group: self.group, term: metrics.current_term, end: LogPosition::of(committed) };
+        followers.iter().all(|(_, link)| link.protocol() >= idle::MIN_PROTOCOL_VERSION).then_some((idle, followers))
     }
 
     /// Leaves the heartbeats to the node until something happens to the group. Says whether the library still runs.
-    async fn stay_idle(&mut self, idle: IdleGroup, followers: Vec<(Follower, Link)>, pace: Pace) -> bool {
+    async fn stay_idle(&mut self, idle: IdleGroup, followers: Vec<(Follower, Link)>, schedule: HeartbeatSchedule) -> bool {
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         if server.borrow_and_update().state != ServerState::Leader {
             return true;
         }
-        self.activity.begin_idle();
-        let entry = self.idle_groups.add(idle, &self.activity, followers, pace);
-        let runs = loop {
-            let asked = Instant::now();
+        self.activity.enter_idle();
+        let entry = self.idle_groups.add(idle, &self.activity, followers, schedule);
+        let is_running = loop {
+            let sent_at = Instant::now();
             if self.raft.trigger().heartbeat().await.is_err() {
                 break false;
             }
             tokio::select! {
                 changed = server.changed() => break changed.is_ok(),
-                changed = self.held_up.changed() => break changed.is_ok(),
-                () = self.activity.woken() => break true,
+                changed = self.disk_stalled.changed() => break changed.is_ok(),
+                () = self.activity.wait_until_woken() => break true,
                 () = tokio::time::sleep(LIBRARY_HEARTBEAT) => {}
             }
-            let unanswered = unanswered_for(&metrics.borrow_watched());
-            if unanswered.is_none_or(|ago| ago > asked.elapsed()) {
+            let since_ack = time_since_quorum_ack(&metrics.borrow_watched());
+            if since_ack.is_none_or(|elapsed| elapsed > sent_at.elapsed()) {
                 break true;
             }
         };
         drop(entry);
         self.activity.wake();
         tracing::debug!(group = self.group.0, "an idle group wakes");
-        runs
+        is_running
     }
 }
 
 /// How long ago the library sent what a majority has answered last; none has yet is `None`.
-fn unanswered_for(metrics: &RaftMetrics<Types>) -> Option<Duration> {
+fn time_since_quorum_ack(metrics: &RaftMetrics<Types>) -> Option<Duration> {
     if metrics.membership_config.voter_ids().eq([metrics.id]) {
         return Some(Duration::ZERO);
     }
@@ -189,6 +189,6 @@ fn unanswered_for(metrics: &RaftMetrics<Types>) -> Option<Duration> {
 
 /// Whether the library takes something in at once, or says at once why not: a leader waits for a majority's answer first.
 pub(crate) fn is_ready(metrics: &RaftMetrics<Types>, lease: Duration) -> bool {
-    let is_answered = unanswered_for(metrics).is_some_and(|ago| ago < lease / 2);
-    is_answered || metrics.state != ServerState::Leader || metrics.running_state.is_err()
+    let is_acked = time_since_quorum_ack(metrics).is_some_and(|elapsed| elapsed < lease / 2);
+    is_acked || metrics.state != ServerState::Leader || metrics.running_state.is_err()
 }

@@ -2,8 +2,8 @@
 //!
 //! Entries are sent from where they lie: their headers first, in one part, then their bodies, one part each.
 
-use crate::words::{
-    Committed, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPlace, Membership, Peer,
+use crate::types::{
+    CommittedEntry, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPosition, Membership, Peer,
     RaftEntry, SnapshotPart, StoredMembership, Types, Vote,
 };
 use bytes::{Buf, Bytes};
@@ -34,15 +34,15 @@ const ENTRIES_MAX: u32 = 4_096;
 /// Groups in one heartbeat, at most; a cluster has fewer.
 const IDLE_GROUPS_MAX: u32 = 1 << 14;
 
-pub(crate) fn garbled(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("garbled message: {what}"))
+pub(crate) fn malformed(detail: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("garbled message: {detail}"))
 }
 
 /// Bytes being written.
 #[derive(Default)]
-pub(crate) struct Ink(pub(crate) Vec<u8>);
+pub(crate) struct BytesWriter(pub(crate) Vec<u8>);
 
-impl Ink {
+impl BytesWriter {
     pub(crate) fn u8(&mut self, value: u8) -> &mut Self {
         self.0.push(value);
         self
@@ -70,7 +70,7 @@ impl Ink {
     pub(crate) fn log_id(&mut self, id: &LogId) -> &mut Self {
         self.u64(*id.leader_id).u64(id.index)
     }
-    pub(crate) fn maybe(&mut self, id: Option<&LogId>) -> &mut Self {
+    pub(crate) fn optional_log_id(&mut self, id: Option<&LogId>) -> &mut Self {
         match id {
             None => self.u8(0),
             Some(id) => self.u8(1).log_id(id),
@@ -95,9 +95,9 @@ impl Ink {
         self
     }
     pub(crate) fn stored_membership(&mut self, stored: &StoredMembership) -> &mut Self {
-        self.maybe(stored.log_id().as_ref()).membership(stored.membership())
+        self.optional_log_id(stored.log_id().as_ref()).membership(stored.membership())
     }
-    pub(crate) fn done(&mut self) -> Vec<u8> {
+    pub(crate) fn finish(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.0)
     }
 }
@@ -106,42 +106,42 @@ impl Ink {
 pub(crate) struct BytesReader(pub(crate) Bytes);
 
 impl BytesReader {
-    fn need(&self, bytes: usize) -> io::Result<()> {
-        if self.0.remaining() < bytes { Err(garbled("it ends too soon")) } else { Ok(()) }
+    fn require(&self, bytes: usize) -> io::Result<()> {
+        if self.0.remaining() < bytes { Err(malformed("it ends too soon")) } else { Ok(()) }
     }
     pub(crate) fn u8(&mut self) -> io::Result<u8> {
-        self.need(1)?;
+        self.require(1)?;
         Ok(self.0.get_u8())
     }
     pub(crate) fn u16(&mut self) -> io::Result<u16> {
-        self.need(2)?;
+        self.require(2)?;
         Ok(self.0.get_u16_le())
     }
     pub(crate) fn u32(&mut self) -> io::Result<u32> {
-        self.need(4)?;
+        self.require(4)?;
         Ok(self.0.get_u32_le())
     }
     pub(crate) fn u64(&mut self) -> io::Result<u64> {
-        self.need(8)?;
+        self.require(8)?;
         Ok(self.0.get_u64_le())
     }
     fn count(&mut self, limit: u32) -> io::Result<u32> {
         let count = self.u32()?;
-        if count > limit { Err(garbled("a count above its limit")) } else { Ok(count) }
+        if count > limit { Err(malformed("a count above its limit")) } else { Ok(count) }
     }
     pub(crate) fn take(&mut self, bytes: u32) -> io::Result<Bytes> {
-        let bytes = usize::try_from(bytes).map_err(|_| garbled("a length"))?;
-        self.need(bytes)?;
+        let bytes = usize::try_from(bytes).map_err(|_| malformed("a length"))?;
+        self.require(bytes)?;
         Ok(self.0.split_to(bytes))
     }
     pub(crate) fn log_id(&mut self) -> io::Result<LogId> {
         Ok(LogId { leader_id: CommittedLeader::new(self.u64()?), index: self.u64()? })
     }
-    pub(crate) fn maybe(&mut self) -> io::Result<Option<LogId>> {
+    pub(crate) fn optional_log_id(&mut self) -> io::Result<Option<LogId>> {
         match self.u8()? {
             0 => Ok(None),
             1 => self.log_id().map(Some),
-            _other => Err(garbled("neither absent nor present")),
+            _other => Err(malformed("neither absent nor present")),
         }
     }
     pub(crate) fn vote(&mut self) -> io::Result<Vote> {
@@ -162,32 +162,32 @@ impl BytesReader {
             let node = self.u64()?;
             let length = self.count(ADDRESS_BYTES_MAX)?;
             let address =
-                String::from_utf8(self.take(length)?.to_vec()).map_err(|_| garbled("an address"))?;
+                String::from_utf8(self.take(length)?.to_vec()).map_err(|_| malformed("an address"))?;
             nodes.insert(node, Peer { address });
         }
         if configs.is_empty() && nodes.is_empty() {
             return Ok(Membership::default());
         }
-        Membership::new(configs, nodes).map_err(|fault| garbled(&fault.to_string()))
+        Membership::new(configs, nodes).map_err(|error| malformed(&error.to_string()))
     }
     pub(crate) fn stored_membership(&mut self) -> io::Result<StoredMembership> {
-        let log_id = self.maybe()?;
+        let log_id = self.optional_log_id()?;
         Ok(StoredMembership::new(log_id, self.membership()?))
     }
-    pub(crate) fn end(&self) -> io::Result<()> {
-        if self.0.is_empty() { Ok(()) } else { Err(garbled("more than was announced")) }
+    pub(crate) fn expect_end(&self) -> io::Result<()> {
+        if self.0.is_empty() { Ok(()) } else { Err(malformed("more than was announced")) }
     }
 }
 
 /// What a snapshot consists of, or a stretch of that.
 pub(crate) fn parts(parts: &[SnapshotPart]) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.count(parts.len());
+    let mut writer = BytesWriter::default();
+    writer.count(parts.len());
     for part in parts {
-        ink.0.extend_from_slice(&part.hash);
-        ink.u64(part.bytes);
+        writer.0.extend_from_slice(&part.hash);
+        writer.u64(part.bytes);
     }
-    FrameBody::from(ink.done())
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
@@ -199,7 +199,7 @@ pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
         hash.copy_from_slice(&reader.take(16)?);
         parts.push(SnapshotPart { hash, bytes: reader.u64()? });
     }
-    reader.end()?;
+    reader.expect_end()?;
     Ok(parts)
 }
 
@@ -211,44 +211,44 @@ pub(crate) fn bits(flags: &[bool]) -> FrameBody {
 
 pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
     if message.len() != count.div_ceil(8) {
-        return Err(garbled("a bit for each part is wanted"));
+        return Err(malformed("a bit for each part is wanted"));
     }
-    Ok((0..count).map(|place| message[place / 8] >> (place % 8) & 1 == 1).collect())
+    Ok((0..count).map(|index| message[index / 8] >> (index % 8) & 1 == 1).collect())
 }
 
 /// An entry's kind, stamp and body, as the log keeps them.
 pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
     match &entry.payload {
         EntryPayload::Blank => (kind::BLANK, 0, Bytes::new()),
-        EntryPayload::Normal(entry_batch) => (kind::ENTRY_BATCH, entry_batch.stamp, entry_batch.body.clone()),
+        EntryPayload::Normal(entry_batch) => (kind::ENTRY_BATCH, entry_batch.timestamp, entry_batch.body.clone()),
         EntryPayload::Membership(membership) => {
-            (kind::MEMBERSHIP, 0, Ink::default().membership(membership).done().into())
+            (kind::MEMBERSHIP, 0, BytesWriter::default().membership(membership).finish().into())
         }
     }
 }
 
 /// The reverse of [`entry_body`].
-pub(crate) fn entry_from(log_id: LogId, kind_number: u16, stamp: u64, body: Bytes) -> io::Result<RaftEntry> {
+pub(crate) fn entry_from(log_id: LogId, kind_number: u16, timestamp: u64, body: Bytes) -> io::Result<RaftEntry> {
     let payload = match kind_number {
         kind::BLANK => EntryPayload::Blank,
-        kind::ENTRY_BATCH => EntryPayload::Normal(EntryBatch { stamp, body }),
+        kind::ENTRY_BATCH => EntryPayload::Normal(EntryBatch { timestamp, body }),
         kind::MEMBERSHIP => EntryPayload::Membership(BytesReader(body).membership()?),
-        _unknown => return Err(garbled("an entry of unknown kind")),
+        _unknown => return Err(malformed("an entry of unknown kind")),
     };
     Ok(RaftEntry { log_id, payload })
 }
 
 pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody {
-    let mut ink = Ink(Vec::with_capacity(128 + 32 * request.entries.len()));
-    ink.vote(&request.vote).maybe(request.prev_log_id.as_ref()).maybe(request.leader_commit.as_ref());
-    ink.count(request.entries.len());
+    let mut writer = BytesWriter(Vec::with_capacity(128 + 32 * request.entries.len()));
+    writer.vote(&request.vote).optional_log_id(request.prev_log_id.as_ref()).optional_log_id(request.leader_commit.as_ref());
+    writer.count(request.entries.len());
     let mut bodies = Vec::with_capacity(request.entries.len());
     for entry in &request.entries {
-        let (kind_number, stamp, body) = entry_body(entry);
-        ink.log_id(&entry.log_id).u16(kind_number).u64(stamp).count(body.len());
+        let (kind_number, timestamp, body) = entry_body(entry);
+        writer.log_id(&entry.log_id).u16(kind_number).u64(timestamp).count(body.len());
         bodies.push(body);
     }
-    let mut message = FrameBody::from(ink.done());
+    let mut message = FrameBody::from(writer.finish());
     for body in bodies {
         message.push(body);
     }
@@ -257,54 +257,54 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody
 
 pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<Types>> {
     let mut reader = BytesReader(message);
-    let (vote, prev_log_id, leader_commit) = (reader.vote()?, reader.maybe()?, reader.maybe()?);
+    let (vote, prev_log_id, leader_commit) = (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
     let count = reader.count(ENTRIES_MAX)?;
-    let mut heads = Vec::new();
+    let mut headers = Vec::new();
     for _entry in 0..count {
-        heads.push((reader.log_id()?, reader.u16()?, reader.u64()?, reader.u32()?));
+        headers.push((reader.log_id()?, reader.u16()?, reader.u64()?, reader.u32()?));
     }
-    let mut entries = Vec::with_capacity(heads.len());
+    let mut entries = Vec::with_capacity(headers.len());
     let mut next = prev_log_id.as_ref().map_or(Some(0), |id| id.index.checked_add(1));
-    for (log_id, kind_number, stamp, length) in heads {
+    for (log_id, kind_number, timestamp, length) in headers {
         if Some(log_id.index) != next {
-            return Err(garbled("entries with a hole between them"));
+            return Err(malformed("entries with a hole between them"));
         }
         next = log_id.index.checked_add(1);
-        entries.push(entry_from(log_id, kind_number, stamp, reader.take(length)?)?);
+        entries.push(entry_from(log_id, kind_number, timestamp, reader.take(length)?)?);
     }
-    reader.end()?;
+    reader.expect_end()?;
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
 pub(crate) fn append_result(result: &StreamAppendResult<Types>) -> FrameBody {
-    let mut ink = Ink::default();
+    let mut writer = BytesWriter::default();
     match result {
-        Ok(matching) => ink.u8(0).maybe(matching.as_ref()),
-        Err(StreamAppendError::Conflict(at)) => ink.u8(1).log_id(at),
-        Err(StreamAppendError::HigherVote(vote)) => ink.u8(2).vote(vote),
+        Ok(matching) => writer.u8(0).optional_log_id(matching.as_ref()),
+        Err(StreamAppendError::Conflict(at)) => writer.u8(1).log_id(at),
+        Err(StreamAppendError::HigherVote(vote)) => writer.u8(2).vote(vote),
     };
-    FrameBody::from(ink.done())
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResult<Types>> {
     let mut reader = BytesReader(message);
     let result = match reader.u8()? {
-        0 => Ok(reader.maybe()?),
+        0 => Ok(reader.optional_log_id()?),
         1 => Err(StreamAppendError::Conflict(reader.log_id()?)),
         2 => Err(StreamAppendError::HigherVote(reader.vote()?)),
-        _other => return Err(garbled("an unknown answer to entries")),
+        _other => return Err(malformed("an unknown answer to entries")),
     };
-    reader.end()?;
+    reader.expect_end()?;
     Ok(result)
 }
 
 pub(crate) fn idle_groups(groups: &[IdleGroup]) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.count(groups.len());
+    let mut writer = BytesWriter::default();
+    writer.count(groups.len());
     for IdleGroup { group, term, end } in groups {
-        ink.u32(group.0).u64(*term).u64(end.term).u64(end.index);
+        writer.u32(group.0).u64(*term).u64(end.term).u64(end.index);
     }
-    FrameBody::from(ink.done())
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
@@ -312,73 +312,73 @@ pub(crate) fn read_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
     let mut groups = Vec::new();
     for _group in 0..reader.count(IDLE_GROUPS_MAX)? {
         let (group, term) = (GroupId(reader.u32()?), reader.u64()?);
-        groups.push(IdleGroup { group, term, end: LogPlace { term: reader.u64()?, index: reader.u64()? } });
+        groups.push(IdleGroup { group, term, end: LogPosition { term: reader.u64()?, index: reader.u64()? } });
     }
-    reader.end()?;
+    reader.expect_end()?;
     Ok(groups)
 }
 
 pub(crate) fn group_ids(groups: &[GroupId]) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.count(groups.len());
+    let mut writer = BytesWriter::default();
+    writer.count(groups.len());
     for group in groups {
-        ink.u32(group.0);
+        writer.u32(group.0);
     }
-    FrameBody::from(ink.done())
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
     let mut reader = BytesReader(message);
     let count = reader.count(IDLE_GROUPS_MAX)?;
     let groups = (0..count).map(|_| reader.u32().map(GroupId)).collect::<io::Result<Vec<_>>>()?;
-    reader.end()?;
+    reader.expect_end()?;
     Ok(groups)
 }
 
 pub(crate) fn vote_request(request: &VoteRequest<Types>) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.vote(&request.vote).maybe(request.last_log_id.as_ref()).u8(u8::from(request.leadership_transfer));
-    FrameBody::from(ink.done())
+    let mut writer = BytesWriter::default();
+    writer.vote(&request.vote).optional_log_id(request.last_log_id.as_ref()).u8(u8::from(request.leadership_transfer));
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<Types>> {
     let mut reader = BytesReader(message);
-    let mut request = VoteRequest::new(reader.vote()?, reader.maybe()?);
+    let mut request = VoteRequest::new(reader.vote()?, reader.optional_log_id()?);
     request.leadership_transfer = reader.u8()? != 0;
-    reader.end()?;
+    reader.expect_end()?;
     Ok(request)
 }
 
 pub(crate) fn vote_response(response: &VoteResponse<Types>) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.vote(&response.vote).u8(u8::from(response.vote_granted)).maybe(response.last_log_id.as_ref());
-    FrameBody::from(ink.done())
+    let mut writer = BytesWriter::default();
+    writer.vote(&response.vote).u8(u8::from(response.vote_granted)).optional_log_id(response.last_log_id.as_ref());
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<Types>> {
     let mut reader = BytesReader(message);
     let (vote, granted) = (reader.vote()?, reader.u8()? != 0);
-    let response = VoteResponse::new(vote, reader.maybe()?, granted);
-    reader.end()?;
+    let response = VoteResponse::new(vote, reader.optional_log_id()?, granted);
+    reader.expect_end()?;
     Ok(response)
 }
 
 pub(crate) fn transfer_request(request: &TransferLeaderRequest<Types>) -> FrameBody {
-    let mut ink = Ink::default();
-    ink.vote(request.from_leader()).u64(*request.to_node_id()).maybe(request.last_log_id());
-    FrameBody::from(ink.done())
+    let mut writer = BytesWriter::default();
+    writer.vote(request.from_leader()).u64(*request.to_node_id()).optional_log_id(request.last_log_id());
+    FrameBody::from(writer.finish())
 }
 
 pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeaderRequest<Types>> {
     let mut reader = BytesReader(message);
-    let request = TransferLeaderRequest::new(reader.vote()?, reader.u64()?, reader.maybe()?);
-    reader.end()?;
+    let request = TransferLeaderRequest::new(reader.vote()?, reader.u64()?, reader.optional_log_id()?);
+    reader.expect_end()?;
     Ok(request)
 }
 
 /// Every reader of messages, on the same bytes: it answers or refuses, and takes no more memory than it was sent.
 #[cfg(any(test, feature = "fuzz"))]
-pub fn read_as_everything(bytes: &[u8]) {
+pub fn decode_as_every_message(bytes: &[u8]) {
     let bytes = Bytes::copy_from_slice(bytes);
     drop(read_append_request(bytes.clone()));
     drop(read_append_result(bytes.clone()));
@@ -390,20 +390,20 @@ pub fn read_as_everything(bytes: &[u8]) {
     drop(read_parts(bytes.clone()));
     drop(BytesReader(bytes.clone()).stored_membership());
     for kind_number in 0..5 {
-        let place = LogPlace { term: 1, index: 1 };
-        drop(entry_from(place.log_id(), kind_number, 0, bytes.clone()));
+        let position = LogPosition { term: 1, index: 1 };
+        drop(entry_from(position.log_id(), kind_number, 0, bytes.clone()));
     }
 }
 
-impl Committed {
+impl CommittedEntry {
     pub(crate) fn of(entry: &RaftEntry) -> Self {
-        let (kind, stamp, body) = entry_body(entry);
-        Self { place: LogPlace::of(entry.log_id), kind, stamp, body }
+        let (kind, timestamp, body) = entry_body(entry);
+        Self { position: LogPosition::of(entry.log_id), kind, timestamp, body }
     }
 
     /// What it carries to the machine, if it does.
     pub fn entry_batch(&self) -> Option<EntryBatch> {
-        (self.kind == kind::ENTRY_BATCH).then(|| EntryBatch { stamp: self.stamp, body: self.body.clone() })
+        (self.kind == kind::ENTRY_BATCH).then(|| EntryBatch { timestamp: self.timestamp, body: self.body.clone() })
     }
 }
 
@@ -414,32 +414,32 @@ mod tests {
 
     fn request(entries: &[Vec<u8>]) -> AppendEntriesRequest<Types> {
         let entry = |(index, body): (u64, &Vec<u8>)| RaftEntry {
-            log_id: LogPlace { term: 3, index }.log_id(),
-            payload: EntryPayload::Normal(EntryBatch { stamp: index, body: Bytes::from(body.clone()) }),
+            log_id: LogPosition { term: 3, index }.log_id(),
+            payload: EntryPayload::Normal(EntryBatch { timestamp: index, body: Bytes::from(body.clone()) }),
         };
         AppendEntriesRequest {
             vote: Vote { leader_id: LeaderId { term: 3, voted_for: 1 }, committed: true },
-            prev_log_id: Some(LogPlace { term: 2, index: 6 }.log_id()),
+            prev_log_id: Some(LogPosition { term: 2, index: 6 }.log_id()),
             entries: (7..).zip(entries).map(entry).collect(),
             leader_commit: None,
         }
     }
 
     #[test]
-    fn nothing_follows_the_last_place_of_all() {
+    fn entry_after_maximum_index_is_rejected() {
         let mut request = request(&[vec![1]]);
-        request.prev_log_id = Some(LogPlace { term: 2, index: u64::MAX }.log_id());
-        let fault = read_append_request(append_request(&request).into_bytes()).unwrap_err();
-        assert!(fault.to_string().contains("a hole between them"), "{fault}");
+        request.prev_log_id = Some(LogPosition { term: 2, index: u64::MAX }.log_id());
+        let error = read_append_request(append_request(&request).into_bytes()).unwrap_err();
+        assert!(error.to_string().contains("a hole between them"), "{error}");
     }
 
     #[test]
-    fn parts_and_bits_come_back() {
+    fn parts_and_bitmaps_round_trip() {
         let parts: Vec<SnapshotPart> =
             (0..11_u8).map(|part| SnapshotPart::of(&vec![part; usize::from(part)])).collect();
         assert_eq!(read_parts(super::parts(&parts).into_bytes()).unwrap(), parts);
         for count in 0..20 {
-            let flags: Vec<bool> = (0..count).map(|place| place % 3 == 0).collect();
+            let flags: Vec<bool> = (0..count).map(|index| index % 3 == 0).collect();
             let bytes = bits(&flags).into_bytes();
             assert_eq!(read_bits(&bytes, count).unwrap(), flags);
             assert!(read_bits(&bytes, count + 8).is_err());
@@ -447,9 +447,9 @@ mod tests {
     }
 
     #[test]
-    fn idle_groups_come_back() {
+    fn idle_groups_round_trip() {
         let group = |id| {
-            let end = LogPlace { term: 2, index: u64::from(id) << 40 };
+            let end = LogPosition { term: 2, index: u64::from(id) << 40 };
             IdleGroup { group: GroupId(id), term: 7, end }
         };
         for count in 0..4 {
@@ -464,27 +464,27 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            read_as_everything(&bytes);
+        fn arbitrary_bytes_are_decoded_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+            decode_as_every_message(&bytes);
         }
 
         #[test]
-        fn requests_come_back_and_changed_ones_do_no_harm(
+        fn requests_round_trip_and_mutated_ones_do_not_panic(
             bodies in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..6),
             at in any::<prop::sample::Index>(),
-            with in any::<u8>(),
+            replacement in any::<u8>(),
             cut in any::<prop::sample::Index>(),
         ) {
             let request = request(&bodies);
             let bytes = append_request(&request).into_bytes();
-            let back = read_append_request(bytes.clone()).unwrap();
-            prop_assert_eq!(&back.entries, &request.entries);
-            prop_assert_eq!((back.vote, back.prev_log_id), (request.vote, request.prev_log_id));
-            let mut changed = bytes.to_vec();
-            changed[at.index(bytes.len())] = with;
-            read_as_everything(&changed);
-            let short = bytes.slice(..cut.index(bytes.len()));
-            prop_assert!(read_append_request(short).is_err(), "a message that ends too soon is refused");
+            let decoded = read_append_request(bytes.clone()).unwrap();
+            prop_assert_eq!(&decoded.entries, &request.entries);
+            prop_assert_eq!((decoded.vote, decoded.prev_log_id), (request.vote, request.prev_log_id));
+            let mut mutated = bytes.to_vec();
+            mutated[at.index(bytes.len())] = replacement;
+            decode_as_every_message(&mutated);
+            let truncated = bytes.slice(..cut.index(bytes.len()));
+            prop_assert!(read_append_request(truncated).is_err(), "a message that ends too soon is refused");
         }
     }
 }

@@ -8,9 +8,9 @@
 //! **Invariants.** Jobs of one queue are done in the order in which they were sent. A worker ends when nobody can
 //! send to it any more, after everything that was sent.
 
-use crate::any_answer::{MachineView, found};
+use crate::any_result::{AnyResult, downcast_result};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TryRecvError};
-use fen_store::background::step_back;
+use fen_store::background::lower_priority;
 use std::future::Future;
 use std::io;
 use std::pin::pin;
@@ -21,9 +21,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 /// How fast a simulated node works.
-pub trait Pace: Send + Sync + 'static {
+pub trait LatencyModel: Send + Sync + 'static {
     /// How long this worker's next job waits before it is done.
-    fn before_job(&self, worker: &str) -> Duration;
+    fn job_delay(&self, worker: &str) -> Duration;
 }
 
 /// See the module.
@@ -33,36 +33,36 @@ pub enum Executor {
     #[default]
     Threads,
     /// Workers are tasks of the runtime that hires them.
-    Tasks(Arc<dyn Pace>),
+    Tasks(Arc<dyn LatencyModel>),
 }
 
 /// A helper's work.
-type Work<T> = Box<dyn FnMut(T) + Send>;
+type JobHandler<T> = Box<dyn FnMut(T) + Send>;
 
 /// Does jobs of one kind on a thread beside their sender.
-pub enum Helper<T> {
+pub enum BackgroundWorker<T> {
     /// On a thread of its own.
-    Beside(Sender<T>),
+    Thread(Sender<T>),
     /// Where it is asked: on the one thread there is no beside.
-    Here(Work<T>),
+    Inline(JobHandler<T>),
 }
 
-impl<T> Helper<T> {
+impl<T> BackgroundWorker<T> {
     /// Hands a job over, unless as many as agreed wait already, or the helper has stopped.
     pub fn offer(&mut self, job: T) {
         match self {
-            Self::Beside(jobs) => drop(jobs.try_send(job)),
-            Self::Here(work) => work(job),
+            Self::Thread(jobs) => drop(jobs.try_send(job)),
+            Self::Inline(work) => work(job),
         }
     }
 
     /// Hands a job over; waits while as many as agreed wait already.
     pub fn send(&mut self, job: T) -> io::Result<()> {
         match self {
-            Self::Beside(jobs) => {
+            Self::Thread(jobs) => {
                 jobs.send(job).map_err(|_| io::Error::other("a helping thread has stopped"))
             }
-            Self::Here(work) => {
+            Self::Inline(work) => {
                 work(job);
                 Ok(())
             }
@@ -72,7 +72,7 @@ impl<T> Helper<T> {
 
 impl Executor {
     /// Starts a worker.
-    pub fn hire(&self, name: &str, work: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
+    pub fn spawn_worker(&self, name: &str, work: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         match self {
             Self::Threads => {
                 std::thread::Builder::new().name(name.to_owned()).spawn(move || block_on(work))?;
@@ -83,110 +83,110 @@ impl Executor {
     }
 
     /// Starts a helper, for whom at most `waiting_max` jobs wait.
-    pub fn helper<T: Send + 'static>(
+    pub fn spawn_background<T: Send + 'static>(
         &self,
         name: &str,
-        waiting_max: usize,
+        capacity: usize,
         mut work: impl FnMut(T) + Send + 'static,
-    ) -> io::Result<Helper<T>> {
+    ) -> io::Result<BackgroundWorker<T>> {
         match self {
             Self::Threads => {
-                let (jobs, queue) = crossbeam_channel::bounded(waiting_max);
+                let (jobs, queue) = crossbeam_channel::bounded(capacity);
                 let run = move || {
-                    step_back();
+                    lower_priority();
                     queue.into_iter().for_each(&mut work);
                 };
                 std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
-                Ok(Helper::Beside(jobs))
+                Ok(BackgroundWorker::Thread(jobs))
             }
-            Self::Tasks(_) => Ok(Helper::Here(Box::new(work))),
+            Self::Tasks(_) => Ok(BackgroundWorker::Inline(Box::new(work))),
         }
     }
 
     /// A piece of work that waits for the disk, beside the tasks.
-    pub fn aside<T: Send + 'static>(
+    pub fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> impl Future<Output = io::Result<T>> + Send {
-        found(self.work_aside(Box::new(move || Box::new(work()))))
+        downcast_result(self.run_blocking_erased(Box::new(move || Box::new(work()))))
     }
 
-    async fn work_aside(&self, work: Box<dyn FnOnce() -> MachineView + Send>) -> io::Result<MachineView> {
+    async fn run_blocking_erased(&self, work: Box<dyn FnOnce() -> AnyResult + Send>) -> io::Result<AnyResult> {
         match self {
             Self::Threads => tokio::task::spawn_blocking(work).await.map_err(io::Error::other),
-            Self::Tasks(pace) => {
-                tokio::time::sleep(pace.before_job("aside")).await;
+            Self::Tasks(latency) => {
+                tokio::time::sleep(latency.job_delay("aside")).await;
                 Ok(work())
             }
         }
     }
 
     /// Whether work that is done [aside](Self::aside) may wait for the workers; in a simulation nobody may block.
-    pub fn may_wait_aside(&self) -> bool {
+    pub fn may_block_on_workers(&self) -> bool {
         matches!(self, Self::Threads)
     }
 
     /// A worker's next job has come: in a simulation it takes its time.
-    pub async fn turn(&self, worker: &str) {
+    pub async fn simulate_delay(&self, worker: &str) {
         match self {
             Self::Threads => {}
-            Self::Tasks(pace) => {
-                let wait = pace.before_job(worker);
-                if !wait.is_zero() {
-                    tokio::time::sleep(wait).await;
+            Self::Tasks(latency) => {
+                let delay = latency.job_delay(worker);
+                if !delay.is_zero() {
+                    tokio::time::sleep(delay).await;
                 }
             }
         }
     }
 
     /// A worker waits: for the disk to have room, or for another worker.
-    pub(crate) async fn rest(&self, time: Duration) {
+    pub(crate) async fn sleep(&self, duration: Duration) {
         match self {
-            Self::Threads => std::thread::sleep(time),
-            Self::Tasks(_) => tokio::time::sleep(time).await,
+            Self::Threads => std::thread::sleep(duration),
+            Self::Tasks(_) => tokio::time::sleep(duration).await,
         }
     }
 
     /// A queue of jobs for one worker. A sender blocks while `waiting_max` wait; in a simulation nobody may
     /// block, and nobody does.
-    pub(crate) fn queue<T>(&self, waiting_max: usize) -> (Orders<T>, Queue<T>) {
-        let ((orders, jobs), bell) = match self {
-            Self::Threads => (crossbeam_channel::bounded(waiting_max), None),
+    pub(crate) fn queue<T>(&self, capacity: usize) -> (JobSender<T>, Queue<T>) {
+        let ((sender, jobs), notify) = match self {
+            Self::Threads => (crossbeam_channel::bounded(capacity), None),
             Self::Tasks(_) => (crossbeam_channel::unbounded(), Some(Arc::new(Notify::new()))),
         };
-        (Orders { jobs: Some(orders), bell: bell.clone() }, Queue { jobs, bell })
+        (JobSender { jobs: Some(sender), notify: notify.clone() }, Queue { jobs, notify })
     }
 }
 
 /// The end of a queue where jobs go in.
-pub(crate) struct Orders<T> {
+pub(crate) struct JobSender<T> {
     jobs: Option<Sender<T>>,
-    bell: Option<Arc<Notify>>,
+    notify: Option<Arc<Notify>>,
 }
 
-impl<T> Clone for Orders<T> {
+impl<T> Clone for JobSender<T> {
     fn clone(&self) -> Self {
-        Self { jobs: self.jobs.clone(), bell: self.bell.clone() }
+        Self { jobs: self.jobs.clone(), notify: self.notify.clone() }
     }
 }
 
-impl<T> Orders<T> {
+impl<T> JobSender<T> {
     pub(crate) fn send(&self, job: T) -> Result<(), Closed> {
         let jobs = self.jobs.as_ref().expect("a queue takes jobs until it is dropped");
         jobs.send(job).map_err(|_| Closed)?;
-        if let Some(bell) = &self.bell {
-            bell.notify_one();
+        if let Some(notify) = &self.notify {
+            notify.notify_one();
         }
         Ok(())
     }
 }
 
-impl<T> Drop for Orders<T> {
+impl<T> Drop for JobSender<T> {
     fn drop(&mut self) {
         // The worker sees that nobody sends any more, so the channel goes before the bell rings.
         drop(self.jobs.take());
-        if let Some(bell) = &self.bell {
-            bell.notify_one();
+        if let Some(notify) = &self.notify {
+            notify.notify_one();
         }
     }
 }
@@ -198,14 +198,14 @@ pub(crate) struct Closed;
 /// The end of a queue where a worker takes jobs out. Without a bell it blocks the thread that it is awaited on.
 pub(crate) struct Queue<T> {
     jobs: Receiver<T>,
-    bell: Option<Arc<Notify>>,
+    notify: Option<Arc<Notify>>,
 }
 
 impl<T> Queue<T> {
     /// The next job; none if there is none in time.
-    pub(crate) async fn next_within(&self, patience: Duration) -> Result<Option<T>, Closed> {
-        let Some(bell) = &self.bell else {
-            return match self.jobs.recv_timeout(patience) {
+    pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, Closed> {
+        let Some(notify) = &self.notify else {
+            return match self.jobs.recv_timeout(timeout) {
                 Ok(job) => Ok(Some(job)),
                 Err(RecvTimeoutError::Timeout) => Ok(None),
                 Err(RecvTimeoutError::Disconnected) => Err(Closed),
@@ -216,7 +216,7 @@ impl<T> Queue<T> {
                 Ok(job) => return Ok(Some(job)),
                 Err(TryRecvError::Disconnected) => return Err(Closed),
                 Err(TryRecvError::Empty) => {
-                    if tokio::time::timeout(patience, bell.notified()).await.is_err() {
+                    if tokio::time::timeout(timeout, notify.notified()).await.is_err() {
                         return Ok(None);
                     }
                 }
@@ -231,7 +231,7 @@ impl<T> Queue<T> {
 
     #[cfg(test)]
     pub(crate) fn never() -> Self {
-        Self { jobs: crossbeam_channel::never(), bell: None }
+        Self { jobs: crossbeam_channel::never(), notify: None }
     }
 }
 
@@ -261,40 +261,40 @@ mod tests {
 
     struct Slow;
 
-    impl Pace for Slow {
-        fn before_job(&self, _worker: &str) -> Duration {
+    impl LatencyModel for Slow {
+        fn job_delay(&self, _worker: &str) -> Duration {
             Duration::from_millis(10)
         }
     }
 
     /// The same worker on a thread and as a task: the same jobs in the same order, and it ends with its senders.
-    fn all_jobs_are_done_in_order(executor: &Executor) {
+    fn assert_jobs_run_in_order(executor: &Executor) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let (orders, queue) = executor.queue::<u32>(2);
+            let (sender, queue) = executor.queue::<u32>(2);
             let done = Arc::new(Mutex::new(Vec::new()));
-            let (ended, end) = tokio::sync::oneshot::channel();
-            let (writing, executor_of_worker) = (done.clone(), executor.clone());
+            let (finished_tx, finished_rx) = tokio::sync::oneshot::channel();
+            let (worker_done, worker_executor) = (done.clone(), executor.clone());
             let worker = async move {
                 while let Ok(job) = queue.next_within(Duration::from_secs(1)).await {
-                    executor_of_worker.turn("test").await;
-                    writing.lock().unwrap().extend(job);
+                    worker_executor.simulate_delay("test").await;
+                    worker_done.lock().unwrap().extend(job);
                 }
-                ended.send(()).unwrap();
+                finished_tx.send(()).unwrap();
             };
-            executor.hire("worker", worker).unwrap();
+            executor.spawn_worker("worker", worker).unwrap();
             for job in 0..10 {
-                orders.clone().send(job).unwrap();
+                sender.clone().send(job).unwrap();
             }
-            drop(orders);
-            end.await.unwrap();
+            drop(sender);
+            finished_rx.await.unwrap();
             assert_eq!(*done.lock().unwrap(), (0..10).collect::<Vec<_>>());
         });
     }
 
     #[test]
-    fn a_worker_is_the_same_on_a_thread_and_as_a_task() {
-        all_jobs_are_done_in_order(&Executor::Threads);
-        all_jobs_are_done_in_order(&Executor::Tasks(Arc::new(Slow)));
+    fn worker_behaves_the_same_on_thread_and_as_task() {
+        assert_jobs_run_in_order(&Executor::Threads);
+        assert_jobs_run_in_order(&Executor::Tasks(Arc::new(Slow)));
     }
 }

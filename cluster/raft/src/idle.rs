@@ -8,7 +8,7 @@
 //! heartbeat is due, and before it takes anything in. Reads ask a majority by way of the library in any case.
 
 use crate::codec;
-use crate::words::{GroupId, IdleGroup};
+use crate::types::{GroupId, IdleGroup};
 use fen_net::{Kind, Link, NodeId};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 /// Of these heartbeats; answered by the groups that a follower does not agree about.
 pub(crate) const KIND: Kind = Kind(28);
 /// The protocol that has them.
-pub(crate) const SINCE: u16 = 5;
+pub(crate) const MIN_PROTOCOL_VERSION: u16 = 5;
 
 /// Who sends a group's heartbeats.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -56,22 +56,22 @@ impl Activity {
     }
 
     /// From now on the node sends the group's heartbeats.
-    pub(crate) fn begin_idle(&self) {
+    pub(crate) fn enter_idle(&self) {
         self.0.state.send_replace(HeartbeatSource::Idle);
     }
 
     /// The library is to send them again. Says whether the node did until now.
     pub(crate) fn wake(&self) -> bool {
-        self.turn(HeartbeatSource::Idle, HeartbeatSource::Waking)
+        self.transition(HeartbeatSource::Idle, HeartbeatSource::Waking)
     }
 
     /// The library knows by itself again.
-    pub(crate) fn settle(&self) {
-        self.turn(HeartbeatSource::Waking, HeartbeatSource::Awake);
+    pub(crate) fn finish_waking(&self) {
+        self.transition(HeartbeatSource::Waking, HeartbeatSource::Awake);
     }
 
     /// Waits until the group is not idle.
-    pub(crate) async fn woken(&self) {
+    pub(crate) async fn wait_until_woken(&self) {
         drop(self.0.state.subscribe().wait_for(|state| *state != HeartbeatSource::Idle).await);
     }
 
@@ -80,44 +80,44 @@ impl Activity {
         self.0.is_quiet.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn be_quiet(&self, is_quiet: bool) {
+    pub(crate) fn set_quiet(&self, is_quiet: bool) {
         self.0.is_quiet.store(is_quiet, Ordering::Relaxed);
     }
 
-    fn turn(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
+    fn transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
         self.0.state.send_if_modified(|state| {
-            let turns = *state == from;
-            if turns {
+            let matches = *state == from;
+            if matches {
                 *state = to;
             }
-            turns
+            matches
         })
     }
 }
 
 /// When heartbeats are sent: at the same moments for all groups of a node.
 #[derive(Clone, Copy)]
-pub(crate) struct Pace {
-    pub(crate) since: Instant,
+pub(crate) struct HeartbeatSchedule {
+    pub(crate) origin: Instant,
     pub(crate) interval: Duration,
 }
 
-impl Pace {
+impl HeartbeatSchedule {
     /// How long it is to the next of them.
     pub(crate) fn until_next(&self, from: Instant) -> Duration {
-        let past = from.saturating_duration_since(self.since).as_nanos() % self.interval.as_nanos().max(1);
-        self.interval.saturating_sub(Duration::from_nanos(u64::try_from(past).unwrap_or(0)))
+        let elapsed_ns = from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
+        self.interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed_ns).unwrap_or(0)))
     }
 }
 
 /// A node, and where a group's members reach it.
 pub(crate) type Follower = (NodeId, String);
 
-type Led = BTreeMap<GroupId, (IdleGroup, Activity)>;
+type LedGroups = BTreeMap<GroupId, (IdleGroup, Activity)>;
 
 /// The idle groups that this node leads, by who follows them.
 #[derive(Default)]
-pub(crate) struct IdleGroups(Mutex<BTreeMap<Follower, Led>>);
+pub(crate) struct IdleGroups(Mutex<BTreeMap<Follower, LedGroups>>);
 
 impl IdleGroups {
     /// From now on the group's followers hear of its leader with those of others, until the answer is dropped.
@@ -126,33 +126,33 @@ impl IdleGroups {
         idle: IdleGroup,
         activity: &Activity,
         followers: Vec<(Follower, Link)>,
-        pace: Pace,
-    ) -> IdleEntry {
-        let mut led = self.led();
+        schedule: HeartbeatSchedule,
+    ) -> IdleGuard {
+        let mut by_follower = self.lock();
         for (follower, link) in &followers {
-            let is_new = !led.contains_key(follower);
-            led.entry(follower.clone()).or_default().insert(idle.group, (idle, activity.clone()));
+            let is_new = !by_follower.contains_key(follower);
+            by_follower.entry(follower.clone()).or_default().insert(idle.group, (idle, activity.clone()));
             if is_new {
-                tokio::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), pace));
+                tokio::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), schedule));
             }
         }
-        drop(led);
+        drop(by_follower);
         let followers = followers.into_iter().map(|(follower, _)| follower).collect();
-        IdleEntry { groups: self.clone(), group: idle.group, followers }
+        IdleGuard { groups: self.clone(), group: idle.group, followers }
     }
 
     /// Sends heartbeats to a follower until no idle group has it.
-    async fn send_heartbeats(self: Arc<Self>, follower: Follower, link: Link, pace: Pace) {
+    async fn send_heartbeats(self: Arc<Self>, follower: Follower, link: Link, schedule: HeartbeatSchedule) {
         loop {
-            tokio::time::sleep(pace.until_next(Instant::now())).await;
-            let Some(led) = self.led_before(&follower) else { return };
-            let idle: Vec<IdleGroup> = led.iter().map(|(idle, _)| *idle).collect();
+            tokio::time::sleep(schedule.until_next(Instant::now())).await;
+            let Some(groups) = self.groups_of(&follower) else { return };
+            let idle: Vec<IdleGroup> = groups.iter().map(|(idle, _)| *idle).collect();
             // Long enough before the next one is due.
-            let patience = pace.interval * 3 / 4;
-            let answer = link.call(KIND, 0, codec::idle_groups(&idle), patience).await;
-            let others = answer.ok().and_then(|answer| codec::read_group_ids(answer).ok());
-            for (idle, activity) in &led {
-                if others.as_ref().is_none_or(|others| others.contains(&idle.group)) {
+            let timeout = schedule.interval * 3 / 4;
+            let response = link.call(KIND, 0, codec::idle_groups(&idle), timeout).await;
+            let rejected = response.ok().and_then(|response| codec::read_group_ids(response).ok());
+            for (idle, activity) in &groups {
+                if rejected.as_ref().is_none_or(|rejected| rejected.contains(&idle.group)) {
                     activity.wake();
                 }
             }
@@ -160,33 +160,33 @@ impl IdleGroups {
     }
 
     /// The idle groups that a follower has; where there are none, it is forgotten.
-    fn led_before(&self, follower: &Follower) -> Option<Vec<(IdleGroup, Activity)>> {
-        let mut led = self.led();
-        let groups: Vec<_> = led.get(follower)?.values().cloned().collect();
+    fn groups_of(&self, follower: &Follower) -> Option<Vec<(IdleGroup, Activity)>> {
+        let mut by_follower = self.lock();
+        let groups: Vec<_> = by_follower.get(follower)?.values().cloned().collect();
         if groups.is_empty() {
-            led.remove(follower);
+            by_follower.remove(follower);
             return None;
         }
         Some(groups)
     }
 
-    fn led(&self) -> MutexGuard<'_, BTreeMap<Follower, Led>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Follower, LedGroups>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A group among the idle ones; dropped, it leaves them.
-pub(crate) struct IdleEntry {
+pub(crate) struct IdleGuard {
     groups: Arc<IdleGroups>,
     group: GroupId,
     followers: Vec<Follower>,
 }
 
-impl Drop for IdleEntry {
+impl Drop for IdleGuard {
     fn drop(&mut self) {
-        let mut led = self.groups.led();
+        let mut by_follower = self.groups.lock();
         for follower in &self.followers {
-            if let Some(groups) = led.get_mut(follower) {
+            if let Some(groups) = by_follower.get_mut(follower) {
                 groups.remove(&self.group);
             }
         }

@@ -11,10 +11,10 @@
 //! **Invariants.** A part that lies here is held against its checksum before it is counted on. As long as somebody takes a
 //! group's snapshot in or reads one, none of its parts is removed.
 
-use crate::codec::garbled;
+use crate::codec::malformed;
 use crate::executor::Executor;
-use crate::machine::StateSnapshotContent;
-use crate::words::{GroupId, SnapshotPart};
+use crate::state_machine::StateSnapshotContent;
+use crate::types::{GroupId, SnapshotPart};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_store::disk::{Disk, File};
@@ -30,51 +30,51 @@ const STATE_SNAPSHOT_BYTES_MAX: u64 = 1 << 40;
 /// What stands behind each part.
 const CHECKSUM_BYTES: usize = 4;
 /// How much of a part is read at once to check it.
-const CHECK_BYTES: u64 = 1 << 20;
+const VERIFY_CHUNK_BYTES: u64 = 1 << 20;
 
 /// See the module. Cheap to clone.
 #[derive(Clone)]
 pub struct Inbox {
-    place: Arc<InboxFolder>,
+    store: Arc<InboxStore>,
     executor: Executor,
 }
 
-struct InboxFolder {
+struct InboxStore {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     /// Tells drafts of one part from each other.
-    drafts: AtomicU64,
-    turns: Mutex<HashMap<GroupId, Weak<Turn>>>,
+    temp_counter: AtomicU64,
+    guards: Mutex<HashMap<GroupId, Weak<PartsGuard>>>,
 }
 
 /// Shared by all who need a group's parts; the last one removes them if they are of no use any more.
-struct Turn {
-    place: Arc<InboxFolder>,
+struct PartsGuard {
+    store: Arc<InboxStore>,
     group: GroupId,
-    is_over: AtomicBool,
+    is_obsolete: AtomicBool,
 }
 
-impl Drop for Turn {
+impl Drop for PartsGuard {
     fn drop(&mut self) {
-        let turns = self.place.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_successor = turns.get(&self.group).is_some_and(|turn| turn.strong_count() > 0);
-        if self.is_over.load(Ordering::Relaxed) && !has_successor {
+        let guards = self.store.guards.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
+        if self.is_obsolete.load(Ordering::Relaxed) && !has_successor {
             // What cannot be removed now goes before the next snapshot.
-            let _left = self.place.remove(self.group, |_part| true);
+            let _result = self.store.remove(self.group, |_part| true);
         }
     }
 }
 
-fn name_of(group: GroupId, hash: [u8; 16]) -> String {
+fn part_file_name(group: GroupId, hash: [u8; 16]) -> String {
     format!("{}-{}", group.0, HEXLOWER.encode(&hash))
 }
 
-impl InboxFolder {
+impl InboxStore {
     /// Removes the group's files whose names are chosen.
-    fn remove(&self, group: GroupId, is_chosen: impl Fn(&str) -> bool) -> io::Result<()> {
+    fn remove(&self, group: GroupId, predicate: impl Fn(&str) -> bool) -> io::Result<()> {
         let prefix = format!("{}-", group.0);
         for name in self.disk.list(&self.directory)? {
-            if name.starts_with(&prefix) && is_chosen(&name) {
+            if name.starts_with(&prefix) && predicate(&name) {
                 self.disk.remove(&self.directory.join(name))?;
             }
         }
@@ -82,26 +82,26 @@ impl InboxFolder {
     }
 
     /// Whether a part lies here as it came.
-    fn has(&self, group: GroupId, part: &SnapshotPart) -> bool {
-        let sum = || -> io::Result<bool> {
-            let file = self.disk.open(&self.directory.join(name_of(group, part.hash)))?;
+    fn has_intact_part(&self, group: GroupId, part: &SnapshotPart) -> bool {
+        let verify = || -> io::Result<bool> {
+            let file = self.disk.open(&self.directory.join(part_file_name(group, part.hash)))?;
             if file.size()? != part.bytes + CHECKSUM_BYTES as u64 {
                 return Ok(false);
             }
             let mut checksum = 0;
             let mut start = 0;
             while start < part.bytes {
-                let bytes = (part.bytes - start).min(CHECK_BYTES);
-                let mut piece = vec![0; usize::try_from(bytes).map_err(io::Error::other)?];
-                file.read_at(&mut piece, start)?;
-                checksum = crc32c::crc32c_append(checksum, &piece);
+                let bytes = (part.bytes - start).min(VERIFY_CHUNK_BYTES);
+                let mut chunk = vec![0; usize::try_from(bytes).map_err(io::Error::other)?];
+                file.read_at(&mut chunk, start)?;
+                checksum = crc32c::crc32c_append(checksum, &chunk);
                 start += bytes;
             }
-            let mut kept = [0; CHECKSUM_BYTES];
-            file.read_at(&mut kept, part.bytes)?;
-            Ok(u32::from_le_bytes(kept) == checksum)
+            let mut stored = [0; CHECKSUM_BYTES];
+            file.read_at(&mut stored, part.bytes)?;
+            Ok(u32::from_le_bytes(stored) == checksum)
         };
-        sum().unwrap_or(false)
+        verify().unwrap_or(false)
     }
 }
 
@@ -114,9 +114,9 @@ impl Inbox {
                 disk.remove(&directory.join(name))?;
             }
         }
-        let (drafts, turns) = Default::default();
+        let (temp_counter, guards) = Default::default();
         Ok(Self {
-            place: Arc::new(InboxFolder { disk, directory: directory.to_owned(), drafts, turns }),
+            store: Arc::new(InboxStore { disk, directory: directory.to_owned(), temp_counter, guards }),
             executor,
         })
     }
@@ -130,37 +130,37 @@ impl Inbox {
         &self,
         group: GroupId,
         parts: Vec<SnapshotPart>,
-        own: Option<Arc<dyn StateSnapshotContent>>,
-    ) -> io::Result<Incoming> {
+        local: Option<Arc<dyn StateSnapshotContent>>,
+    ) -> io::Result<IncomingSnapshot> {
         if parts.iter().try_fold(0_u64, |sum, part| sum.checked_add(part.bytes))
             > Some(STATE_SNAPSHOT_BYTES_MAX)
         {
-            return Err(garbled("a snapshot of impossible size"));
+            return Err(malformed("a snapshot of impossible size"));
         }
-        let place = self.place.clone();
-        self.executor.aside(move || Incoming::lay_out(place, group, parts, own)).await.flatten()
+        let store = self.store.clone();
+        self.executor.run_blocking(move || IncomingSnapshot::plan(store, group, parts, local)).await.flatten()
     }
 
     /// A snapshot of the group is in force, or the member has all of it by other ways: what came in is of no use any more.
     pub async fn clear(&self, group: GroupId) -> io::Result<()> {
-        let place = self.place.clone();
+        let store = self.store.clone();
         let clear = move || {
-            let turn = Turn::take(&place, group);
-            turn.is_over.store(true, Ordering::Relaxed);
+            let guard = PartsGuard::acquire(&store, group);
+            guard.is_obsolete.store(true, Ordering::Relaxed);
         };
-        self.executor.aside(clear).await
+        self.executor.run_blocking(clear).await
     }
 }
 
-impl Turn {
-    fn take(place: &Arc<InboxFolder>, group: GroupId) -> Arc<Self> {
-        let mut turns = place.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(turn) = turns.get(&group).and_then(Weak::upgrade) {
-            return turn;
+impl PartsGuard {
+    fn acquire(store: &Arc<InboxStore>, group: GroupId) -> Arc<Self> {
+        let mut guards = store.guards.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(guard) = guards.get(&group).and_then(Weak::upgrade) {
+            return guard;
         }
-        let turn = Arc::new(Self { place: place.clone(), group, is_over: AtomicBool::new(false) });
-        turns.insert(group, Arc::downgrade(&turn));
-        turn
+        let guard = Arc::new(Self { store: store.clone(), group, is_obsolete: AtomicBool::new(false) });
+        guards.insert(group, Arc::downgrade(&guard));
+        guard
     }
 }
 
@@ -168,20 +168,20 @@ impl Turn {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Source {
     /// From this place of the member's own snapshot.
-    Own(u64),
+    Local(u64),
     Inbox,
 }
 
 /// A part and where it begins in the snapshot.
-struct Laid {
+struct PlacedPart {
     start: u64,
     part: SnapshotPart,
     source: Source,
 }
 
 /// A part that is being written.
-struct Draft {
-    of: usize,
+struct PartialFile {
+    part_index: usize,
     path: PathBuf,
     file: Arc<dyn File>,
     written: u64,
@@ -189,168 +189,168 @@ struct Draft {
 }
 
 /// A snapshot on its way in.
-pub struct Incoming {
-    place: Arc<InboxFolder>,
-    turn: Arc<Turn>,
-    parts: Vec<Laid>,
-    lacks: Vec<bool>,
-    own: Option<Arc<dyn StateSnapshotContent>>,
-    draft: Option<Draft>,
+pub struct IncomingSnapshot {
+    store: Arc<InboxStore>,
+    guard: Arc<PartsGuard>,
+    parts: Vec<PlacedPart>,
+    missing_parts: Vec<bool>,
+    local: Option<Arc<dyn StateSnapshotContent>>,
+    partial: Option<PartialFile>,
 }
 
-impl Incoming {
-    fn lay_out(
-        place: Arc<InboxFolder>,
+impl IncomingSnapshot {
+    fn plan(
+        store: Arc<InboxStore>,
         group: GroupId,
         parts: Vec<SnapshotPart>,
-        own: Option<Arc<dyn StateSnapshotContent>>,
+        local: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<Self> {
-        let turn = Turn::take(&place, group);
-        if Arc::strong_count(&turn) == 1 {
-            let wanted: HashSet<String> = parts.iter().map(|part| name_of(group, part.hash)).collect();
-            place.remove(group, |name| !wanted.contains(name))?;
+        let guard = PartsGuard::acquire(&store, group);
+        if Arc::strong_count(&guard) == 1 {
+            let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();
+            store.remove(group, |name| !needed.contains(name))?;
         }
-        let mut at = 0;
-        let mut here = HashMap::new();
+        let mut offset = 0;
+        let mut local_offsets = HashMap::new();
         // An own snapshot that cannot be listed saves nothing: all of its parts come again.
-        for part in own.as_ref().and_then(|own| own.parts().ok()).unwrap_or_default() {
-            here.insert(part, at);
-            at += part.bytes;
+        for part in local.as_ref().and_then(|local| local.parts().ok()).unwrap_or_default() {
+            local_offsets.insert(part, offset);
+            offset += part.bytes;
         }
         let (mut start, mut seen) = (0, HashSet::new());
-        let (mut laid, mut lacks) = (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
+        let (mut placed, mut missing_parts) = (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
-            let source = here.get(&part).map_or(Source::Inbox, |at| Source::Own(*at));
+            let source = local_offsets.get(&part).map_or(Source::Inbox, |offset| Source::Local(*offset));
             // One that is in the snapshot twice comes once.
-            let is_wanted = source == Source::Inbox && part.bytes > 0 && seen.insert(part);
-            lacks.push(is_wanted && !place.has(group, &part));
-            laid.push(Laid { start, part, source });
+            let is_needed = source == Source::Inbox && part.bytes > 0 && seen.insert(part);
+            missing_parts.push(is_needed && !store.has_intact_part(group, &part));
+            placed.push(PlacedPart { start, part, source });
             start += part.bytes;
         }
-        Ok(Self { place, turn, parts: laid, lacks, own, draft: None })
+        Ok(Self { store, guard, parts: placed, missing_parts, local, partial: None })
     }
 
     /// For each part whether it has to come.
-    pub fn lacks(&self) -> &[bool] {
-        &self.lacks
+    pub fn missing_parts(&self) -> &[bool] {
+        &self.missing_parts
     }
 
     /// What has to come, in order, as stretches of the snapshot.
-    pub fn missing(&self) -> Vec<Range<u64>> {
-        stretches(self.parts.iter().map(|laid| laid.part.bytes).zip(self.lacks.iter().copied()))
+    pub fn missing_ranges(&self) -> Vec<Range<u64>> {
+        byte_ranges(self.parts.iter().map(|placed| placed.part.bytes).zip(self.missing_parts.iter().copied()))
     }
 
     /// Takes in what lies at `offset`, the next bytes that are lacking.
-    pub fn put(&mut self, mut offset: u64, mut bytes: Bytes) -> io::Result<()> {
+    pub fn write_chunk(&mut self, mut offset: u64, mut bytes: Bytes) -> io::Result<()> {
         while !bytes.is_empty() {
-            let of = self.parts.partition_point(|laid| laid.start <= offset).wrapping_sub(1);
-            let laid = self.parts.get(of).filter(|_| self.lacks[of]);
-            let laid = laid.ok_or_else(|| garbled("a piece that is not lacking"))?;
-            let (within, length) = (offset - laid.start, laid.part.bytes);
-            let mut draft = match self.draft.take() {
-                Some(draft) if draft.of == of && draft.written == within => draft,
-                Some(_) | None if within == 0 => self.begin_part(of)?,
-                Some(_) | None => return Err(garbled("a piece out of place")),
+            let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
+            let placed = self.parts.get(part_index).filter(|_| self.missing_parts[part_index]);
+            let placed = placed.ok_or_else(|| malformed("a piece that is not lacking"))?;
+            let (part_offset, length) = (offset - placed.start, placed.part.bytes);
+            let mut partial = match self.partial.take() {
+                Some(partial) if partial.part_index == part_index && partial.written == part_offset => partial,
+                Some(_) | None if part_offset == 0 => self.begin_part(part_index)?,
+                Some(_) | None => return Err(malformed("a piece out of place")),
             };
-            let rest = usize::try_from(length - within).unwrap_or(usize::MAX);
-            let piece = bytes.split_to(rest.min(bytes.len()));
-            draft.file.write_at(&piece, within)?;
-            draft.checksum = crc32c::crc32c_append(draft.checksum, &piece);
-            draft.written += piece.len() as u64;
-            offset += piece.len() as u64;
-            if draft.written < length {
-                self.draft = Some(draft);
+            let remaining = usize::try_from(length - part_offset).unwrap_or(usize::MAX);
+            let chunk = bytes.split_to(remaining.min(bytes.len()));
+            partial.file.write_at(&chunk, part_offset)?;
+            partial.checksum = crc32c::crc32c_append(partial.checksum, &chunk);
+            partial.written += chunk.len() as u64;
+            offset += chunk.len() as u64;
+            if partial.written < length {
+                self.partial = Some(partial);
                 continue;
             }
-            draft.file.write_at(&draft.checksum.to_le_bytes(), length)?;
-            let name = name_of(self.turn.group, self.parts[of].part.hash);
-            self.place.disk.rename(&draft.path, &self.place.directory.join(name))?;
-            self.lacks[of] = false;
+            partial.file.write_at(&partial.checksum.to_le_bytes(), length)?;
+            let name = part_file_name(self.guard.group, self.parts[part_index].part.hash);
+            self.store.disk.rename(&partial.path, &self.store.directory.join(name))?;
+            self.missing_parts[part_index] = false;
         }
         Ok(())
     }
 
-    fn begin_part(&self, of: usize) -> io::Result<Draft> {
-        let number = self.place.drafts.fetch_add(1, Ordering::Relaxed);
-        let name = format!("{}.{number}", name_of(self.turn.group, self.parts[of].part.hash));
-        let path = self.place.directory.join(name);
-        let file = self.place.disk.create(&path)?;
-        Ok(Draft { of, path, file, written: 0, checksum: 0 })
+    fn begin_part(&self, part_index: usize) -> io::Result<PartialFile> {
+        let number = self.store.temp_counter.fetch_add(1, Ordering::Relaxed);
+        let name = format!("{}.{number}", part_file_name(self.guard.group, self.parts[part_index].part.hash));
+        let path = self.store.directory.join(name);
+        let file = self.store.disk.create(&path)?;
+        Ok(PartialFile { part_index, path, file, written: 0, checksum: 0 })
     }
 
     /// The snapshot, if all of it is there; read from where its parts lie.
     pub fn finish(self) -> io::Result<Arc<dyn StateSnapshotContent>> {
-        if self.lacks.contains(&true) {
-            return Err(garbled("a snapshot with a part missing"));
+        if self.missing_parts.contains(&true) {
+            return Err(malformed("a snapshot with a part missing"));
         }
-        let Self { place, turn, parts, own, .. } = self;
-        Ok(Arc::new(Assembled { place, turn, parts, own, open: Mutex::default() }))
+        let Self { store, guard, parts, local, .. } = self;
+        Ok(Arc::new(AssembledSnapshot { store, guard, parts, local, open: Mutex::default() }))
     }
 }
 
 /// The parts that are chosen, as stretches of the whole.
-pub(crate) fn stretches(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range<u64>> {
-    let mut stretches: Vec<Range<u64>> = Vec::new();
+pub(crate) fn byte_ranges(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range<u64>> {
+    let mut byte_ranges: Vec<Range<u64>> = Vec::new();
     let mut start = 0;
-    for (bytes, is_chosen) in parts {
+    for (bytes, is_selected) in parts {
         let end = start + bytes;
-        match stretches.last_mut() {
-            Some(last) if is_chosen && last.end == start => last.end = end,
-            Some(_) | None if is_chosen => stretches.push(start..end),
+        match byte_ranges.last_mut() {
+            Some(last) if is_selected && last.end == start => last.end = end,
+            Some(_) | None if is_selected => byte_ranges.push(start..end),
             Some(_) | None => {}
         }
         start = end;
     }
-    stretches
+    byte_ranges
 }
 
 /// A snapshot whose parts are all here.
-struct Assembled {
-    place: Arc<InboxFolder>,
-    turn: Arc<Turn>,
-    parts: Vec<Laid>,
-    own: Option<Arc<dyn StateSnapshotContent>>,
+struct AssembledSnapshot {
+    store: Arc<InboxStore>,
+    guard: Arc<PartsGuard>,
+    parts: Vec<PlacedPart>,
+    local: Option<Arc<dyn StateSnapshotContent>>,
     /// The part that was read last.
     open: Mutex<Option<(usize, Arc<dyn File>)>>,
 }
 
-impl Assembled {
-    fn file(&self, of: usize) -> io::Result<Arc<dyn File>> {
+impl AssembledSnapshot {
+    fn file(&self, part_index: usize) -> io::Result<Arc<dyn File>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, file)) = open.as_ref().filter(|(held, _)| *held == of) {
+        if let Some((_, file)) = open.as_ref().filter(|(open_index, _)| *open_index == part_index) {
             return Ok(file.clone());
         }
-        let name = name_of(self.turn.group, self.parts[of].part.hash);
-        let file = self.place.disk.open(&self.place.directory.join(name))?;
-        *open = Some((of, file.clone()));
+        let name = part_file_name(self.guard.group, self.parts[part_index].part.hash);
+        let file = self.store.disk.open(&self.store.directory.join(name))?;
+        *open = Some((part_index, file.clone()));
         Ok(file)
     }
 }
 
-impl StateSnapshotContent for Assembled {
+impl StateSnapshotContent for AssembledSnapshot {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>> {
-        Ok(self.parts.iter().map(|laid| laid.part).collect())
+        Ok(self.parts.iter().map(|placed| placed.part).collect())
     }
 
     fn read(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
         while !buffer.is_empty() {
-            let end = || io::Error::from(io::ErrorKind::UnexpectedEof);
-            let of =
-                self.parts.partition_point(|laid| laid.start <= offset).checked_sub(1).ok_or_else(end)?;
-            let laid = &self.parts[of];
-            let within = offset - laid.start;
-            let rest = usize::try_from(laid.part.bytes.saturating_sub(within)).map_err(io::Error::other)?;
-            if rest == 0 {
-                return Err(end());
+            let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
+            let part_index =
+                self.parts.partition_point(|placed| placed.start <= offset).checked_sub(1).ok_or_else(eof)?;
+            let placed = &self.parts[part_index];
+            let part_offset = offset - placed.start;
+            let remaining = usize::try_from(placed.part.bytes.saturating_sub(part_offset)).map_err(io::Error::other)?;
+            if remaining == 0 {
+                return Err(eof());
             }
-            let length = rest.min(buffer.len());
-            let (now, later) = std::mem::take(&mut buffer).split_at_mut(length);
-            match (laid.source, &self.own) {
-                (Source::Own(at), Some(own)) => own.read(at + within, now)?,
-                (Source::Own(_) | Source::Inbox, _) => self.file(of)?.read_at(now, within)?,
+            let length = remaining.min(buffer.len());
+            let (head, tail) = std::mem::take(&mut buffer).split_at_mut(length);
+            match (placed.source, &self.local) {
+                (Source::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
+                (Source::Local(_) | Source::Inbox, _) => self.file(part_index)?.read_at(head, part_offset)?,
             }
             offset += length as u64;
-            buffer = later;
+            buffer = tail;
         }
         Ok(())
     }

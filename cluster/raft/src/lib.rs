@@ -21,7 +21,7 @@
 #![cfg_attr(test, allow(dead_code, unused_imports, reason = "what a group uses"))]
 
 mod adapter;
-mod any_answer;
+mod any_result;
 #[cfg(not(test))]
 mod clock;
 mod codec;
@@ -33,44 +33,44 @@ mod inbox;
 mod lease;
 mod log;
 mod log_writer;
-mod machine;
+mod state_machine;
 #[cfg(not(test))]
-mod member;
+mod replica;
 #[cfg(not(test))]
 mod network;
-mod orders;
+mod log_commands;
 mod peer_logs;
 #[cfg(feature = "planted")]
-pub mod planted;
+pub mod mutations;
 #[cfg(not(test))]
 mod receive;
 mod replay;
 #[cfg(not(test))]
-mod site;
+mod context;
 mod status;
 mod tail;
 mod term_starts;
 mod witness;
-mod words;
+mod types;
 
 #[cfg(test)]
 mod suite;
 
 #[cfg(feature = "fuzz")]
-pub use codec::read_as_everything;
-pub use executor::{Executor, Helper, Pace};
+pub use codec::decode_as_every_message;
+pub use executor::{Executor, BackgroundWorker, LatencyModel};
 #[cfg(not(test))]
 pub use group::ReplicationGroup;
-pub use inbox::{Inbox, Incoming};
+pub use inbox::{Inbox, IncomingSnapshot};
 pub use log_writer::LogWriter;
-pub use machine::{Audience, Checkpoint, Mark, StateMachine, StateSnapshot, StateSnapshotContent};
+pub use state_machine::{Recipient, Checkpoint, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent};
 #[cfg(not(test))]
-pub use receive::{Groups, Serve, forward};
+pub use receive::{Groups, ForwardHandler, forward};
 #[cfg(not(test))]
-pub use site::{Site, Tempo};
-pub use status::{GroupFault, GroupStatus};
+pub use context::{GroupContext, RaftTiming};
+pub use status::{GroupError, GroupStatus};
 pub use witness::LogWitness;
-pub use words::{
-    Committed, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogPlace, MachineAnswer, Members, Peer,
+pub use types::{
+    CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogPosition, MachineResponse, Members, Peer,
     SnapshotPart,
 };

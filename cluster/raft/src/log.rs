@@ -1,10 +1,10 @@
 //! One group's log as the replication library wants it.
 
 use crate::codec;
-use crate::executor::{Executor, Orders};
-use crate::orders::{Done, LogOrder};
+use crate::executor::{Executor, JobSender};
+use crate::log_commands::{Completion, LogCommand};
 use crate::tail::{EntryContent, Tail};
-use crate::words::{GroupId, LogId, LogPlace, RaftEntry, Types, Vote};
+use crate::types::{GroupId, LogId, LogPosition, RaftEntry, Types, Vote};
 use bytes::Bytes;
 use fen_store::wal::WalReader;
 use futures_util::{Stream, stream};
@@ -22,51 +22,51 @@ use tokio::sync::{oneshot, watch};
 const READ_BYTES_MAX: usize = 4 << 20;
 
 /// A vote that is not on the disk after this holds its group up.
-const DURABLE_PATIENCE: Duration = Duration::from_secs(1);
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// See the module. Cheap to clone; all clones see one log.
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
     tail: Arc<Tail>,
-    orders: Orders<LogOrder>,
+    commands: JobSender<LogCommand>,
     reader: WalReader,
     executor: Executor,
-    held_up: Arc<watch::Sender<bool>>,
+    stalled: Arc<watch::Sender<bool>>,
 }
 
 impl GroupLog {
     pub(crate) fn new(
         group: GroupId,
         tail: Arc<Tail>,
-        orders: Orders<LogOrder>,
+        commands: JobSender<LogCommand>,
         reader: WalReader,
         executor: Executor,
     ) -> Self {
-        Self { group, tail, orders, reader, executor, held_up: Arc::new(watch::channel(false).0) }
+        Self { group, tail, commands, reader, executor, stalled: Arc::new(watch::channel(false).0) }
     }
 
-    fn order(&self, order: LogOrder) -> io::Result<()> {
-        self.orders.send(order).map_err(|_| io::Error::other("the write-ahead log is closed"))
+    fn send(&self, command: LogCommand) -> io::Result<()> {
+        self.commands.send(command).map_err(|_| io::Error::other("the write-ahead log is closed"))
     }
 
     /// Whether the group stands still, because a full disk does not take what the group cannot go on without.
-    pub(crate) fn held_up(&self) -> watch::Receiver<bool> {
-        self.held_up.subscribe()
+    pub(crate) fn stalled(&self) -> watch::Receiver<bool> {
+        self.stalled.subscribe()
     }
 
-    async fn durable(&self, order: impl FnOnce(Done) -> LogOrder) -> io::Result<()> {
+    async fn send_and_wait(&self, make_command: impl FnOnce(Completion) -> LogCommand) -> io::Result<()> {
         let (sender, mut receiver) = oneshot::channel();
-        self.order(order(Done::Waiting(sender)))?;
-        let told = if let Ok(told) = tokio::time::timeout(DURABLE_PATIENCE, &mut receiver).await {
-            told
+        self.send(make_command(Completion::Waiting(sender)))?;
+        let result = if let Ok(result) = tokio::time::timeout(STALL_THRESHOLD, &mut receiver).await {
+            result
         } else {
-            self.held_up.send_replace(true);
-            let told = receiver.await;
-            self.held_up.send_replace(false);
-            told
+            self.stalled.send_replace(true);
+            let result = receiver.await;
+            self.stalled.send_replace(false);
+            result
         };
-        told.map_err(|_| io::Error::other("the write-ahead log is closed"))?
+        result.map_err(|_| io::Error::other("the write-ahead log is closed"))?
     }
 
     /// The group's log as it is known in memory.
@@ -75,54 +75,54 @@ impl GroupLog {
     }
 
     /// The first entry that is there, or would be.
-    pub(crate) fn begins(&self) -> u64 {
-        self.tail.ends().0.map_or(0, |purged| purged.index + 1)
+    pub(crate) fn first_index(&self) -> u64 {
+        self.tail.bounds().0.map_or(0, |purged| purged.index + 1)
     }
 
     /// The last entry that is known to be committed.
-    pub(crate) fn committed(&self) -> Option<LogPlace> {
+    pub(crate) fn committed(&self) -> Option<LogPosition> {
         self.tail.committed()
     }
 
     /// Nobody else needs the entries up to here.
-    pub(crate) fn let_go(&self, through: u64) {
-        self.tail.state().let_go(through);
+    pub(crate) fn release(&self, through: u64) {
+        self.tail.state().release_through(through);
     }
 
     /// Entries from `start` to before `end`: as many as are handed on at once.
     pub(crate) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
         let contents = self.tail.contents(start, end, READ_BYTES_MAX);
-        if contents.iter().all(|content| matches!(content, EntryContent::Here { .. })) {
+        if contents.iter().all(|content| matches!(content, EntryContent::Cached { .. })) {
             return contents.into_iter().map(|content| entry(&self.reader, content)).collect();
         }
         let reader = self.reader.clone();
         let entries = move || {
             contents.into_iter().map(|content| entry(&reader, content)).collect::<io::Result<Vec<_>>>()
         };
-        self.executor.aside(entries).await?
+        self.executor.run_blocking(entries).await?
     }
 }
 
 fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
-        EntryContent::Here { place, kind, stamp, body } => {
-            codec::entry_from(place.log_id(), kind, stamp, body)
+        EntryContent::Cached { log_position: place, kind, timestamp, body } => {
+            codec::entry_from(place.log_id(), kind, timestamp, body)
         }
-        EntryContent::At { place, position } => {
-            let found = reader.read(position).map_err(io::Error::other)?;
+        EntryContent::OnDisk { log_position: place, position } => {
+            let frame = reader.read(position).map_err(io::Error::other)?;
             let stored =
-                found.entry().ok_or_else(|| codec::garbled("the log holds no entry at that place"))?;
+                frame.entry().ok_or_else(|| codec::malformed("the log holds no entry at that place"))?;
             if (stored.index.get(), stored.term) != (place.index, place.term) {
-                return Err(codec::garbled("the log holds another entry at that place"));
+                return Err(codec::malformed("the log holds another entry at that place"));
             }
-            let (kind, stamp, body) = (stored.kind, stored.stamp.get(), Bytes::copy_from_slice(stored.body));
-            codec::entry_from(place.log_id(), kind, stamp, body)
+            let (kind, timestamp, body) = (stored.kind, stored.timestamp.get(), Bytes::copy_from_slice(stored.body));
+            codec::entry_from(place.log_id(), kind, timestamp, body)
         }
     }
 }
 
 /// Why a member stops that has what its leader lacks.
-pub(crate) fn lacking_leader(committed: u64, from: u64) -> String {
+pub(crate) fn leader_missing_entries_message(committed: u64, from: u64) -> String {
     format!(
         "this member has entries up to {committed} that are committed, and its leader lacks them from {from} on. It keeps them. Another \
          member ran on an older copy of its disk: do not replace or wipe this node, and see the runbook FenMemberStopped"
@@ -152,10 +152,10 @@ impl RaftLogReader<Types> for GroupLog {
         let (mut start, end) = bounds(&range);
         let mut entries = Vec::new();
         loop {
-            let some = self.read(start, end).await?;
-            let Some(last) = some.last() else { return Ok(entries) };
+            let chunk = self.read(start, end).await?;
+            let Some(last) = chunk.last() else { return Ok(entries) };
             start = last.log_id.index + 1;
-            entries.extend(some);
+            entries.extend(chunk);
         }
     }
 
@@ -173,18 +173,18 @@ impl RaftLogReader<Types> for GroupLog {
     {
         let (start, end) = bounds(&range);
         let state = (self.clone(), start, VecDeque::new());
-        let pieces = stream::unfold(state, move |(log, mut next, mut piece)| async move {
-            if piece.is_empty() {
+        let chunks = stream::unfold(state, move |(log, mut next, mut chunk)| async move {
+            if chunk.is_empty() {
                 match log.read(next, end).await {
-                    Ok(entries) => piece = VecDeque::from(entries),
-                    Err(error) => return Some((Err(error), (log, end, piece))),
+                    Ok(entries) => chunk = VecDeque::from(entries),
+                    Err(error) => return Some((Err(error), (log, end, chunk))),
                 }
             }
-            let entry: RaftEntry = piece.pop_front()?;
+            let entry: RaftEntry = chunk.pop_front()?;
             next = entry.log_id.index + 1;
-            Some((Ok(entry), (log, next, piece)))
+            Some((Ok(entry), (log, next, chunk)))
         });
-        Box::pin(pieces)
+        Box::pin(chunks)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
@@ -196,10 +196,10 @@ impl RaftLogStorage<Types> for GroupLog {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
-        let (purged, last) = self.tail.ends();
+        let (purged, last) = self.tail.bounds();
         Ok(LogState {
-            last_purged_log_id: purged.map(LogPlace::log_id),
-            last_log_id: last.map(LogPlace::log_id),
+            last_purged_log_id: purged.map(LogPosition::log_id),
+            last_log_id: last.map(LogPosition::log_id),
         })
     }
 
@@ -209,18 +209,18 @@ impl RaftLogStorage<Types> for GroupLog {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.tail.state().set_vote(*vote);
-        let freed = self.tail.state().freed.clone();
-        self.durable(|done| LogOrder::Vote { group: self.group, vote: *vote, freed, done }).await
+        let freed = self.tail.state().purged_terms.clone();
+        self.send_and_wait(|done| LogCommand::Vote { group: self.group, vote: *vote, purged_terms: freed, completion: done }).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        let Some(at) = committed.map(LogPlace::of) else { return Ok(()) };
-        self.tail.state().note_committed(at);
-        self.order(LogOrder::Committed { group: self.group, at, tail: self.tail.clone() })
+        let Some(at) = committed.map(LogPosition::of) else { return Ok(()) };
+        self.tail.state().record_commit(at);
+        self.send(LogCommand::Committed { group: self.group, at, tail: self.tail.clone() })
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        Ok(self.tail.committed().map(LogPlace::log_id))
+        Ok(self.tail.committed().map(LogPosition::log_id))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<(), io::Error>
@@ -230,24 +230,24 @@ impl RaftLogStorage<Types> for GroupLog {
     {
         let entries: Vec<RaftEntry> = entries.into_iter().collect();
         self.tail.append(&entries);
-        let (tail, done) = (self.tail.clone(), Done::Flushed(callback));
-        self.order(LogOrder::Entries { group: self.group, entries, tail, done })
+        let (tail, done) = (self.tail.clone(), Completion::Flushed(callback));
+        self.send(LogCommand::Entries { group: self.group, entries, tail, completion: done })
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |id| id.index + 1);
         // What is committed was answered: a leader that lacks it runs on an older copy of its disk, or won without a true majority.
         if let Some(committed) = self.tail.committed().filter(|committed| committed.index >= from) {
-            return Err(io::Error::other(lacking_leader(committed.index, from)));
+            return Err(io::Error::other(leader_missing_entries_message(committed.index, from)));
         }
         self.tail.state().truncate(from);
-        self.order(LogOrder::Truncate { group: self.group, from })
+        self.send(LogCommand::Truncate { group: self.group, from })
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         let (up_to, has_new_terms) = {
             let mut state = self.tail.state();
-            let Some(up_to) = state.purgeable(LogPlace::of(log_id)) else { return Ok(()) };
+            let Some(up_to) = state.purgeable(LogPosition::of(log_id)) else { return Ok(()) };
             let term_before = state.purged_term();
             state.purge(up_to);
             (up_to, term_before < Some(up_to.term))
@@ -255,7 +255,7 @@ impl RaftLogStorage<Types> for GroupLog {
         if let Some(vote) = self.tail.vote().filter(|_| has_new_terms) {
             self.save_vote(&vote).await?;
         }
-        self.durable(|done| LogOrder::Purge { group: self.group, up_to, done }).await
+        self.send_and_wait(|done| LogCommand::Purge { group: self.group, up_to, completion: done }).await
     }
 }
 
@@ -268,42 +268,42 @@ mod tests {
     use std::path::Path;
 
     #[tokio::test]
-    async fn a_leader_that_lacks_what_is_committed_cuts_nothing_off() {
+    async fn committed_entries_are_never_truncated() {
         let disk = Arc::new(MemoryDisk::new());
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log_writer = LogWriter::open(&Executor::Threads, disk, Path::new("wal"), &options, 1).unwrap();
         let mut log = log_writer.group(GroupId(3));
-        let at = |index| LogPlace { term: 1, index }.log_id();
+        let at = |index| LogPosition { term: 1, index }.log_id();
         let entries: Vec<RaftEntry> = (1..6)
             .map(|index| codec::entry_from(at(index), codec::kind::BLANK, 0, Bytes::new()).unwrap())
             .collect();
         log.tail.append(&entries);
         log.save_committed(Some(at(3))).await.unwrap();
-        let refused = log.truncate_after(Some(at(2))).await.unwrap_err().to_string();
-        assert!(refused.contains("its leader lacks them from 3 on"), "{refused}");
-        assert_eq!(log.tail.ends().1.map(|last| last.index), Some(5), "nothing is gone");
+        let error = log.truncate_after(Some(at(2))).await.unwrap_err().to_string();
+        assert!(error.contains("its leader lacks them from 3 on"), "{error}");
+        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(5), "nothing is gone");
         log.truncate_after(Some(at(3))).await.unwrap();
-        assert_eq!(log.tail.ends().1.map(|last| last.index), Some(3), "what was never committed may go");
+        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(3), "what was never committed may go");
     }
 
     #[tokio::test]
-    async fn a_vote_that_waits_for_room_holds_its_group_up_until_there_is_some() {
+    async fn vote_on_full_disk_stalls_group_until_space_is_freed() {
         let disk = Arc::new(MemoryDisk::new());
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1).unwrap();
         let mut log = log_writer.group(GroupId(3));
-        let mut held_up = log.held_up();
+        let mut stalled = log.stalled();
         disk.set_capacity(Some(disk.used_bytes()));
         let voting = tokio::spawn(async move {
             for term in 1.. {
                 log.save_vote(&Vote::new(term, 1)).await.unwrap();
             }
         });
-        let patience = Duration::from_secs(30);
-        tokio::time::timeout(patience, held_up.wait_for(|held_up| *held_up)).await.unwrap().unwrap();
+        let timeout = Duration::from_secs(30);
+        tokio::time::timeout(timeout, stalled.wait_for(|stalled| *stalled)).await.unwrap().unwrap();
         disk.set_capacity(None);
-        tokio::time::timeout(patience, held_up.wait_for(|held_up| !*held_up)).await.unwrap().unwrap();
+        tokio::time::timeout(timeout, stalled.wait_for(|stalled| !*stalled)).await.unwrap().unwrap();
         voting.abort();
     }
 }

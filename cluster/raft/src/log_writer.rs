@@ -6,23 +6,23 @@
 //! the node has to stop and recover. A full disk is no failure: what came before is made durable and told, and the next
 //! entry waits until there is room.
 
-use crate::codec::{self, BytesReader, Ink};
-use crate::executor::{Closed, Executor, Orders, Queue};
+use crate::codec::{self, BytesReader, BytesWriter};
+use crate::executor::{Closed, Executor, JobSender, Queue};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
-use crate::orders::{Done, LogOrder};
+use crate::log_commands::{Completion, LogCommand};
 use crate::peer_logs::PeerLogs;
 #[cfg(feature = "planted")]
-use crate::planted::{self, Bug};
+use crate::mutations::{self, Bug};
 use crate::tail::{Tail, TailState};
 use crate::term_starts::TermStarts;
 use crate::witness::LogWitness;
-use crate::words::{GroupId, LogPlace, RaftEntry};
-use fen_book::Stamp;
+use crate::types::{GroupId, LogPosition, RaftEntry};
+use fen_book::Timestamp;
 use fen_store::disk::Disk;
-use fen_store::disk_space::{self, DiskSpace, Waiting};
+use fen_store::disk_space::{self, DiskSpace, WaitGuard};
 use fen_store::wal::{
-    self, Control, FoundFrame, LogIndex, Position, SegmentNumber, Wal, WalFault, WalOptions, WalReader,
+    self, Control, RecoveredFrame, LogIndex, Position, SegmentNumber, Wal, WalError, WalOptions, WalReader,
 };
 use std::collections::HashMap;
 use std::io;
@@ -32,11 +32,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// Orders that may wait; a caller with one more waits with it.
-const ORDERS_MAX: usize = 4_096;
+const COMMANDS_MAX: usize = 4_096;
 /// A commit mark alone is not worth a write of its own at once: it goes with the next one, or after this long.
-const MARK_PATIENCE: Duration = Duration::from_millis(50);
+const COMMIT_INDEX_FLUSH_DELAY: Duration = Duration::from_millis(50);
 /// With nothing left to write, nobody looks after the log for so long.
-const QUIET_PATIENCE: Duration = Duration::from_secs(1);
+const IDLE_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// Names under which a group's standing words are kept in the log.
 const VOTE: u16 = 1;
 const COMMITTED: u16 = 2;
@@ -45,14 +45,14 @@ const COMMITTED: u16 = 2;
 /// dropped and the last group with it.
 pub struct LogWriter {
     executor: Executor,
-    orders: Orders<LogOrder>,
+    commands: JobSender<LogCommand>,
     reader: WalReader,
     groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
     cache_bytes_max: usize,
     /// So much of each group's log is kept for its archive.
-    held_bytes_max: Option<u64>,
+    retained_bytes_max: Option<u64>,
     failed: watch::Receiver<Option<String>>,
-    room: DiskSpace,
+    disk_space: DiskSpace,
     opened_at: tokio::time::Instant,
     idle_groups: Arc<IdleGroups>,
 }
@@ -66,10 +66,10 @@ impl LogWriter {
         directory: &Path,
         options: &WalOptions,
         cache_bytes_max: usize,
-    ) -> Result<Self, WalFault> {
+    ) -> Result<Self, WalError> {
         let mut states: HashMap<GroupId, TailState> = HashMap::new();
-        let mut visit = |position: Position, found: FoundFrame<'_>| {
-            recover(&mut states, position, &found).map_err(|fault| fault.to_string())
+        let mut visit = |position: Position, frame: RecoveredFrame<'_>| {
+            recover(&mut states, position, &frame).map_err(|error| error.to_string())
         };
         let (wal, recovery) = Wal::open(disk, directory, options, SegmentNumber::FIRST, &mut visit)?;
         if recovery.torn.is_some() {
@@ -78,35 +78,35 @@ impl LogWriter {
         let tails =
             states.into_iter().map(|(group, state)| (group, Arc::new(Tail::new(state, cache_bytes_max))));
         let groups = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
-        let (orders, queue) = executor.queue(ORDERS_MAX);
-        let (failing, failed) = watch::channel(None);
+        let (commands, queue) = executor.queue(COMMANDS_MAX);
+        let (failure_sender, failed) = watch::channel(None);
         let reader = wal.reader();
-        let room = DiskSpace::default();
-        let desk = LogWorker {
+        let disk_space = DiskSpace::default();
+        let worker = LogWorker {
             executor: executor.clone(),
             wal,
             queue,
             groups: groups.clone(),
-            waiting: Vec::new(),
-            failing,
-            room: room.clone(),
+            staged: Vec::new(),
+            failure_sender,
+            disk_space: disk_space.clone(),
             reserve: Reserve::default(),
         };
-        executor.hire("fen-log-writer", desk.run()).map_err(|source| WalFault::Disk {
+        executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
-            doing: "starting the worker that writes",
+            operation: "starting the worker that writes",
             source,
         })?;
-        let held_bytes_max = None;
+        let retained_bytes_max = None;
         Ok(Self {
             executor: executor.clone(),
-            orders,
+            commands,
             reader,
             groups,
             cache_bytes_max,
-            held_bytes_max,
+            retained_bytes_max,
             failed,
-            room,
+            disk_space,
             opened_at: tokio::time::Instant::now(),
             idle_groups: Arc::default(),
         })
@@ -115,8 +115,8 @@ impl LogWriter {
     /// The same, for groups whose entries are kept until [`ReplicationGroup::archived`](crate::ReplicationGroup::archived) lets them go, up to so many bytes
     /// for each group; every entry counts 4 KiB more than its length.
     #[must_use]
-    pub fn holding(self, bytes_max: u64) -> Self {
-        Self { held_bytes_max: Some(bytes_max), ..self }
+    pub fn with_retention(self, bytes_max: u64) -> Self {
+        Self { retained_bytes_max: Some(bytes_max), ..self }
     }
 
     /// A group's part of the log; empty where the group is new here.
@@ -126,10 +126,10 @@ impl LogWriter {
             .entry(group)
             .or_insert_with(|| Arc::new(Tail::new(TailState::default(), self.cache_bytes_max)))
             .clone();
-        if let Some(bytes_max) = self.held_bytes_max {
-            tail.state().hold(bytes_max);
+        if let Some(bytes_max) = self.retained_bytes_max {
+            tail.state().enable_retention(bytes_max);
         }
-        GroupLog::new(group, tail, self.orders.clone(), self.reader.clone(), self.executor.clone())
+        GroupLog::new(group, tail, self.commands.clone(), self.reader.clone(), self.executor.clone())
     }
 
     /// Who works for the node.
@@ -150,7 +150,7 @@ impl LogWriter {
     /// Up to which entry a group's log was thrown away: whatever its machine holds has to reach so far.
     pub fn purged(&self, group: GroupId) -> u64 {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
-        groups.get(&group).and_then(|tail| tail.ends().0).map_or(0, |place| place.index)
+        groups.get(&group).and_then(|tail| tail.bounds().0).map_or(0, |position| position.index)
     }
 
     /// What the logs tell of older copies of disks.
@@ -159,8 +159,8 @@ impl LogWriter {
     }
 
     /// The room on the node's disk; short while the log waits for some.
-    pub fn room(&self) -> &DiskSpace {
-        &self.room
+    pub fn disk_space(&self) -> &DiskSpace {
+        &self.disk_space
     }
 
     /// Says why, once the log can no longer be written; the node must stop then.
@@ -169,43 +169,43 @@ impl LogWriter {
     }
 }
 
-fn place(index: LogIndex, term: u64) -> LogPlace {
-    LogPlace { term, index: index.get() }
+fn log_position(index: LogIndex, term: u64) -> LogPosition {
+    LogPosition { term, index: index.get() }
 }
 
 /// Takes one frame of the log into the snapshot of its group.
 fn recover(
     states: &mut HashMap<GroupId, TailState>,
     position: Position,
-    found: &FoundFrame<'_>,
+    frame: &RecoveredFrame<'_>,
 ) -> io::Result<()> {
-    match found {
-        FoundFrame::Entry(entry) => {
+    match frame {
+        RecoveredFrame::Entry(entry) => {
             let state = states.entry(GroupId(entry.group.get())).or_default();
-            state.found(place(entry.index, entry.term), position)?;
+            state.found(log_position(entry.index, entry.term), position)?;
         }
-        FoundFrame::Control(Control::Keep { group, name, body }) => {
+        RecoveredFrame::Control(Control::Keep { group, name, body }) => {
             let state = states.entry(GroupId(group.get())).or_default();
             let mut reader = BytesReader(bytes::Bytes::copy_from_slice(body));
             match *name {
                 VOTE => {
                     state.set_vote(reader.vote()?);
-                    state.freed.extend(TermStarts::read(&mut reader)?.places());
+                    state.purged_terms.extend(TermStarts::read(&mut reader)?.positions());
                 }
                 COMMITTED => {
-                    state.set_committed(reader.maybe()?.map(LogPlace::of));
+                    state.set_committed(reader.optional_log_id()?.map(LogPosition::of));
                     state.peers = PeerLogs::read(&mut reader)?;
                 }
-                _unknown => return Err(codec::garbled("a standing word of unknown name")),
+                _unknown => return Err(codec::malformed("a standing word of unknown name")),
             }
         }
-        FoundFrame::Control(Control::Truncate { group, from }) => {
+        RecoveredFrame::Control(Control::Truncate { group, from }) => {
             states.entry(GroupId(group.get())).or_default().truncate(from.get());
         }
-        FoundFrame::Control(Control::Purge { group, up_to, term }) => {
-            states.entry(GroupId(group.get())).or_default().purge(place(*up_to, *term));
+        RecoveredFrame::Control(Control::Purge { group, up_to, term }) => {
+            states.entry(GroupId(group.get())).or_default().purge(log_position(*up_to, *term));
         }
-        FoundFrame::Control(Control::Forget { group }) => {
+        RecoveredFrame::Control(Control::Forget { group }) => {
             states.remove(&GroupId(group.get()));
         }
     }
@@ -216,12 +216,12 @@ fn recover(
 struct LogWorker {
     executor: Executor,
     wal: Wal,
-    queue: Queue<LogOrder>,
+    queue: Queue<LogCommand>,
     groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
     /// Orders that are staged but not durable.
-    waiting: Vec<Staged>,
-    failing: watch::Sender<Option<String>>,
-    room: DiskSpace,
+    staged: Vec<StagedWrite>,
+    failure_sender: watch::Sender<Option<String>>,
+    disk_space: DiskSpace,
     reserve: Reserve,
 }
 
@@ -230,60 +230,60 @@ struct LogWorker {
 #[derive(Default)]
 struct Reserve {
     /// The file of the log that was being written when it was looked after last.
-    at: Option<SegmentNumber>,
+    checked_segment: Option<SegmentNumber>,
     /// There is none.
-    short: Option<Waiting>,
+    low_space_guard: Option<WaitGuard>,
 }
 
-struct Staged {
-    done: Done,
-    durable: Option<Places>,
+struct StagedWrite {
+    done: Completion,
+    positions: Option<EntryPositions>,
 }
 
 /// Where entries of one group will lie once the write is done.
-struct Places {
+struct EntryPositions {
     tail: Arc<Tail>,
-    entries: Vec<(LogPlace, Position)>,
+    entries: Vec<(LogPosition, Position)>,
 }
 
 impl LogWorker {
     /// Works until nobody can send orders any more; after a fault it only says so.
     async fn run(mut self) {
-        if let Err(fault) = self.serve().await {
-            self.fail(&fault);
-            self.refuse().await;
+        if let Err(error) = self.serve().await {
+            self.fail(&error);
+            self.reject_remaining().await;
         }
     }
 
-    async fn serve(&mut self) -> Result<(), WalFault> {
-        let (mut marks, mut patience) = (false, MARK_PATIENCE);
+    async fn serve(&mut self) -> Result<(), WalError> {
+        let (mut has_unflushed, mut timeout) = (false, COMMIT_INDEX_FLUSH_DELAY);
         loop {
-            match self.queue.next_within(patience).await {
-                Ok(Some(order)) => {
-                    patience = MARK_PATIENCE;
-                    self.executor.turn("log-writer").await;
-                    self.write_waiting(order).await?;
-                    if self.reserve.at != Some(self.wal.segment()) {
-                        self.keep_reserve()?;
+            match self.queue.next_within(timeout).await {
+                Ok(Some(command)) => {
+                    timeout = COMMIT_INDEX_FLUSH_DELAY;
+                    self.executor.simulate_delay("log-writer").await;
+                    self.stage_queued(command).await?;
+                    if self.reserve.checked_segment != Some(self.wal.segment()) {
+                        self.ensure_reserve()?;
                     }
-                    marks = self.waiting.is_empty();
+                    has_unflushed = self.staged.is_empty();
                     #[cfg(feature = "planted")]
-                    if planted::is_here(Bug::AnsweredBeforeDurable) {
-                        self.answer_early();
-                        marks = true;
+                    if mutations::is_injected(Bug::AckedBeforeDurable) {
+                        self.acknowledge_early();
+                        has_unflushed = true;
                     }
-                    if !marks {
+                    if !has_unflushed {
                         self.commit()?;
                     }
                 }
                 Ok(None) => {
-                    if std::mem::take(&mut marks) {
+                    if std::mem::take(&mut has_unflushed) {
                         self.commit()?;
                     }
                     self.wal.settle()?;
-                    self.keep_reserve()?;
-                    if self.reserve.short.is_none() {
-                        patience = QUIET_PATIENCE;
+                    self.ensure_reserve()?;
+                    if self.reserve.low_space_guard.is_none() {
+                        timeout = IDLE_MAINTENANCE_INTERVAL;
                     }
                 }
                 Err(Closed) => return self.commit(),
@@ -292,141 +292,141 @@ impl LogWorker {
     }
 
     /// Looks after the file in reserve; where there is no room for one, the node is short of room.
-    fn keep_reserve(&mut self) -> Result<(), WalFault> {
-        self.reserve.at = Some(self.wal.segment());
-        match self.wal.spares().hold_one() {
-            Ok(()) => self.reserve.short = None,
-            Err(fault @ WalFault::Full { .. }) => {
-                if self.reserve.short.is_none() {
-                    tracing::error!(%fault, "the log has its last file, and no writes are taken in");
-                    self.reserve.short = Some(self.room.wait());
+    fn ensure_reserve(&mut self) -> Result<(), WalError> {
+        self.reserve.checked_segment = Some(self.wal.segment());
+        match self.wal.spares().ensure_one() {
+            Ok(()) => self.reserve.low_space_guard = None,
+            Err(error @ WalError::Full { .. }) => {
+                if self.reserve.low_space_guard.is_none() {
+                    tracing::error!(fault = %error, "the log has its last file, and no writes are taken in");
+                    self.reserve.low_space_guard = Some(self.disk_space.wait());
                 }
             }
-            Err(fault) => return Err(fault),
+            Err(error) => return Err(error),
         }
         Ok(())
     }
 
     /// Stages an order, and all that wait behind it.
-    async fn write_waiting(&mut self, order: LogOrder) -> Result<(), WalFault> {
-        self.write(order).await?;
-        while let Some(order) = self.queue.try_next() {
-            self.write(order).await?;
+    async fn stage_queued(&mut self, command: LogCommand) -> Result<(), WalError> {
+        self.write(command).await?;
+        while let Some(command) = self.queue.try_next() {
+            self.write(command).await?;
         }
         Ok(())
     }
 
     #[cfg(feature = "planted")]
-    fn answer_early(&mut self) {
-        for staged in &mut self.waiting {
-            let nobody = Done::Waiting(tokio::sync::oneshot::channel().0);
-            std::mem::replace(&mut staged.done, nobody).tell(Ok(()));
+    fn acknowledge_early(&mut self) {
+        for staged in &mut self.staged {
+            let placeholder = Completion::Waiting(tokio::sync::oneshot::channel().0);
+            std::mem::replace(&mut staged.done, placeholder).complete(Ok(()));
         }
     }
 
     /// Makes everything staged durable and tells who waits.
-    fn commit(&mut self) -> Result<(), WalFault> {
-        let begun = Instant::now();
+    fn commit(&mut self) -> Result<(), WalError> {
+        let started = Instant::now();
         self.wal.commit()?;
-        metrics::histogram!("fen_log_write_seconds").record(begun.elapsed().as_secs_f64());
-        for staged in self.waiting.drain(..) {
-            if let Some(places) = staged.durable {
-                places.tail.settle(&places.entries);
+        metrics::histogram!("fen_log_write_seconds").record(started.elapsed().as_secs_f64());
+        for staged in self.staged.drain(..) {
+            if let Some(positions) = staged.positions {
+                positions.tail.mark_durable(&positions.entries);
             }
-            staged.done.tell(Ok(()));
+            staged.done.complete(Ok(()));
         }
         Ok(())
     }
 
-    async fn write(&mut self, order: LogOrder) -> Result<(), WalFault> {
-        match order {
-            LogOrder::Entries { group, entries, tail, done } => {
-                let mut places = Places { tail, entries: Vec::with_capacity(entries.len()) };
+    async fn write(&mut self, command: LogCommand) -> Result<(), WalError> {
+        match command {
+            LogCommand::Entries { group, entries, tail, completion: done } => {
+                let mut positions = EntryPositions { tail, entries: Vec::with_capacity(entries.len()) };
                 for entry in &entries {
-                    places.entries.push((LogPlace::of(entry.log_id), self.entry(group, entry).await?));
+                    positions.entries.push((LogPosition::of(entry.log_id), self.entry(group, entry).await?));
                 }
-                self.waiting.push(Staged { done, durable: Some(places) });
+                self.staged.push(StagedWrite { done, positions: Some(positions) });
             }
             #[cfg(feature = "planted")]
-            LogOrder::Vote { done, .. } if planted::is_here(Bug::LostVote) => done.tell(Ok(())),
+            LogCommand::Vote { completion: done, .. } if mutations::is_injected(Bug::LostVote) => done.complete(Ok(())),
             #[cfg(feature = "planted")]
-            LogOrder::Truncate { .. } if planted::is_here(Bug::ForgottenTruncation) => {}
-            LogOrder::Vote { group, vote, freed, done } => {
-                let mut ink = Ink::default();
-                freed.write(ink.vote(&vote));
-                let body = ink.done();
+            LogCommand::Truncate { .. } if mutations::is_injected(Bug::ForgottenTruncation) => {}
+            LogCommand::Vote { group, vote, purged_terms: freed, completion: done } => {
+                let mut encoder = BytesWriter::default();
+                freed.write(encoder.vote(&vote));
+                let body = encoder.finish();
                 let keep = Control::Keep { group: wal::GroupId::new(group.0), name: VOTE, body: &body };
                 self.control(&keep).await?;
-                self.waiting.push(Staged { done, durable: None });
+                self.staged.push(StagedWrite { done, positions: None });
             }
-            LogOrder::Committed { group, at, tail } => {
-                let mut ink = Ink::default();
-                tail.state().peers.write(ink.maybe(Some(&at.log_id())));
-                let body = ink.done();
+            LogCommand::Committed { group, at, tail } => {
+                let mut encoder = BytesWriter::default();
+                tail.state().peers.write(encoder.optional_log_id(Some(&at.log_id())));
+                let body = encoder.finish();
                 let keep = Control::Keep { group: wal::GroupId::new(group.0), name: COMMITTED, body: &body };
                 self.control(&keep).await?;
             }
-            LogOrder::Truncate { group, from } => {
+            LogCommand::Truncate { group, from } => {
                 let from = LogIndex::new(from);
                 self.control(&Control::Truncate { group: wal::GroupId::new(group.0), from }).await?;
             }
-            LogOrder::Purge { group, up_to, done } => self.purge(group, up_to, done).await?,
+            LogCommand::Purge { group, up_to, completion: done } => self.purge(group, up_to, done).await?,
         }
         Ok(())
     }
 
-    async fn entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<Position, WalFault> {
-        let (kind, stamp, body) = codec::entry_body(entry);
+    async fn entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<Position, WalError> {
+        let (kind, timestamp, body) = codec::entry_body(entry);
         let entry = wal::Entry {
             group: wal::GroupId::new(group.0),
             index: LogIndex::new(entry.log_id.index),
             term: *entry.log_id.leader_id,
             kind,
-            stamp: Stamp::new(stamp),
+            timestamp: Timestamp::new(timestamp),
             body: &body,
         };
-        self.when_there_is_room(|wal| wal.append(&entry)).await
+        self.stage_with_retry(|wal| wal.append(&entry)).await
     }
 
-    async fn control(&mut self, control: &Control<'_>) -> Result<Position, WalFault> {
-        self.when_there_is_room(|wal| wal.append_control(control)).await
+    async fn control(&mut self, control: &Control<'_>) -> Result<Position, WalError> {
+        self.stage_with_retry(|wal| wal.append_control(control)).await
     }
 
     /// Stages something, however long that takes on a full disk, unless the node stops. What was staged before is durable
     /// meanwhile, and told.
-    async fn when_there_is_room(
+    async fn stage_with_retry(
         &mut self,
-        mut stage: impl FnMut(&mut Wal) -> Result<Position, WalFault> + Send,
-    ) -> Result<Position, WalFault> {
-        let mut waiting = None;
+        mut stage: impl FnMut(&mut Wal) -> Result<Position, WalError> + Send,
+    ) -> Result<Position, WalError> {
+        let mut space_guard = None;
         loop {
             match stage(&mut self.wal) {
-                Err(fault @ WalFault::Full { .. }) if !self.room.is_closing() => {
-                    if waiting.is_none() {
-                        tracing::error!(%fault, "the log waits for room");
-                        waiting = Some(self.room.wait());
+                Err(error @ WalError::Full { .. }) if !self.disk_space.is_closing() => {
+                    if space_guard.is_none() {
+                        tracing::error!(fault = %error, "the log waits for room");
+                        space_guard = Some(self.disk_space.wait());
                     }
                     self.commit()?;
-                    self.executor.rest(disk_space::PATIENCE).await;
+                    self.executor.sleep(disk_space::RETRY_INTERVAL).await;
                 }
-                done => {
-                    if waiting.is_some() {
+                result => {
+                    if space_guard.is_some() {
                         tracing::info!("there is room again, and the log goes on");
                     }
-                    return done;
+                    return result;
                 }
             }
         }
     }
 
-    async fn purge(&mut self, group: GroupId, up_to: LogPlace, done: Done) -> Result<(), WalFault> {
+    async fn purge(&mut self, group: GroupId, up_to: LogPosition, done: Completion) -> Result<(), WalError> {
         tracing::debug!(group = group.0, up_to = up_to.index, "the log lets go of entries");
         let index = LogIndex::new(up_to.index);
         #[cfg(feature = "planted")]
-        let index = LogIndex::new(index.get() + u64::from(planted::is_here(Bug::PurgeOffByOne)));
+        let index = LogIndex::new(index.get() + u64::from(mutations::is_injected(Bug::PurgeOffByOne)));
         let purge = Control::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };
         self.control(&purge).await?;
-        self.waiting.push(Staged { done, durable: None });
+        self.staged.push(StagedWrite { done, positions: None });
         // The purge must be durable before the files that it frees are overwritten. And only now does everything
         // staged have its place: what has none is not written yet, so it will lie in this segment or a later one.
         self.commit()?;
@@ -438,28 +438,28 @@ impl LogWorker {
     }
 
     /// The end: everything that waits is told why.
-    fn fail(&mut self, fault: &WalFault) {
-        let reason = fault.to_string();
+    fn fail(&mut self, error: &WalError) {
+        let reason = error.to_string();
         tracing::error!(%reason, "the write-ahead log failed; the node must stop");
-        self.failing.send_replace(Some(reason.clone()));
-        for staged in self.waiting.drain(..) {
-            staged.done.tell(Err(io::Error::other(reason.clone())));
+        self.failure_sender.send_replace(Some(reason.clone()));
+        for staged in self.staged.drain(..) {
+            staged.done.complete(Err(io::Error::other(reason.clone())));
         }
     }
 
     /// After the end: everything that still comes is told why.
-    async fn refuse(&mut self) {
-        let reason = self.failing.borrow().clone().unwrap_or_default();
-        while let Ok(order) = self.queue.next_within(MARK_PATIENCE).await {
-            match order {
+    async fn reject_remaining(&mut self) {
+        let reason = self.failure_sender.borrow().clone().unwrap_or_default();
+        while let Ok(command) = self.queue.next_within(COMMIT_INDEX_FLUSH_DELAY).await {
+            match command {
                 Some(
-                    LogOrder::Entries { done, .. }
-                    | LogOrder::Vote { done, .. }
-                    | LogOrder::Purge { done, .. },
+                    LogCommand::Entries { completion: done, .. }
+                    | LogCommand::Vote { completion: done, .. }
+                    | LogCommand::Purge { completion: done, .. },
                 ) => {
-                    done.tell(Err(io::Error::other(reason.clone())));
+                    done.complete(Err(io::Error::other(reason.clone())));
                 }
-                Some(LogOrder::Committed { .. } | LogOrder::Truncate { .. }) | None => {}
+                Some(LogCommand::Committed { .. } | LogCommand::Truncate { .. }) | None => {}
             }
         }
     }
@@ -469,7 +469,7 @@ impl LogWorker {
 mod tests {
     use super::*;
     use crate::tail::EntryContent;
-    use crate::words::EntryBatch;
+    use crate::types::EntryBatch;
     use bytes::Bytes;
     use fen_store::disk::MemoryDisk;
     use openraft::EntryPayload;
@@ -478,65 +478,65 @@ mod tests {
 
     fn entry(index: u64) -> RaftEntry {
         let body = Bytes::from(vec![7; 5_000]);
-        let log_id = LogPlace { term: 1, index }.log_id();
-        RaftEntry { log_id, payload: EntryPayload::Normal(EntryBatch { stamp: index, body }) }
+        let log_id = LogPosition { term: 1, index }.log_id();
+        RaftEntry { log_id, payload: EntryPayload::Normal(EntryBatch { timestamp: index, body }) }
     }
 
-    fn done() -> Done {
-        Done::Waiting(tokio::sync::oneshot::channel().0)
+    fn done() -> Completion {
+        Completion::Waiting(tokio::sync::oneshot::channel().0)
     }
 
     /// A desk with small files, for one group.
-    fn desk(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<Tail>) {
+    fn worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<Tail>) {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
-        let mut visit = |_: Position, _: FoundFrame<'_>| Ok(());
+        let mut visit = |_: Position, _: RecoveredFrame<'_>| Ok(());
         let (wal, _) = Wal::open(disk, Path::new("wal"), &options, SegmentNumber::FIRST, &mut visit).unwrap();
         let tail = Arc::new(Tail::new(TailState::default(), 1));
         let groups = Arc::new(Mutex::new(HashMap::from([(GROUP, tail.clone())])));
-        let (queue, failing) = (Queue::never(), watch::channel(None).0);
-        let desk = LogWorker {
+        let (queue, failure_sender) = (Queue::never(), watch::channel(None).0);
+        let worker = LogWorker {
             executor: Executor::Threads,
             wal,
             queue,
             groups,
-            waiting: Vec::new(),
-            failing,
-            room: DiskSpace::default(),
+            staged: Vec::new(),
+            failure_sender,
+            disk_space: DiskSpace::default(),
             reserve: Reserve::default(),
         };
-        (desk, tail)
+        (worker, tail)
     }
 
     #[tokio::test]
-    async fn a_node_that_stops_does_not_wait_for_room() {
+    async fn stopping_node_does_not_wait_for_disk_space() {
         let disk = Arc::new(MemoryDisk::new());
-        let (mut desk, tail) = desk(disk.clone());
+        let (mut worker, tail) = worker(disk.clone());
         disk.set_capacity(Some(disk.used_bytes()));
-        desk.room.close();
+        worker.disk_space.close();
         let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
-        let written = desk.write(LogOrder::Entries { group: GROUP, entries, tail, done: done() }).await;
-        assert!(matches!(written, Err(WalFault::Full { .. })), "{written:?}");
+        let result = worker.write(LogCommand::Entries { group: GROUP, entries, tail, completion: done() }).await;
+        assert!(matches!(result, Err(WalError::Full { .. })), "{result:?}");
     }
 
     /// Entries and a purge that wait together: the entries fill several files before any of them has its place.
     #[tokio::test]
-    async fn a_purge_frees_no_file_of_entries_staged_before_it() {
-        let (mut desk, tail) = desk(Arc::new(MemoryDisk::new()));
-        let reader = desk.wal.reader();
+    async fn purge_keeps_segments_of_staged_entries() {
+        let (mut worker, tail) = worker(Arc::new(MemoryDisk::new()));
+        let reader = worker.wal.reader();
 
         let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
         tail.append(&entries);
-        desk.write(LogOrder::Entries { group: GROUP, entries, tail: tail.clone(), done: done() })
+        worker.write(LogCommand::Entries { group: GROUP, entries, tail: tail.clone(), completion: done() })
             .await
             .unwrap();
-        let up_to = LogPlace { term: 1, index: 0 };
+        let up_to = LogPosition { term: 1, index: 0 };
         tail.state().purge(up_to);
-        desk.write(LogOrder::Purge { group: GROUP, up_to, done: done() }).await.unwrap();
+        worker.write(LogCommand::Purge { group: GROUP, up_to, completion: done() }).await.unwrap();
 
         let contents = tail.contents(1, 30, usize::MAX);
         assert_eq!(contents.len(), 29);
         for content in contents {
-            let EntryContent::At { place, position } = content else { panic!("nothing is cached") };
+            let EntryContent::OnDisk { log_position: place, position } = content else { panic!("nothing is cached") };
             let stored = reader.read(position).unwrap();
             assert_eq!(stored.entry().map(|entry| entry.index.get()), Some(place.index));
         }

@@ -1,15 +1,15 @@
 //! The side of the replication that speaks: votes, entries, snapshots and hand-overs, each on its lane.
 
 use crate::adapter::Snapshot;
-use crate::codec::{self, BytesReader, Ink};
+use crate::codec::{self, BytesReader, BytesWriter};
 use crate::executor::Executor;
 use crate::idle::Activity;
 use crate::inbox;
-use crate::machine::StateSnapshotContent;
+use crate::state_machine::StateSnapshotContent;
 use crate::tail::Tail;
-use crate::words::{GroupId, LogPlace, Peer, Types, Vote};
+use crate::types::{GroupId, LogPosition, Peer, Types, Vote};
 use bytes::{Bytes, BytesMut};
-use fen_net::{FrameBody, Kind, Lane, Link, LinkCall, Links, NetFault, NodeId};
+use fen_net::{FrameBody, Kind, StreamKind, Link, LinkCall, Links, NetError, NodeId};
 use futures_util::{Stream, StreamExt, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -36,12 +36,12 @@ pub(crate) mod kind {
     pub(crate) const PRE_VOTE: Kind = Kind(18);
     pub(crate) const TRANSFER: Kind = Kind(19);
     pub(crate) const STATE_SNAPSHOT_BEGIN: Kind = Kind(20);
-    pub(crate) const STATE_SNAPSHOT_PIECE: Kind = Kind(21);
+    pub(crate) const STATE_SNAPSHOT_CHUNK: Kind = Kind(21);
     pub(crate) const STATE_SNAPSHOT_END: Kind = Kind(22);
     pub(crate) const FORWARD: Kind = Kind(23);
     pub(crate) const STATE_SNAPSHOT_PARTS: Kind = Kind(24);
-    pub(crate) const STATE_SNAPSHOT_LACKS: Kind = Kind(25);
-    pub(crate) const STATE_SNAPSHOT_GOES_ON: Kind = Kind(26);
+    pub(crate) const STATE_SNAPSHOT_MISSING: Kind = Kind(25);
+    pub(crate) const STATE_SNAPSHOT_KEEPALIVE: Kind = Kind(26);
     /// Of protocol [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
     pub(crate) const HEARTBEAT: Kind = Kind(27);
     /// Number 28, of protocol [`SINCE`](crate::idle::SINCE).
@@ -56,10 +56,10 @@ const HEARTBEATS_SINCE: u16 = 4;
 /// Requests under way to one follower before the first is answered.
 const WINDOW_REQUESTS: usize = 16;
 /// Without an answer for so long the peer counts as gone.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 /// The receiver of a snapshot says at least so often that it goes on, or it is sent again.
-const STATE_SNAPSHOT_PATIENCE: Duration = Duration::from_secs(10);
-const STATE_SNAPSHOT_PIECE_BYTES: u64 = 1 << 20;
+const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+const STATE_SNAPSHOT_CHUNK_BYTES: u64 = 1 << 20;
 /// What a snapshot may consist of: as pages of 64 KiB it would be a TiB.
 pub(crate) const STATE_SNAPSHOT_PARTS_MAX: usize = 1 << 24;
 /// Parts that are named in one frame.
@@ -79,26 +79,26 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Remote;
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Remote {
-        self.remote(target, node, Lane::Append)
+        self.remote(target, node, StreamKind::Append)
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Remote {
-        Remote { only_beats: true, ..self.remote(target, node, Lane::Control) }
+        Remote { heartbeats_only: true, ..self.remote(target, node, StreamKind::Control) }
     }
 
     async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> Remote {
-        self.remote(target, node, Lane::Snapshot)
+        self.remote(target, node, StreamKind::Snapshot)
     }
 }
 
 impl Network {
-    fn remote(&self, target: u64, node: &Peer, lane: Lane) -> Remote {
+    fn remote(&self, target: u64, node: &Peer, lane: StreamKind) -> Remote {
         let link = |lane| self.links.link(NodeId(target), &node.address, lane);
         Remote {
             group: self.group,
-            control: link(Lane::Control),
-            lane: link(lane),
-            only_beats: false,
+            control: link(StreamKind::Control),
+            data_link: link(lane),
+            heartbeats_only: false,
             activity: self.activity.clone(),
             executor: self.executor.clone(),
             follower: Follower { node: target, term: self.tail.state().vote_term(), tail: self.tail.clone() },
@@ -118,43 +118,43 @@ struct Follower {
 pub(crate) struct Remote {
     group: GroupId,
     control: Link,
-    lane: Link,
+    data_link: Link,
     /// Whether all that it is given to send are heartbeats.
-    only_beats: bool,
+    heartbeats_only: bool,
     activity: Activity,
     executor: Executor,
     follower: Follower,
 }
 
-type RemoteFault = RPCError<Types>;
+type RemoteError = RPCError<Types>;
 
-fn fault(fault: &NetFault) -> RemoteFault {
-    match fault {
-        NetFault::Refused(reason) => RPCError::Network(NetworkError::new(&AnyError::error(reason))),
-        NetFault::Unreachable { .. }
-        | NetFault::Late { .. }
-        | NetFault::Garbled(_)
-        | NetFault::TooLarge { .. }
-        | NetFault::Security(_)
-        | NetFault::Io(_) => RPCError::Unreachable(Unreachable::new(&AnyError::error(fault))),
+fn error(error: &NetError) -> RemoteError {
+    match error {
+        NetError::Rejected(reason) => RPCError::Network(NetworkError::new(&AnyError::error(reason))),
+        NetError::Unreachable { .. }
+        | NetError::Timeout { .. }
+        | NetError::Malformed(_)
+        | NetError::TooLarge { .. }
+        | NetError::Security(_)
+        | NetError::Io(_) => RPCError::Unreachable(Unreachable::new(&AnyError::error(error))),
     }
 }
 
-fn unreadable(error: &io::Error) -> RemoteFault {
+fn io_to_rpc_error(error: &io::Error) -> RemoteError {
     RPCError::Network(NetworkError::new(error))
 }
 
 impl Remote {
-    async fn ask(&self, what: Kind, body: FrameBody) -> Result<Bytes, RemoteFault> {
-        self.control.call(what, self.group.0, body, PATIENCE).await.map_err(|reason| fault(&reason))
+    async fn call(&self, frame_kind: Kind, body: FrameBody) -> Result<Bytes, RemoteError> {
+        self.control.call(frame_kind, self.group.0, body, RPC_TIMEOUT).await.map_err(|reason| error(&reason))
     }
 
-    async fn beat(
+    async fn heartbeat(
         &self,
         request: AppendEntriesRequest<Types>,
-    ) -> Result<StreamAppendResult<Types>, RemoteFault> {
-        let answer = self.ask(kind::HEARTBEAT, encoded(request, &self.follower.tail)).await?;
-        codec::read_append_result(answer).map_err(|error| unreadable(&error))
+    ) -> Result<StreamAppendResult<Types>, RemoteError> {
+        let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.tail)).await?;
+        codec::read_append_result(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
@@ -164,70 +164,70 @@ impl NetStreamAppend<Types> for Remote {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RemoteFault>>, RemoteFault>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RemoteError>>, RemoteError>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
-        if self.only_beats && self.activity.is_quiet() {
+        if self.heartbeats_only && self.activity.is_quiet() {
             let reason = AnyError::error("no majority answers this leader, and it is quiet for a while");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
-        if self.only_beats && self.control.protocol() >= HEARTBEATS_SINCE {
-            let answers: BoxStream<'s, _> = Box::pin(input.then(|request| self.beat(request)));
-            return Box::pin(async move { Ok(answers) });
+        if self.heartbeats_only && self.control.protocol() >= HEARTBEATS_SINCE {
+            let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.heartbeat(request)));
+            return Box::pin(async move { Ok(responses) });
         }
-        let mut call = self.lane.open();
-        call.announce_end();
-        let (window, under_way) = mpsc::channel(WINDOW_REQUESTS);
-        let pump = Pump::start(input, call.sender(), (self.group, self.follower.tail.clone()), window);
-        let state = Some(Answers { call, under_way, follower: self.follower.clone(), _pump: pump });
-        let answers: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
+        let mut call = self.data_link.open();
+        call.send_end_on_drop();
+        let (window, in_flight) = mpsc::channel(WINDOW_REQUESTS);
+        let send_task = SendTask::start(input, call.sender(), (self.group, self.follower.tail.clone()), window);
+        let state = Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
+        let responses: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
             let mut state = state?;
-            let has_entries = state.under_way.recv().await?;
-            let answer = state.next().await;
+            let has_entries = state.in_flight.recv().await?;
+            let response = state.next().await;
             // What it says to have without being sent any may lie in a snapshot, and not in its log.
-            if let (Ok(Ok(Some(matching))), true) = (&answer, has_entries) {
+            if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
                 let Follower { node, term, tail } = &state.follower;
-                tail.state().peers.acknowledged(*node, *term, LogPlace::of(*matching));
+                tail.state().peers.acknowledged(*node, *term, LogPosition::of(*matching));
             }
-            let goes_on = matches!(answer, Ok(Ok(_)));
-            Some((answer, goes_on.then_some(state)))
+            let should_continue = matches!(response, Ok(Ok(_)));
+            Some((response, should_continue.then_some(state)))
         }));
-        Box::pin(async move { Ok(answers) })
+        Box::pin(async move { Ok(responses) })
     }
 }
 
 /// A request as a follower gets it. It hears of no commit before this node's own disk has the entries: so it knows that they were there.
-fn encoded(mut request: AppendEntriesRequest<Types>, tail: &Tail) -> FrameBody {
-    let committed = request.leader_commit.map(LogPlace::of);
-    request.leader_commit = committed.and_then(|place| tail.durable(place)).map(LogPlace::log_id);
+fn encode_append(mut request: AppendEntriesRequest<Types>, tail: &Tail) -> FrameBody {
+    let committed = request.leader_commit.map(LogPosition::of);
+    request.leader_commit = committed.and_then(|position| tail.durable(position)).map(LogPosition::log_id);
     codec::append_request(&request)
 }
 
-struct Answers {
+struct ResponseStream {
     call: LinkCall,
     /// Whether each request has entries.
-    under_way: mpsc::Receiver<bool>,
+    in_flight: mpsc::Receiver<bool>,
     follower: Follower,
-    _pump: Pump,
+    _send_task: SendTask,
 }
 
-impl Answers {
-    async fn next(&mut self) -> Result<StreamAppendResult<Types>, RemoteFault> {
-        let late = NetFault::Late { milliseconds: 2_000 };
-        let frame = match tokio::time::timeout(PATIENCE, self.call.next()).await {
+impl ResponseStream {
+    async fn next(&mut self) -> Result<StreamAppendResult<Types>, RemoteError> {
+        let timeout_error = NetError::Timeout { milliseconds: 2_000 };
+        let frame = match tokio::time::timeout(RPC_TIMEOUT, self.call.next()).await {
             Ok(Ok(frame)) => frame,
-            Ok(Err(reason)) => return Err(fault(&reason)),
-            Err(_elapsed) => return Err(fault(&late)),
+            Ok(Err(reason)) => return Err(error(&reason)),
+            Err(_elapsed) => return Err(error(&timeout_error)),
         };
-        codec::read_append_result(frame.body.into_bytes()).map_err(|error| unreadable(&error))
+        codec::read_append_result(frame.body.into_bytes()).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
 /// Sends requests as they come, while the answers are awaited elsewhere; ends with the exchange.
-struct Pump(tokio::task::JoinHandle<()>);
+struct SendTask(tokio::task::JoinHandle<()>);
 
-impl Pump {
+impl SendTask {
     fn start<S>(
         mut input: S,
         sender: fen_net::CallSender,
@@ -242,7 +242,7 @@ impl Pump {
                 if window.send(!request.entries.is_empty()).await.is_err() {
                     return;
                 }
-                if sender.send(kind::APPEND, group.0, encoded(request, &tail)).await.is_err() {
+                if sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_err() {
                     return;
                 }
             }
@@ -250,7 +250,7 @@ impl Pump {
     }
 }
 
-impl Drop for Pump {
+impl Drop for SendTask {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -261,12 +261,12 @@ impl NetVote<Types> for Remote {
         &mut self,
         request: VoteRequest<Types>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RemoteFault> {
-        let answer = self.ask(kind::VOTE, codec::vote_request(&request)).await?;
-        let response = codec::read_vote_response(answer).map_err(|error| unreadable(&error))?;
+    ) -> Result<VoteResponse<Types>, RemoteError> {
+        let body = self.call(kind::VOTE, codec::vote_request(&request)).await?;
+        let response = codec::read_vote_response(body).map_err(|error| io_to_rpc_error(&error))?;
         if response.vote_granted {
             let Follower { node, tail, .. } = &self.follower;
-            tail.state().peers.voted(*node, request.vote.leader_id.term);
+            tail.state().peers.record_vote(*node, request.vote.leader_id.term);
         }
         Ok(response)
     }
@@ -275,9 +275,9 @@ impl NetVote<Types> for Remote {
         &mut self,
         request: VoteRequest<Types>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RemoteFault> {
-        let answer = self.ask(kind::PRE_VOTE, codec::vote_request(&request)).await?;
-        codec::read_vote_response(answer).map_err(|error| unreadable(&error))
+    ) -> Result<VoteResponse<Types>, RemoteError> {
+        let response = self.call(kind::PRE_VOTE, codec::vote_request(&request)).await?;
+        codec::read_vote_response(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
@@ -286,34 +286,34 @@ impl NetTransferLeader<Types> for Remote {
         &mut self,
         request: TransferLeaderRequest<Types>,
         _option: RPCOption,
-    ) -> Result<TransferLeaderResponse<Types>, RemoteFault> {
-        let answer = self.ask(kind::TRANSFER, codec::transfer_request(&request)).await?;
-        let mut reader = BytesReader(answer);
+    ) -> Result<TransferLeaderResponse<Types>, RemoteError> {
+        let response = self.call(kind::TRANSFER, codec::transfer_request(&request)).await?;
+        let mut reader = BytesReader(response);
         let read = |reader: &mut BytesReader| match reader.u8()? {
             0 => Ok(Ok(())),
             1 => {
                 Ok(Err(TransferLeaderError::VoteChanged { expected: reader.vote()?, actual: reader.vote()? }))
             }
             2 => Ok(Err(TransferLeaderError::LogNotFlushed {
-                expected: reader.maybe()?,
-                actual: reader.maybe()?,
+                expected: reader.optional_log_id()?,
+                actual: reader.optional_log_id()?,
             })),
-            _other => Err(codec::garbled("an unknown answer to a hand-over")),
+            _other => Err(codec::malformed("an unknown answer to a hand-over")),
         };
-        read(&mut reader).map_err(|error| unreadable(&error))
+        read(&mut reader).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
 pub(crate) fn transfer_response(response: &TransferLeaderResponse<Types>) -> FrameBody {
-    let mut ink = Ink::default();
+    let mut writer = BytesWriter::default();
     match response {
-        Ok(()) => ink.u8(0),
-        Err(TransferLeaderError::VoteChanged { expected, actual }) => ink.u8(1).vote(expected).vote(actual),
+        Ok(()) => writer.u8(0),
+        Err(TransferLeaderError::VoteChanged { expected, actual }) => writer.u8(1).vote(expected).vote(actual),
         Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
-            ink.u8(2).maybe(expected.as_ref()).maybe(actual.as_ref())
+            writer.u8(2).optional_log_id(expected.as_ref()).optional_log_id(actual.as_ref())
         }
     };
-    FrameBody::from(ink.done())
+    FrameBody::from(writer.finish())
 }
 
 impl NetSnapshot<Types> for Remote {
@@ -337,13 +337,13 @@ impl NetSnapshot<Types> for Remote {
 
 impl Remote {
     /// Says where the terms of a snapshot began. A follower that stops at this refuses the snapshot, too.
-    async fn tell_term_starts(&self, vote: &Vote, last: LogPlace) -> Result<(), RemoteFault> {
-        let mut ink = Ink::default();
-        self.follower.tail.state().term_starts(last).write(ink.vote(vote));
-        match self.control.call(kind::TERM_STARTS, self.group.0, FrameBody::from(ink.done()), PATIENCE).await
+    async fn send_term_starts(&self, vote: &Vote, last: LogPosition) -> Result<(), RemoteError> {
+        let mut writer = BytesWriter::default();
+        self.follower.tail.state().term_starts(last).write(writer.vote(vote));
+        match self.control.call(kind::TERM_STARTS, self.group.0, FrameBody::from(writer.finish()), RPC_TIMEOUT).await
         {
-            Ok(_) | Err(NetFault::Refused(_)) => Ok(()),
-            Err(reason) => Err(fault(&reason)),
+            Ok(_) | Err(NetError::Rejected(_)) => Ok(()),
+            Err(reason) => Err(error(&reason)),
         }
     }
 
@@ -352,88 +352,88 @@ impl Remote {
         &self,
         vote: Vote,
         snapshot: Snapshot,
-    ) -> Result<SnapshotResponse<Types>, RemoteFault> {
+    ) -> Result<SnapshotResponse<Types>, RemoteError> {
         if let Some(last) = snapshot.meta.last_log_id {
-            self.tell_term_starts(&vote, LogPlace::of(last)).await?;
+            self.send_term_starts(&vote, LogPosition::of(last)).await?;
         }
         let content = snapshot.snapshot;
-        let listed = content.clone();
-        let parts = self.executor.aside(move || listed.parts()).await.flatten();
-        let parts = parts.map_err(|error| unreadable(&error))?;
-        let mut call = self.lane.open();
-        call.announce_end();
-        let mut ink = Ink::default();
-        ink.vote(&vote).maybe(snapshot.meta.last_log_id.as_ref());
-        ink.stored_membership(&snapshot.meta.last_membership).u64(parts.len() as u64);
+        let content_to_list = content.clone();
+        let parts = self.executor.run_blocking(move || content_to_list.parts()).await.flatten();
+        let parts = parts.map_err(|error| io_to_rpc_error(&error))?;
+        let mut call = self.data_link.open();
+        call.send_end_on_drop();
+        let mut writer = BytesWriter::default();
+        writer.vote(&vote).optional_log_id(snapshot.meta.last_log_id.as_ref());
+        writer.stored_membership(&snapshot.meta.last_membership).u64(parts.len() as u64);
         let sender = call.sender();
-        let send = async |what, body| sender.send(what, self.group.0, body).await;
-        let naming = async {
-            send(kind::STATE_SNAPSHOT_BEGIN, FrameBody::from(ink.done())).await?;
-            for some in parts.chunks(PARTS_PER_FRAME) {
-                send(kind::STATE_SNAPSHOT_PARTS, codec::parts(some)).await?;
+        let send = async |frame_kind, body| sender.send(frame_kind, self.group.0, body).await;
+        let send_part_list = async {
+            send(kind::STATE_SNAPSHOT_BEGIN, FrameBody::from(writer.finish())).await?;
+            for chunk in parts.chunks(PARTS_PER_FRAME) {
+                send(kind::STATE_SNAPSHOT_PARTS, codec::parts(chunk)).await?;
             }
-            Ok::<(), NetFault>(())
+            Ok::<(), NetError>(())
         };
-        naming.await.map_err(|reason| fault(&reason))?;
-        let lacks = state_snapshot_answer(&mut call, kind::STATE_SNAPSHOT_LACKS).await?;
-        let lacks = codec::read_bits(&lacks, parts.len()).map_err(|error| unreadable(&error))?;
+        send_part_list.await.map_err(|reason| error(&reason))?;
+        let missing = await_snapshot_response(&mut call, kind::STATE_SNAPSHOT_MISSING).await?;
+        let missing = codec::read_bits(&missing, parts.len()).map_err(|error| io_to_rpc_error(&error))?;
         let sending = async {
-            for stretch in inbox::stretches(parts.iter().map(|part| part.bytes).zip(lacks)) {
-                let mut offset = stretch.start;
-                while offset < stretch.end {
-                    let bytes = (stretch.end - offset).min(STATE_SNAPSHOT_PIECE_BYTES);
-                    let piece = self.read_piece(content.clone(), offset, bytes).await?;
-                    send(kind::STATE_SNAPSHOT_PIECE, piece).await.map_err(|reason| fault(&reason))?;
+            for range in inbox::byte_ranges(parts.iter().map(|part| part.bytes).zip(missing)) {
+                let mut offset = range.start;
+                while offset < range.end {
+                    let bytes = (range.end - offset).min(STATE_SNAPSHOT_CHUNK_BYTES);
+                    let chunk = self.read_chunk(content.clone(), offset, bytes).await?;
+                    send(kind::STATE_SNAPSHOT_CHUNK, chunk).await.map_err(|reason| error(&reason))?;
                     offset += bytes;
                 }
             }
-            send(kind::STATE_SNAPSHOT_END, FrameBody::EMPTY).await.map_err(|reason| fault(&reason))
+            send(kind::STATE_SNAPSHOT_END, FrameBody::EMPTY).await.map_err(|reason| error(&reason))
         };
         // A follower without room says so long before the end.
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
             failed = call.next() => return Err(match failed {
-                Err(reason) => fault(&reason),
-                Ok(_early) => unreadable(&codec::garbled("an answer before its time")),
+                Err(reason) => error(&reason),
+                Ok(_early) => io_to_rpc_error(&codec::malformed("an answer before its time")),
             }),
             sent = sending => {
                 sent?;
-                state_snapshot_answer(&mut call, kind::STATE_SNAPSHOT_END)
+                await_snapshot_response(&mut call, kind::STATE_SNAPSHOT_END)
             }
         };
-        let vote = BytesReader(answer.await?).vote().map_err(|error| unreadable(&error))?;
+        let vote = BytesReader(response.await?).vote().map_err(|error| io_to_rpc_error(&error))?;
         Ok(SnapshotResponse::new(vote))
     }
 
-    async fn read_piece(
+    async fn read_chunk(
         &self,
         content: Arc<dyn StateSnapshotContent>,
         offset: u64,
         bytes: u64,
-    ) -> Result<FrameBody, RemoteFault> {
-        let piece = move || {
-            let mut piece = BytesMut::zeroed(usize::try_from(bytes).map_err(io::Error::other)?);
-            content.read(offset, &mut piece).map(|()| piece.freeze())
+    ) -> Result<FrameBody, RemoteError> {
+        let chunk = move || {
+            let mut chunk = BytesMut::zeroed(usize::try_from(bytes).map_err(io::Error::other)?);
+            content.read(offset, &mut chunk).map(|()| chunk.freeze())
         };
-        let piece = self.executor.aside(piece).await.flatten().map_err(|error| unreadable(&error))?;
-        let mut body = FrameBody::from(Ink::default().u64(offset).done());
-        body.push(piece);
+        let chunk = self.executor.run_blocking(chunk).await.flatten().map_err(|error| io_to_rpc_error(&error))?;
+        let mut body = FrameBody::from(BytesWriter::default().u64(offset).finish());
+        body.push(chunk);
         Ok(body)
     }
 }
 
 /// The answer that is waited for, as long as the other side says that it goes on.
-async fn state_snapshot_answer(call: &mut LinkCall, wanted: Kind) -> Result<Bytes, RemoteFault> {
-    let late = NetFault::Late { milliseconds: 10_000 };
+async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<Bytes, RemoteError> {
+    let timeout_error = NetError::Timeout { milliseconds: 10_000 };
     loop {
         let frame =
-            tokio::time::timeout(STATE_SNAPSHOT_PATIENCE, call.next()).await.map_err(|_| fault(&late))?;
-        let frame = frame.map_err(|reason| fault(&reason))?;
-        if frame.kind == wanted {
+            tokio::time::timeout(STATE_SNAPSHOT_TIMEOUT, call.next()).await.map_err(|_| error(&timeout_error))?;
+        let frame = frame.map_err(|reason| error(&reason))?;
+        if frame.kind == expected {
             return Ok(frame.body.into_bytes());
         }
-        if frame.kind != kind::STATE_SNAPSHOT_GOES_ON {
-            return Err(unreadable(&codec::garbled("an answer that was not asked for")));
+        if frame.kind != kind::STATE_SNAPSHOT_KEEPALIVE {
+            return Err(io_to_rpc_error(&codec::malformed("an answer that was not asked for")));
         }
     }
 }

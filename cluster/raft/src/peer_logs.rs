@@ -6,8 +6,8 @@
 //! A leader in turn tells of no commit before its own disk has the entries ([`Tail::durable`](crate::tail::Tail::durable)): so its followers know
 //! of its log what it says is committed.
 
-use crate::codec::{BytesReader, Ink};
-use crate::words::LogPlace;
+use crate::codec::{BytesReader, BytesWriter};
+use crate::types::LogPosition;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -18,9 +18,9 @@ const PEERS_MAX: usize = 100;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PeerLog {
     /// The furthest committed entry that it has acknowledged.
-    pub(crate) place: LogPlace,
+    pub(crate) position: LogPosition,
     /// The latest term in which it has voted for this node.
-    pub(crate) voted: u64,
+    pub(crate) voted_term: u64,
 }
 
 /// Of one group, by the peers' ids.
@@ -28,62 +28,62 @@ pub(crate) struct PeerLog {
 pub(crate) struct PeerLogs {
     known: BTreeMap<u64, PeerLog>,
     /// What followers have acknowledged, and in which term this node led then. It may not be committed yet.
-    acknowledged: BTreeMap<u64, (u64, LogPlace)>,
+    acknowledged: BTreeMap<u64, (u64, LogPosition)>,
 }
 
 impl PeerLogs {
     /// What a peer's log has held, if anything is known of it.
-    pub(crate) fn of(&self, peer: u64) -> Option<PeerLog> {
+    pub(crate) fn get(&self, peer: u64) -> Option<PeerLog> {
         self.known.get(&peer).copied()
     }
 
     /// A follower has written this entry to its disk, while this node led in that term.
-    pub(crate) fn acknowledged(&mut self, peer: u64, term: u64, place: LogPlace) {
-        self.acknowledged.insert(peer, (term, place));
+    pub(crate) fn acknowledged(&mut self, peer: u64, term: u64, position: LogPosition) {
+        self.acknowledged.insert(peer, (term, position));
     }
 
     /// A leader's own disk has this committed entry.
-    pub(crate) fn led(&mut self, peer: u64, place: LogPlace) {
+    pub(crate) fn record_leader_commit(&mut self, peer: u64, position: LogPosition) {
         let known = self.known.entry(peer).or_default();
-        known.place = known.place.max(place);
+        known.position = known.position.max(position);
     }
 
     /// A peer has voted for this node.
-    pub(crate) fn voted(&mut self, peer: u64, term: u64) {
+    pub(crate) fn record_vote(&mut self, peer: u64, term: u64) {
         let known = self.known.entry(peer).or_default();
-        known.voted = known.voted.max(term);
+        known.voted_term = known.voted_term.max(term);
     }
 
     /// Entries up to `at` are committed, in a term in which this node leads. `is_there` says whether an entry is in its log.
-    pub(crate) fn committed(&mut self, term: u64, at: LogPlace, is_there: impl Fn(LogPlace) -> bool) {
-        for (peer, (led, place)) in &self.acknowledged {
-            let is_ours = *led == term && (place.index >= at.index || is_there(*place));
+    pub(crate) fn record_commit(&mut self, term: u64, at: LogPosition, in_log: impl Fn(LogPosition) -> bool) {
+        for (peer, (leader_term, position)) in &self.acknowledged {
+            let is_ours = *leader_term == term && (position.index >= at.index || in_log(*position));
             if is_ours {
                 let known = self.known.entry(*peer).or_default();
-                known.place = known.place.max(if place.index >= at.index { at } else { *place });
+                known.position = known.position.max(if position.index >= at.index { at } else { *position });
             }
         }
     }
 
     /// For the log, behind the mark of how far the group is committed.
-    pub(crate) fn write(&self, ink: &mut Ink) {
+    pub(crate) fn write(&self, writer: &mut BytesWriter) {
         let count = self.known.len().min(PEERS_MAX);
-        ink.count(count);
+        writer.count(count);
         for (peer, log) in self.known.iter().rev().take(count) {
-            ink.u64(*peer).u64(log.place.term).u64(log.place.index).u64(log.voted);
+            writer.u64(*peer).u64(log.position.term).u64(log.position.index).u64(log.voted_term);
         }
     }
 
     /// An earlier release has written none.
     pub(crate) fn read(reader: &mut BytesReader) -> io::Result<Self> {
         let mut logs = Self::default();
-        if reader.end().is_ok() {
+        if reader.expect_end().is_ok() {
             return Ok(logs);
         }
         for _peer in 0..reader.u32()? {
             let peer = reader.u64()?;
-            let place = LogPlace { term: reader.u64()?, index: reader.u64()? };
-            logs.known.insert(peer, PeerLog { place, voted: reader.u64()? });
+            let position = LogPosition { term: reader.u64()?, index: reader.u64()? };
+            logs.known.insert(peer, PeerLog { position, voted_term: reader.u64()? });
         }
         Ok(logs)
     }
@@ -94,15 +94,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_known_comes_back_from_the_log_and_an_earlier_release_has_written_none() {
+    fn peer_logs_round_trip_and_are_absent_in_old_markers() {
         let mut logs = PeerLogs::default();
-        logs.voted(7, 3);
-        logs.acknowledged(2, 1, LogPlace { term: 1, index: 5 });
-        logs.committed(1, LogPlace { term: 1, index: 5 }, |_| false);
-        let mut ink = Ink::default();
-        logs.write(&mut ink);
-        let back = PeerLogs::read(&mut BytesReader(ink.done().into())).unwrap();
-        assert_eq!(back.known, logs.known);
+        logs.record_vote(7, 3);
+        logs.acknowledged(2, 1, LogPosition { term: 1, index: 5 });
+        logs.record_commit(1, LogPosition { term: 1, index: 5 }, |_| false);
+        let mut writer = BytesWriter::default();
+        logs.write(&mut writer);
+        let decoded = PeerLogs::read(&mut BytesReader(writer.finish().into())).unwrap();
+        assert_eq!(decoded.known, logs.known);
         assert!(PeerLogs::read(&mut BytesReader(bytes::Bytes::new())).unwrap().known.is_empty());
     }
 }

@@ -1,16 +1,16 @@
 //! The side of the replication that listens: hands each frame to its group.
 
 use crate::adapter::{Snapshot, SnapshotMeta};
-use crate::codec::{self, BytesReader, Ink};
+use crate::codec::{self, BytesReader, BytesWriter};
 use crate::group::ReplicationGroup;
 use crate::inbox::Inbox;
-use crate::machine::{Job, StateMachine, StateSnapshotContent};
-use crate::member::Member;
+use crate::state_machine::{Job, StateMachine, StateSnapshotContent};
+use crate::replica::Replica;
 use crate::network::{self, kind};
 use crate::term_starts::TermStarts;
-use crate::words::{GroupId, IdleGroup, LogPlace, Types, Vote};
+use crate::types::{GroupId, IdleGroup, LogPosition, Types, Vote};
 use bytes::Bytes;
-use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, Receive, Session};
+use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, SessionFactory, Session};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
@@ -29,16 +29,16 @@ const DURABLE_COMMITS_SINCE: u16 = 5;
 /// Requests of one stream that wait for the group.
 const STREAM_REQUESTS_MAX: usize = 32;
 /// Streams and snapshots that one connection may have open.
-const EXCHANGES_MAX: usize = 256;
+const OPEN_CALLS_MAX: usize = 256;
 /// Clients' requests that peers may have under way here.
 const FORWARDED_MAX: usize = 1_024;
 /// Frames of a snapshot that wait to be taken in.
 const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
 /// How often the sender of a snapshot hears that it is being put in force.
-const GOES_ON_EVERY: Duration = Duration::from_secs(1);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Serves requests that peers pass on for their clients.
-pub trait Serve: Send + Sync + 'static {
+pub trait ForwardHandler: Send + Sync + 'static {
     /// The answer's bytes, or the reason why there is none.
     fn serve(
         &self,
@@ -52,55 +52,55 @@ pub async fn forward(
     link: &fen_net::Link,
     group: GroupId,
     request: Bytes,
-    patience: std::time::Duration,
-) -> Result<Bytes, fen_net::NetFault> {
-    link.call(kind::FORWARD, group.0, FrameBody::from(request), patience).await
+    timeout: std::time::Duration,
+) -> Result<Bytes, fen_net::NetError> {
+    link.call(kind::FORWARD, group.0, FrameBody::from(request), timeout).await
 }
 
 /// All groups of a node, as its peers find them.
 #[derive(Clone)]
 pub struct Groups {
-    members: Arc<RwLock<HashMap<GroupId, Member>>>,
-    serve: Arc<dyn Serve>,
+    replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
+    serve: Arc<dyn ForwardHandler>,
     forwarded: Arc<Semaphore>,
     inbox: Inbox,
 }
 
 impl Groups {
     /// None yet. Snapshots that peers send come in by way of `inbox`.
-    pub fn new(inbox: Inbox, serve: Arc<dyn Serve>) -> Self {
+    pub fn new(inbox: Inbox, serve: Arc<dyn ForwardHandler>) -> Self {
         let forwarded = Arc::new(Semaphore::new(FORWARDED_MAX));
-        Self { members: Arc::default(), serve, forwarded, inbox }
+        Self { replicas: Arc::default(), serve, forwarded, inbox }
     }
 
     /// From now on peers reach this group.
     pub fn add<M: StateMachine>(&self, group: ReplicationGroup<M>) {
-        let mut members = self.members.write().unwrap_or_else(PoisonError::into_inner);
-        members.insert(group.id(), group.into_member());
+        let mut replicas = self.replicas.write().unwrap_or_else(PoisonError::into_inner);
+        replicas.insert(group.id(), group.into_replica());
     }
 
     /// From now on they don't.
     pub fn remove(&self, group: GroupId) {
-        self.members.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
+        self.replicas.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
     }
 
     /// A peer leads these groups, and says that it lives: in which of them it has to speak with this node's member itself.
-    fn disagreeing(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
+    fn out_of_sync_groups(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
         let idle = codec::read_idle_groups(message)?;
-        let members = self.members.read().unwrap_or_else(PoisonError::into_inner);
-        let agrees =
-            |idle: &&IdleGroup| members.get(&idle.group).is_some_and(|member| member.agrees(leader, idle));
-        Ok(idle.iter().filter(|idle| !agrees(idle)).map(|idle| idle.group).collect())
+        let replicas = self.replicas.read().unwrap_or_else(PoisonError::into_inner);
+        let in_sync =
+            |idle: &&IdleGroup| replicas.get(&idle.group).is_some_and(|replica| replica.is_in_sync(leader, idle));
+        Ok(idle.iter().filter(|idle| !in_sync(idle)).map(|idle| idle.group).collect())
     }
 
-    fn member(&self, group: u32) -> Option<Member> {
-        self.members.read().unwrap_or_else(PoisonError::into_inner).get(&GroupId(group)).cloned()
+    fn replica(&self, group: u32) -> Option<Replica> {
+        self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&GroupId(group)).cloned()
     }
 }
 
-impl Receive for Groups {
+impl SessionFactory for Groups {
     fn open(&self, hello: &Hello, outbox: Outbox) -> Box<dyn Session> {
-        Box::new(Conversation {
+        Box::new(PeerSession {
             groups: self.clone(),
             peer: hello.from,
             commits_are_durable: hello.release.behaviour >= DURABLE_COMMITS_SINCE,
@@ -120,8 +120,8 @@ struct Reply {
 }
 
 impl Reply {
-    async fn send(&self, what: Kind, body: FrameBody) -> bool {
-        self.outbox.send(Frame { kind: what, group: self.group, id: self.id, body }).await
+    async fn send(&self, frame_kind: Kind, body: FrameBody) -> bool {
+        self.outbox.send(Frame { kind: frame_kind, group: self.group, id: self.id, body }).await
     }
     async fn fail(&self, reason: &str) {
         self.outbox.fail(self.group, self.id, reason).await;
@@ -129,7 +129,7 @@ impl Reply {
 }
 
 /// One connection.
-struct Conversation {
+struct PeerSession {
     groups: Groups,
     peer: NodeId,
     /// Whether the peer tells of no commit before its own disk has the entries.
@@ -139,44 +139,44 @@ struct Conversation {
     state_snapshots: HashMap<u64, mpsc::Sender<(Kind, Bytes)>>,
 }
 
-impl Session for Conversation {
+impl Session for PeerSession {
     fn receive<'a>(&'a mut self, frame: Frame) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
         Box::pin(async move {
             let reply = Reply { outbox: self.outbox.clone(), group: frame.group, id: frame.id };
-            if let Err(error) = self.take(frame, reply.clone()).await {
+            if let Err(error) = self.handle_frame(frame, reply.clone()).await {
                 reply.fail(&error.to_string()).await;
             }
         })
     }
 }
 
-impl Conversation {
-    async fn take(&mut self, frame: Frame, reply: Reply) -> io::Result<()> {
-        let (what, group, message) = (frame.kind, frame.group, frame.body.into_bytes());
-        match what {
+impl PeerSession {
+    async fn handle_frame(&mut self, frame: Frame, reply: Reply) -> io::Result<()> {
+        let (frame_kind, group, message) = (frame.kind, frame.group, frame.body.into_bytes());
+        match frame_kind {
             Kind::END => {
                 self.streams.remove(&reply.id);
                 self.state_snapshots.remove(&reply.id);
             }
             kind::FORWARD => self.forward(GroupId(group), message, reply),
             kind::IDLE_GROUPS => {
-                let others = self.groups.disagreeing(self.peer, message)?;
-                reply.send(what, codec::group_ids(&others)).await;
+                let out_of_sync = self.groups.out_of_sync_groups(self.peer, message)?;
+                reply.send(frame_kind, codec::group_ids(&out_of_sync)).await;
             }
-            kind::APPEND => self.append(self.member(group)?, message, reply).await?,
-            kind::STATE_SNAPSHOT_BEGIN => self.begin_state_snapshot(self.member(group)?, message, reply)?,
-            kind::STATE_SNAPSHOT_PARTS | kind::STATE_SNAPSHOT_PIECE | kind::STATE_SNAPSHOT_END => {
+            kind::APPEND => self.append(self.replica(group)?, message, reply).await?,
+            kind::STATE_SNAPSHOT_BEGIN => self.begin_state_snapshot(self.replica(group)?, message, reply)?,
+            kind::STATE_SNAPSHOT_PARTS | kind::STATE_SNAPSHOT_CHUNK | kind::STATE_SNAPSHOT_END => {
                 if let Some(frames) = self.state_snapshots.get(&reply.id) {
                     // One that has failed has said so; what the leader had sent by then is dropped.
-                    let _dropped = frames.send((what, message)).await;
+                    let _dropped = frames.send((frame_kind, message)).await;
                 }
             }
             _request => {
                 // Answered beside the connection: a vote waits for the disk, and others must not wait for it.
-                let (member, commits_are_durable) = (self.member(group)?, self.commits_are_durable);
+                let (replica, commits_are_durable) = (self.replica(group)?, self.commits_are_durable);
                 tokio::spawn(async move {
-                    match member.answer(what, message, commits_are_durable).await {
-                        Ok(body) => drop(reply.send(what, body).await),
+                    match replica.handle_request(frame_kind, message, commits_are_durable).await {
+                        Ok(body) => drop(reply.send(frame_kind, body).await),
                         Err(error) => reply.fail(&error.to_string()).await,
                     }
                 });
@@ -185,29 +185,29 @@ impl Conversation {
         Ok(())
     }
 
-    fn member(&self, group: u32) -> io::Result<Member> {
+    fn replica(&self, group: u32) -> io::Result<Replica> {
         let unknown =
             || io::Error::new(io::ErrorKind::NotFound, format!("group {group} is not on this node"));
-        let member = self.groups.member(group).ok_or_else(unknown)?;
+        let replica = self.groups.replica(group).ok_or_else(unknown)?;
         // What is sent to one that stands still would wait in memory, again and again.
-        if *member.held_up.borrow() {
+        if *replica.stalled.borrow() {
             return Err(io::Error::other("this member's disk is full"));
         }
-        Ok(member)
+        Ok(replica)
     }
 
-    async fn append(&mut self, member: Member, message: Bytes, reply: Reply) -> io::Result<()> {
+    async fn append(&mut self, replica: Replica, message: Bytes, reply: Reply) -> io::Result<()> {
         let request = codec::read_append_request(message)?;
-        member.follows_log(&request, self.commits_are_durable)?;
+        replica.check_leader_log(&request, self.commits_are_durable)?;
         let id = reply.id;
         if !self.streams.contains_key(&id) {
             self.streams.retain(|_, requests| !requests.is_closed());
-            if self.streams.len() >= EXCHANGES_MAX {
+            if self.streams.len() >= OPEN_CALLS_MAX {
                 return Err(io::Error::other("too many streams at once"));
             }
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
             self.streams.insert(id, requests);
-            tokio::spawn(async move { member.append(queue, reply).await });
+            tokio::spawn(async move { replica.append(queue, reply).await });
         }
         if let Some(requests) = self.streams.get(&id) {
             // A stream that has ended with an error drops what the leader had already sent.
@@ -216,17 +216,17 @@ impl Conversation {
         Ok(())
     }
 
-    fn begin_state_snapshot(&mut self, member: Member, head: Bytes, reply: Reply) -> io::Result<()> {
+    fn begin_state_snapshot(&mut self, replica: Replica, header: Bytes, reply: Reply) -> io::Result<()> {
         self.state_snapshots.retain(|_, frames| !frames.is_closed());
-        if self.state_snapshots.len() >= EXCHANGES_MAX {
+        if self.state_snapshots.len() >= OPEN_CALLS_MAX {
             return Err(io::Error::other("too many snapshots at once"));
         }
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
         self.state_snapshots.insert(reply.id, frames);
         let inbox = self.groups.inbox.clone();
         tokio::spawn(async move {
-            let taken = TakeIn { member, inbox, reply: reply.clone(), frames: queue }.run(head).await;
-            if let Err(error) = taken {
+            let result = SnapshotReceiver { replica, inbox, reply: reply.clone(), frames: queue }.run(header).await;
+            if let Err(error) = result {
                 reply.fail(&error.to_string()).await;
             }
         });
@@ -234,86 +234,86 @@ impl Conversation {
     }
 
     fn forward(&self, group: GroupId, message: Bytes, reply: Reply) {
-        let Ok(place) = self.groups.forwarded.clone().try_acquire_owned() else {
+        let Ok(permit) = self.groups.forwarded.clone().try_acquire_owned() else {
             tokio::spawn(async move { reply.fail("busy").await });
             return;
         };
         let serving = self.groups.serve.serve(group, message);
         tokio::spawn(async move {
             match serving.await {
-                Ok(answer) => drop(reply.send(kind::FORWARD, FrameBody::from(answer)).await),
+                Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
                 Err(reason) => reply.fail(&reason).await,
             }
-            drop(place);
+            drop(permit);
         });
     }
 }
 
 /// One snapshot on its way in: its parts are named, those that are lacking come, and it is put in force.
-struct TakeIn {
-    member: Member,
+struct SnapshotReceiver {
+    replica: Replica,
     inbox: Inbox,
     reply: Reply,
     frames: mpsc::Receiver<(Kind, Bytes)>,
 }
 
-impl TakeIn {
-    async fn run(mut self, head: Bytes) -> io::Result<()> {
-        let mut head = BytesReader(head);
-        let (vote, last_log_id) = (head.vote()?, head.maybe()?);
-        let (last_membership, count) = (head.stored_membership()?, head.u64()?);
-        head.end()?;
+impl SnapshotReceiver {
+    async fn run(mut self, header: Bytes) -> io::Result<()> {
+        let mut header = BytesReader(header);
+        let (vote, last_log_id) = (header.vote()?, header.optional_log_id()?);
+        let (last_membership, count) = (header.stored_membership()?, header.u64()?);
+        header.expect_end()?;
         let mut parts = Vec::new();
         while (parts.len() as u64) < count {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_PARTS, message)) => parts.extend(codec::read_parts(message)?),
-                Some(_other) => return Err(codec::garbled("a snapshot without its parts")),
+                Some(_other) => return Err(codec::malformed("a snapshot without its parts")),
                 None => return Ok(()),
             }
             if parts.len() > network::STATE_SNAPSHOT_PARTS_MAX {
-                return Err(codec::garbled("a snapshot of too many parts"));
+                return Err(codec::malformed("a snapshot of too many parts"));
             }
         }
         let (group, inbox) = (GroupId(self.reply.group), self.inbox.clone());
-        let own = self.member.state_snapshot().await?;
-        let mut incoming = self.patiently(inbox.begin(group, parts, own)).await?;
-        self.reply.send(kind::STATE_SNAPSHOT_LACKS, codec::bits(incoming.lacks())).await;
+        let local_snapshot = self.replica.state_snapshot().await?;
+        let mut incoming = self.with_keepalive(inbox.begin(group, parts, local_snapshot)).await?;
+        self.reply.send(kind::STATE_SNAPSHOT_MISSING, codec::bits(incoming.missing_parts())).await;
         loop {
             match self.frames.recv().await {
-                Some((kind::STATE_SNAPSHOT_PIECE, message)) => {
-                    let mut piece = BytesReader(message);
-                    let offset = piece.u64()?;
-                    let put = move || incoming.put(offset, piece.0).map(|()| incoming);
-                    incoming = inbox.executor().aside(put).await.flatten()?;
+                Some((kind::STATE_SNAPSHOT_CHUNK, message)) => {
+                    let mut chunk = BytesReader(message);
+                    let offset = chunk.u64()?;
+                    let put = move || incoming.write_chunk(offset, chunk.0).map(|()| incoming);
+                    incoming = inbox.executor().run_blocking(put).await.flatten()?;
                 }
                 Some((kind::STATE_SNAPSHOT_END, _)) => break,
-                Some(_other) => return Err(codec::garbled("a frame that no snapshot has")),
+                Some(_other) => return Err(codec::malformed("a frame that no snapshot has")),
                 // Broken off: what has come stays.
                 None => return Ok(()),
             }
         }
         let snapshot =
             Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: incoming.finish()? };
-        let vote = self.patiently(self.member.install(vote, snapshot)).await?;
+        let vote = self.with_keepalive(self.replica.install(vote, snapshot)).await?;
         inbox.clear(group).await?;
-        self.reply.send(kind::STATE_SNAPSHOT_END, FrameBody::from(Ink::default().vote(&vote).done())).await;
+        self.reply.send(kind::STATE_SNAPSHOT_END, FrameBody::from(BytesWriter::default().vote(&vote).finish())).await;
         Ok(())
     }
 
     /// Waits for work that may take long, and says meanwhile that it goes on.
-    async fn patiently<T>(&self, work: impl Future<Output = T>) -> T {
+    async fn with_keepalive<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
-            match tokio::time::timeout(GOES_ON_EVERY, &mut work).await {
-                Ok(done) => return done,
-                Err(_goes_on) => drop(self.reply.send(kind::STATE_SNAPSHOT_GOES_ON, FrameBody::EMPTY).await),
+            match tokio::time::timeout(KEEPALIVE_INTERVAL, &mut work).await {
+                Ok(output) => return output,
+                Err(_elapsed) => drop(self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await),
             }
         }
     }
 }
 
 /// What peers may ask of a group.
-impl Member {
+impl Replica {
     async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<Types>>, reply: Reply) {
         let input = stream::unfold(requests, |mut requests| async move {
             let request = requests.recv().await?;
@@ -323,7 +323,7 @@ impl Member {
         while let Some(result) = results.next().await {
             match result {
                 Ok(result) => {
-                    self.hear(&result);
+                    self.record_leader_contact(&result);
                     if !reply.send(kind::APPEND, codec::append_result(&result)).await {
                         return;
                     }
@@ -334,36 +334,36 @@ impl Member {
     }
 
     /// Notes that a leader was heard, unless this member knows a later one.
-    fn hear(&self, result: &StreamAppendResult<Types>) {
+    fn record_leader_contact(&self, result: &StreamAppendResult<Types>) {
         if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-            self.heard.leader();
+            self.leader_contact.record_leader();
         }
     }
 
     /// Whether the leader of an idle group has nothing else to say to this member; then it is heard.
-    fn agrees(&self, leader: NodeId, idle: &IdleGroup) -> bool {
-        let agrees = !*self.held_up.borrow() && self.log.tail().state().agrees(leader.0, idle);
-        agrees && self.runs() && self.heard.idle_leader()
+    fn is_in_sync(&self, leader: NodeId, idle: &IdleGroup) -> bool {
+        let is_in_sync = !*self.stalled.borrow() && self.log.tail().state().is_in_sync(leader.0, idle);
+        is_in_sync && self.is_running() && self.leader_contact.record_idle_leader()
     }
 
     /// What the library would answer if it knew how lately the leader of an idle group was heard, or answered.
-    fn refusal(&self, request: &VoteRequest<Types>) -> Option<VoteResponse<Types>> {
-        let has_leader = self.heard.holds_vote() || !self.activity.is_awake();
+    fn vote_rejection(&self, request: &VoteRequest<Types>) -> Option<VoteResponse<Types>> {
+        let has_leader = self.leader_contact.withholds_vote() || !self.activity.is_awake();
         if !has_leader || request.leadership_transfer {
             return None;
         }
         let tail = self.log.tail();
-        Some(VoteResponse::new(tail.vote()?, tail.ends().1.map(LogPlace::log_id), false))
+        Some(VoteResponse::new(tail.vote()?, tail.bounds().1.map(LogPosition::log_id), false))
     }
 
-    async fn answer(&self, what: Kind, message: Bytes, commits_are_durable: bool) -> io::Result<FrameBody> {
-        match what {
+    async fn handle_request(&self, frame_kind: Kind, message: Bytes, commits_are_durable: bool) -> io::Result<FrameBody> {
+        match frame_kind {
             kind::HEARTBEAT => {
                 let request = codec::read_append_request(message)?;
                 if !request.entries.is_empty() {
-                    return Err(codec::garbled("a heartbeat with entries"));
+                    return Err(codec::malformed("a heartbeat with entries"));
                 }
-                self.follows_log(&request, commits_are_durable)?;
+                self.check_leader_log(&request, commits_are_durable)?;
                 // While a node stops, its peers go on for a moment; the library would call that an error.
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
                     return Err(io::Error::other("this member has stopped"));
@@ -371,21 +371,21 @@ impl Member {
                 let matching = request.prev_log_id;
                 let response = self.raft.append_entries(request).await.map_err(io::Error::other)?;
                 let result = response.into_stream_result(matching, matching);
-                self.hear(&result);
+                self.record_leader_contact(&result);
                 Ok(codec::append_result(&result))
             }
             kind::VOTE => {
                 let request = codec::read_vote_request(message)?;
-                let response = match self.refusal(&request) {
-                    Some(refusal) => refusal,
+                let response = match self.vote_rejection(&request) {
+                    Some(vote_rejection) => vote_rejection,
                     None => self.raft.vote(request).await.map_err(io::Error::other)?,
                 };
                 Ok(codec::vote_response(&response))
             }
             kind::PRE_VOTE => {
                 let request = codec::read_vote_request(message)?;
-                let response = match self.refusal(&request) {
-                    Some(refusal) => refusal,
+                let response = match self.vote_rejection(&request) {
+                    Some(vote_rejection) => vote_rejection,
                     None => self.raft.pre_vote(request).await.map_err(io::Error::other)?,
                 };
                 Ok(codec::vote_response(&response))
@@ -398,38 +398,38 @@ impl Member {
             kind::TERM_STARTS => {
                 let mut reader = BytesReader(message);
                 let (vote, starts) = (reader.vote()?, TermStarts::read(&mut reader)?);
-                reader.end()?;
-                self.follows(&vote, None, starts.places())?;
-                self.log.tail().state().freed.extend(starts.places());
+                reader.expect_end()?;
+                self.verify_leader_log(&vote, None, starts.positions())?;
+                self.log.tail().state().purged_terms.extend(starts.positions());
                 Ok(FrameBody::EMPTY)
             }
-            _unknown => Err(codec::garbled("a request of unknown kind")),
+            _unknown => Err(codec::malformed("a request of unknown kind")),
         }
     }
 
     /// The library takes what is committed here for the same as its leader's, and compares none of it.
-    fn follows_log(
+    fn check_leader_log(
         &self,
         request: &AppendEntriesRequest<Types>,
         commits_are_durable: bool,
     ) -> io::Result<()> {
         let log = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
-        self.follows(&request.vote, request.leader_commit, log.map(LogPlace::of))?;
+        self.verify_leader_log(&request.vote, request.leader_commit, log.map(LogPosition::of))?;
         if let Some(committed) = request.leader_commit.filter(|_| commits_are_durable) {
-            self.log.tail().state().peers.led(request.vote.leader_id.voted_for, LogPlace::of(committed));
+            self.log.tail().state().peers.record_leader_commit(request.vote.leader_id.voted_for, LogPosition::of(committed));
         }
         Ok(())
     }
 
     async fn install(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
         let last = snapshot.meta.last_log_id;
-        self.follows(&vote, last, last.map(LogPlace::of))?;
+        self.verify_leader_log(&vote, last, last.map(LogPosition::of))?;
         let response = self.raft.install_full_snapshot(vote, snapshot).await;
         Ok(response.map_err(io::Error::other)?.vote)
     }
 
     /// The last snapshot that this member made or took in.
     async fn state_snapshot(&self) -> io::Result<Option<Arc<dyn StateSnapshotContent>>> {
-        Ok(self.desk.ask(Job::StateSnapshot).await?.map(|state_snapshot| state_snapshot.content))
+        Ok(self.machine_handle.call(Job::StateSnapshot).await?.map(|state_snapshot| state_snapshot.content))
     }
 }

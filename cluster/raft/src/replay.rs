@@ -5,34 +5,34 @@ use tokio::sync::Notify;
 
 /// What a restart would have to apply again, in bytes of log since the last snapshot.
 #[derive(Default)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayBacklog {
     bytes: AtomicU64,
     bytes_max: u64,
     /// Rung when it has become too much.
-    is_long: Notify,
+    limit_reached: Notify,
 }
 
-impl Replay {
-    pub(crate) fn up_to(bytes_max: u64) -> Self {
+impl ReplayBacklog {
+    pub(crate) fn with_limit(bytes_max: u64) -> Self {
         Self { bytes_max, ..Self::default() }
     }
 
     pub(crate) fn add(&self, bytes: u64) {
         let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
         if before < self.bytes_max && before.saturating_add(bytes) >= self.bytes_max {
-            self.is_long.notify_one();
+            self.limit_reached.notify_one();
         }
     }
 
-    pub(crate) fn begin_again(&self) {
+    pub(crate) fn reset(&self) {
         self.bytes.store(0, Ordering::Relaxed);
     }
 
-    pub(crate) async fn is_long(&self) {
-        self.is_long.notified().await;
+    pub(crate) async fn limit_reached(&self) {
+        self.limit_reached.notified().await;
     }
 
-    pub(crate) fn is_still_long(&self) -> bool {
+    pub(crate) fn is_over_limit(&self) -> bool {
         self.bytes.load(Ordering::Relaxed) >= self.bytes_max
     }
 }

@@ -1,6 +1,6 @@
 //! How a group stands, and why it did not do what was asked.
 
-use crate::words::{LogPlace, Peer};
+use crate::types::{LogPosition, Peer};
 use fen_net::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
@@ -8,7 +8,7 @@ use thiserror::Error;
 /// Why a group did not do what was asked. Whether a proposal was applied is not known after [`GroupFault::Lost`]:
 /// the same entry batch may be proposed again only if its commands bear ids.
 #[derive(Clone, Debug, Error)]
-pub enum GroupFault {
+pub enum GroupError {
     /// Another node leads, or none does at the moment.
     #[error("{} leads", leader.as_ref().map_or("nobody".to_owned(), |(node, _)| node.to_string()))]
     NotLeader {
@@ -17,13 +17,13 @@ pub enum GroupFault {
     },
     /// Leadership changed while the proposal was under way.
     #[error("leadership was lost while the proposal was under way")]
-    Lost,
+    LeadershipLost,
     /// A majority cannot be reached.
     #[error("no majority: {0}")]
-    NoMajority(String),
+    NoQuorum(String),
     /// The request itself is impossible.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// The group has stopped on this node: its log or its machine is broken.
     #[error("stopped: {0}")]
     Stopped(String),
@@ -39,13 +39,13 @@ pub struct GroupStatus {
     /// The term.
     pub term: u64,
     /// Whether this node leads.
-    pub leads: bool,
+    pub is_leader: bool,
     /// The last entry in this node's log.
     pub last_index: Option<u64>,
     /// The last entry that this node has applied.
-    pub applied: Option<LogPlace>,
+    pub applied: Option<LogPosition>,
     /// The last entry that this node's log has freed: a member that lacks it gets a snapshot.
-    pub purged: Option<LogPlace>,
+    pub purged: Option<LogPosition>,
     /// Voters.
     pub voters: BTreeSet<NodeId>,
     /// Learners.
@@ -53,5 +53,5 @@ pub struct GroupStatus {
     /// On the leader: how many entries each other member still lacks.
     pub lag: BTreeMap<NodeId, u64>,
     /// On the leader: who has not taken a single entry from it yet.
-    pub unheard: BTreeSet<NodeId>,
+    pub unacknowledged: BTreeSet<NodeId>,
 }

@@ -4,8 +4,8 @@ use crate::adapter::Adapter;
 use crate::executor::Executor;
 use crate::log::GroupLog;
 use crate::log_writer::LogWriter;
-use crate::machine::{Audience, Checkpoint, Mark, StateMachine, StateSnapshot};
-use crate::words::{EntryBatch, GroupId, LogPlace, MachineAnswer, Types};
+use crate::state_machine::{Recipient, Checkpoint, SnapshotMark, StateMachine, StateSnapshot};
+use crate::types::{EntryBatch, GroupId, LogPosition, MachineResponse, Types};
 use bytes::Bytes;
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -17,24 +17,24 @@ use std::sync::Arc;
 
 /// Remembers nothing but its last snapshot.
 #[derive(Default)]
-struct Nothing(Option<StateSnapshot>);
+struct NullMachine(Option<StateSnapshot>);
 
-impl StateMachine for Nothing {
-    fn mark(&self) -> Mark {
-        Mark::default()
+impl StateMachine for NullMachine {
+    fn meta(&self) -> SnapshotMark {
+        SnapshotMark::default()
     }
     fn apply(
         &mut self,
-        _place: LogPlace,
+        _position: LogPosition,
         _entry_batch: &EntryBatch,
-        _audience: Audience,
-    ) -> io::Result<MachineAnswer> {
-        Ok(MachineAnswer::default())
+        _audience: Recipient,
+    ) -> io::Result<MachineResponse> {
+        Ok(MachineResponse::default())
     }
-    fn checkpoint(&mut self, mark: Mark) -> io::Result<Checkpoint> {
-        let state_snapshot = StateSnapshot { mark, content: Arc::new(Bytes::new()) };
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
+        let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::new()) };
         self.0 = Some(state_snapshot.clone());
-        Ok(Checkpoint::Whole(state_snapshot))
+        Ok(Checkpoint::Complete(state_snapshot))
     }
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
         Ok(self.0.clone())
@@ -45,9 +45,9 @@ impl StateMachine for Nothing {
     }
 }
 
-struct Fresh;
+struct FreshStoreBuilder;
 
-impl StoreBuilder<Types, GroupLog, Adapter, LogWriter> for Fresh {
+impl StoreBuilder<Types, GroupLog, Adapter, LogWriter> for FreshStoreBuilder {
     async fn build(&self) -> Result<(LogWriter, GroupLog, Adapter), StorageError<Types>> {
         // A cache of one byte: whatever is durable is read back from the disk.
         let options = WalOptions { segment_bytes: 2 << 20, staging_bytes: 1 << 20, ..WalOptions::new(1) };
@@ -55,15 +55,15 @@ impl StoreBuilder<Types, GroupLog, Adapter, LogWriter> for Fresh {
             LogWriter::open(&Executor::Threads, Arc::new(MemoryDisk::new()), Path::new("wal"), &options, 1)
                 .unwrap();
         let log = log_writer.group(GroupId(3));
-        let (adapter, _desk) =
-            Adapter::start(&Executor::Threads, "machine", Box::new(Nothing::default()), Arc::default())
+        let (adapter, _handle) =
+            Adapter::start(&Executor::Threads, "machine", Box::new(NullMachine::default()), Arc::default())
                 .unwrap();
         Ok((log_writer, log, adapter))
     }
 }
 
 #[test]
-fn the_librarys_own_suite_passes() {
+fn openraft_storage_suite_passes() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    runtime.block_on(Suite::test_all(Fresh)).unwrap();
+    runtime.block_on(Suite::test_all(FreshStoreBuilder)).unwrap();
 }

@@ -11,7 +11,7 @@
 use crate::codec;
 use crate::peer_logs::PeerLogs;
 use crate::term_starts::TermStarts;
-use crate::words::{IdleGroup, LeaderId, LogPlace, RaftEntry, Vote};
+use crate::types::{IdleGroup, LeaderId, LogPosition, RaftEntry, Vote};
 use bytes::Bytes;
 use fen_store::wal::{Position, SegmentNumber};
 use std::collections::VecDeque;
@@ -23,7 +23,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 struct TailEntry {
     term: u64,
     kind: u16,
-    stamp: u64,
+    timestamp: u64,
     body_bytes: usize,
     cached: Option<Bytes>,
     position: Option<Position>,
@@ -32,15 +32,15 @@ struct TailEntry {
 /// What is needed to make an entry again.
 pub(crate) enum EntryContent {
     /// Still in the cache.
-    Here { place: LogPlace, kind: u16, stamp: u64, body: Bytes },
+    Cached { log_position: LogPosition, kind: u16, timestamp: u64, body: Bytes },
     /// To be read from the write-ahead log.
-    At { place: LogPlace, position: Position },
+    OnDisk { log_position: LogPosition, position: Position },
 }
 
 /// See the module.
 #[derive(Default)]
 pub(crate) struct TailState {
-    purged: Option<LogPlace>,
+    purged: Option<LogPosition>,
     /// The index of the first record. A log without records may begin anywhere after what was purged.
     first: u64,
     records: VecDeque<TailEntry>,
@@ -48,17 +48,17 @@ pub(crate) struct TailState {
     first_cached: usize,
     cached_bytes: usize,
     vote: Option<Vote>,
-    committed: Option<LogPlace>,
-    held: Option<HeldEntries>,
+    committed: Option<LogPosition>,
+    retention: Option<Retention>,
     /// What is known of the other members' logs.
     pub(crate) peers: PeerLogs,
     /// Of what was purged, here or by a leader whose snapshot was taken in.
-    pub(crate) freed: TermStarts,
+    pub(crate) purged_terms: TermStarts,
 }
 
 /// Entries that somebody else still needs when the group does not any more.
 #[derive(Clone, Copy)]
-struct HeldEntries {
+struct Retention {
     /// They are needed from this one on.
     from: u64,
     /// And kept up to so many bytes.
@@ -66,10 +66,10 @@ struct HeldEntries {
 }
 
 /// What an entry costs beside its bytes, in memory and when the log is read at a start.
-const ENTRY_BYTES: u64 = 4 << 10;
+const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 impl TailState {
-    fn next(&self) -> u64 {
+    fn next_index(&self) -> u64 {
         self.first + self.records.len() as u64
     }
     fn slot(&self, index: u64) -> Option<usize> {
@@ -78,23 +78,23 @@ impl TailState {
     }
 
     /// Recovery: an entry was found in the write-ahead log.
-    pub(crate) fn found(&mut self, place: LogPlace, position: Position) -> io::Result<()> {
-        if self.purged.is_some_and(|purged| place.index <= purged.index) {
+    pub(crate) fn recover_entry(&mut self, log_position: LogPosition, position: Position) -> io::Result<()> {
+        if self.purged.is_some_and(|purged| log_position.index <= purged.index) {
             return Ok(());
         }
         if self.records.is_empty() {
-            self.first = place.index.max(self.first);
+            self.first = log_position.index.max(self.first);
         }
-        if place.index != self.next() {
+        if log_position.index != self.next_index() {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("the log goes from entry {} to entry {}", self.next(), place.index),
+                format!("the log goes from entry {} to entry {}", self.next_index(), log_position.index),
             ));
         }
         let record = TailEntry {
-            term: place.term,
+            term: log_position.term,
             kind: 0,
-            stamp: 0,
+            timestamp: 0,
             body_bytes: 0,
             cached: None,
             position: Some(position),
@@ -106,7 +106,7 @@ impl TailState {
 
     /// Entries from `from` on are void.
     pub(crate) fn truncate(&mut self, from: u64) {
-        while self.next() > from {
+        while self.next_index() > from {
             let Some(record) = self.records.pop_back() else { break };
             if record.cached.is_some() {
                 self.cached_bytes -= record.body_bytes;
@@ -116,8 +116,8 @@ impl TailState {
     }
 
     /// Entries up to and with `up_to` are no longer needed.
-    pub(crate) fn purge(&mut self, up_to: LogPlace) {
-        self.freed = self.term_starts(up_to);
+    pub(crate) fn purge(&mut self, up_to: LogPosition) {
+        self.purged_terms = self.term_starts(up_to);
         while self.first <= up_to.index {
             let Some(record) = self.records.pop_front() else { break };
             if record.cached.is_some() {
@@ -131,55 +131,55 @@ impl TailState {
     }
 
     /// Where terms began up to a committed entry.
-    pub(crate) fn term_starts(&self, committed: LogPlace) -> TermStarts {
-        let mut starts = self.freed.clone();
-        starts.note(committed);
+    pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStarts {
+        let mut starts = self.purged_terms.clone();
+        starts.record(committed);
         // Where a snapshot has taken the log's place, what is here may never have been committed.
-        let mut last = self.slot(committed.index).filter(|_| self.has(committed));
+        let mut last = self.slot(committed.index).filter(|_| self.contains(committed));
         while let Some(slot) = last {
             let term = self.records[slot].term;
             let first = self.records.partition_point(|record| record.term < term);
-            starts.note(LogPlace { term, index: self.first + first as u64 });
+            starts.record(LogPosition { term, index: self.first + first as u64 });
             last = first.min(slot).checked_sub(1);
         }
         starts
     }
 
     /// From now on entries are kept for somebody else, up to so many bytes; none is known to be needed no more.
-    pub(crate) fn hold(&mut self, bytes_max: u64) {
-        self.held = Some(HeldEntries { from: 0, bytes_max });
+    pub(crate) fn enable_retention(&mut self, bytes_max: u64) {
+        self.retention = Some(Retention { from: 0, bytes_max });
     }
 
     /// Nobody else needs the entries up to here.
-    pub(crate) fn let_go(&mut self, through: u64) {
-        if let Some(held) = &mut self.held {
-            held.from = held.from.max(through.saturating_add(1));
+    pub(crate) fn release_through(&mut self, through: u64) {
+        if let Some(retention) = &mut self.retention {
+            retention.from = retention.from.max(through.saturating_add(1));
         }
     }
 
     /// Up to where entries may go of those that the group does not need any more; `None` where that is nowhere.
-    pub(crate) fn purgeable(&self, up_to: LogPlace) -> Option<LogPlace> {
-        let Some(held) = self.held else { return Some(up_to) };
-        let place = |slot: usize| {
+    pub(crate) fn purgeable(&self, up_to: LogPosition) -> Option<LogPosition> {
+        let Some(retention) = self.retention else { return Some(up_to) };
+        let position_at = |slot: usize| {
             let index = self.first + slot as u64;
-            LogPlace { term: self.records[slot].term, index }
+            LogPosition { term: self.records[slot].term, index }
         };
         // Where a snapshot has taken the log's place, what is here may never have been committed.
-        let last = self.slot(up_to.index).filter(|slot| place(*slot) == up_to);
+        let last = self.slot(up_to.index).filter(|slot| position_at(*slot) == up_to);
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
-        let kept = self.records.range(..=last).rev().take_while(|record| {
-            bytes += ENTRY_BYTES + record.position.map_or(0, |position| u64::from(position.length));
-            bytes <= held.bytes_max
+        let retained = self.records.range(..=last).rev().take_while(|record| {
+            bytes += ENTRY_OVERHEAD_BYTES + record.position.map_or(0, |position| u64::from(position.length));
+            bytes <= retention.bytes_max
         });
         // The first slot that is kept: where somebody needs it, and where there is room for it.
-        let fits = last + 1 - kept.count();
-        let needed = match self.slot(held.from) {
+        let fits = last + 1 - retained.count();
+        let needed = match self.slot(retention.from) {
             Some(slot) => slot.min(last + 1),
-            None if held.from > up_to.index => last + 1,
+            None if retention.from > up_to.index => last + 1,
             None => 0,
         };
-        fits.max(needed).checked_sub(1).map(place)
+        fits.max(needed).checked_sub(1).map(position_at)
     }
 
     /// The term of what was purged last.
@@ -195,45 +195,45 @@ impl TailState {
     }
     /// The first committed entry that a leader lacks, by what it says of its log. Who leads has all that is committed: one that does
     /// not runs on an older copy of its disk, or was elected by one that did.
-    pub(crate) fn lacked_by(
+    pub(crate) fn first_missing_on_leader(
         &self,
         leader: LeaderId,
-        commits: Option<LogPlace>,
-        log: impl IntoIterator<Item = LogPlace>,
-    ) -> Option<LogPlace> {
+        leader_commit: Option<LogPosition>,
+        log: impl IntoIterator<Item = LogPosition>,
+    ) -> Option<LogPosition> {
         // A leader of before has been left behind, and says nothing about the present one.
         let committed = self.committed.filter(|_| leader.term >= self.vote_term())?;
-        let is_later = |place: &LogPlace| place.term > committed.term && place.index <= committed.index;
-        let is_other = |place: &LogPlace| {
-            place.index <= committed.index && self.slot(place.index).is_some() && !self.has(*place)
+        let is_later = |log_position: &LogPosition| log_position.term > committed.term && log_position.index <= committed.index;
+        let conflicts = |log_position: &LogPosition| {
+            log_position.index <= committed.index && self.slot(log_position.index).is_some() && !self.contains(*log_position)
         };
         // Elected by those who had forgotten that term: its entries are others under the same numbers.
-        let is_second = committed.term == leader.term
+        let is_second_leader = committed.term == leader.term
             && self.vote.is_some_and(|vote| vote.leader_id.term == leader.term && vote.leader_id != leader);
-        let other = log.into_iter().find(|place| is_later(place) || is_other(place));
-        other.or((is_second || commits.as_ref().is_some_and(is_later)).then_some(committed))
+        let conflict = log.into_iter().find(|log_position| is_later(log_position) || conflicts(log_position));
+        conflict.or((is_second_leader || leader_commit.as_ref().is_some_and(is_later)).then_some(committed))
     }
     /// Whether there is nothing to hear from this leader of an idle group but that it lives.
-    pub(crate) fn agrees(&self, leader: u64, idle: &IdleGroup) -> bool {
+    pub(crate) fn is_in_sync(&self, leader: u64, idle: &IdleGroup) -> bool {
         let vote = Vote { leader_id: LeaderId { term: idle.term, voted_for: leader }, committed: true };
-        let last = self.records.back().map(|last| LogPlace { term: last.term, index: self.next() - 1 });
+        let last = self.records.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
         // What a snapshot has taken the place of is committed, said or not.
         let committed = self.committed.max(self.purged);
         self.vote == Some(vote) && last.or(self.purged) == Some(idle.end) && committed == Some(idle.end)
     }
     /// Whether this very entry is there.
-    pub(crate) fn has(&self, place: LogPlace) -> bool {
-        self.slot(place.index).is_some_and(|slot| self.records[slot].term == place.term)
+    pub(crate) fn contains(&self, log_position: LogPosition) -> bool {
+        self.slot(log_position.index).is_some_and(|slot| self.records[slot].term == log_position.term)
     }
     /// How far the group is committed has been said, by itself or by its leader.
-    pub(crate) fn note_committed(&mut self, at: LogPlace) {
+    pub(crate) fn record_commit(&mut self, at: LogPosition) {
         self.set_committed(Some(at));
         let term = self.vote_term();
         let mut peers = std::mem::take(&mut self.peers);
-        peers.committed(term, at, |place| self.has(place));
+        peers.record_commit(term, at, |log_position| self.contains(log_position));
         self.peers = peers;
     }
-    pub(crate) fn set_committed(&mut self, committed: Option<LogPlace>) {
+    pub(crate) fn set_committed(&mut self, committed: Option<LogPosition>) {
         self.committed = committed;
     }
 }
@@ -261,13 +261,13 @@ impl Tail {
             if state.records.is_empty() {
                 state.first = entry.log_id.index.max(state.first);
             }
-            assert_eq!(entry.log_id.index, state.next(), "a log has no hole");
-            let (kind, stamp, body) = codec::entry_body(entry);
+            assert_eq!(entry.log_id.index, state.next_index(), "a log has no hole");
+            let (kind, timestamp, body) = codec::entry_body(entry);
             state.cached_bytes += body.len();
             state.records.push_back(TailEntry {
                 term: *entry.log_id.leader_id,
                 kind,
-                stamp,
+                timestamp,
                 body_bytes: body.len(),
                 cached: Some(body),
                 position: None,
@@ -276,11 +276,11 @@ impl Tail {
     }
 
     /// These entries are durable now; what exceeds the budget leaves the cache, oldest first.
-    pub(crate) fn settle(&self, durable: &[(LogPlace, Position)]) {
+    pub(crate) fn mark_durable(&self, durable: &[(LogPosition, Position)]) {
         let mut state = self.state();
-        for (place, position) in durable {
+        for (log_position, position) in durable {
             // An entry that was truncated while it was being written is nobody's any more.
-            if let Some(slot) = state.slot(place.index).filter(|slot| state.records[*slot].term == place.term)
+            if let Some(slot) = state.slot(log_position.index).filter(|slot| state.records[*slot].term == log_position.term)
             {
                 state.records[slot].position = Some(*position);
             }
@@ -299,13 +299,13 @@ impl Tail {
     }
 
     /// The last entry up to a committed one that is on this node's disk.
-    pub(crate) fn durable(&self, committed: LogPlace) -> Option<LogPlace> {
+    pub(crate) fn durable(&self, committed: LogPosition) -> Option<LogPosition> {
         let state = self.state();
         let Some(last) = state.slot(committed.index) else { return Some(committed) };
-        let is_there = |slot: &usize| state.records[*slot].position.is_some();
-        let place =
-            |slot: usize| LogPlace { term: state.records[slot].term, index: state.first + slot as u64 };
-        (0..=last).rev().find(is_there).map(place).or(state.purged)
+        let is_on_disk = |slot: &usize| state.records[*slot].position.is_some();
+        let position_at =
+            |slot: usize| LogPosition { term: state.records[slot].term, index: state.first + slot as u64 };
+        (0..=last).rev().find(is_on_disk).map(position_at).or(state.purged)
     }
 
     /// The entries from `start` to before `end` that are there, up to about `bytes_max` bytes but at least one.
@@ -313,17 +313,17 @@ impl Tail {
         let state = self.state();
         let (mut contents, mut bytes) = (Vec::new(), 0);
         let mut index = start.max(state.first);
-        while index < end.min(state.next()) && (contents.is_empty() || bytes < bytes_max) {
+        while index < end.min(state.next_index()) && (contents.is_empty() || bytes < bytes_max) {
             let Some(record) = state.slot(index).map(|slot| &state.records[slot]) else { break };
-            let place = LogPlace { term: record.term, index };
+            let log_position = LogPosition { term: record.term, index };
             contents.push(match (&record.cached, record.position) {
                 (Some(body), _) => {
                     bytes += body.len();
-                    EntryContent::Here { place, kind: record.kind, stamp: record.stamp, body: body.clone() }
+                    EntryContent::Cached { log_position, kind: record.kind, timestamp: record.timestamp, body: body.clone() }
                 }
                 (None, Some(position)) => {
                     bytes += usize::try_from(position.length).unwrap_or(usize::MAX);
-                    EntryContent::At { place, position }
+                    EntryContent::OnDisk { log_position, position }
                 }
                 (None, None) => unreachable!("an entry that is not durable is in the cache"),
             });
@@ -333,16 +333,16 @@ impl Tail {
     }
 
     /// What was purged last, and the last entry.
-    pub(crate) fn ends(&self) -> (Option<LogPlace>, Option<LogPlace>) {
+    pub(crate) fn bounds(&self) -> (Option<LogPosition>, Option<LogPosition>) {
         let state = self.state();
-        let last = state.records.back().map(|record| LogPlace { term: record.term, index: state.next() - 1 });
+        let last = state.records.back().map(|record| LogPosition { term: record.term, index: state.next_index() - 1 });
         (state.purged, last.or(state.purged))
     }
 
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.state().vote
     }
-    pub(crate) fn committed(&self) -> Option<LogPlace> {
+    pub(crate) fn committed(&self) -> Option<LogPosition> {
         self.state().committed
     }
 
@@ -355,127 +355,127 @@ impl Tail {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::words::GroupId;
+    use crate::types::GroupId;
 
     /// Entries 10 to 19 of term 1, a kilobyte each.
     fn state() -> TailState {
         let mut state = TailState::default();
         for index in 10..20 {
             let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 << 10 };
-            state.found(LogPlace { term: 1, index }, position).unwrap();
+            state.recover_entry(LogPosition { term: 1, index }, position).unwrap();
         }
         state
     }
 
     #[test]
-    fn a_leader_that_lacks_what_is_committed_is_known_when_both_have_freed_it() {
-        let at = |term, index| LogPlace { term, index };
-        let mut member = state();
-        member.set_vote(Vote::new(1, 1));
-        member.set_committed(Some(at(1, 19)));
-        member.purge(at(1, 19));
-        for (elected_at, lacked) in [(15, Some(at(2, 15))), (20, None)] {
+    fn leader_missing_committed_entries_is_detected_after_both_purge() {
+        let at = |term, index| LogPosition { term, index };
+        let mut replica = state();
+        replica.set_vote(Vote::new(1, 1));
+        replica.set_committed(Some(at(1, 19)));
+        replica.purge(at(1, 19));
+        for (elected_at, missing) in [(15, Some(at(2, 15))), (20, None)] {
             let mut leader = state();
             leader.truncate(elected_at);
             let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
             for index in elected_at..60 {
-                leader.found(at(if index < 50 { 2 } else { 4 }, index), position).unwrap();
+                leader.recover_entry(at(if index < 50 { 2 } else { 4 }, index), position).unwrap();
             }
             leader.purge(at(2, 40));
-            let starts: Vec<LogPlace> = leader.term_starts(at(4, 55)).places().collect();
+            let starts: Vec<LogPosition> = leader.term_starts(at(4, 55)).positions().collect();
             assert_eq!(starts, [at(1, 10), at(2, elected_at), at(4, 50)]);
-            assert_eq!(member.lacked_by(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts), lacked);
+            assert_eq!(replica.first_missing_on_leader(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts), missing);
         }
     }
 
     #[test]
-    fn a_second_leader_of_a_term_lacks_what_the_first_has_committed() {
-        let at = |term, index| LogPlace { term, index };
+    fn second_leader_of_a_term_misses_committed_entries() {
+        let at = |term, index| LogPosition { term, index };
         let mut state = state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let lacked =
-            |state: &TailState, term, voted_for| state.lacked_by(LeaderId { term, voted_for }, None, []);
-        assert_eq!((lacked(&state, 1, 1), lacked(&state, 1, 2)), (None, Some(at(1, 15))));
+        let missing =
+            |state: &TailState, term, voted_for| state.first_missing_on_leader(LeaderId { term, voted_for }, None, []);
+        assert_eq!((missing(&state, 1, 1), missing(&state, 1, 2)), (None, Some(at(1, 15))));
         state.set_vote(Vote::new(2, 1));
-        assert_eq!(lacked(&state, 2, 2), None, "who was voted for has lost the election");
+        assert_eq!(missing(&state, 2, 2), None, "who was voted for has lost the election");
     }
 
     #[test]
-    fn a_leader_that_lacks_what_is_committed_is_known_by_its_log() {
-        let at = |term, index| LogPlace { term, index };
+    fn leader_missing_committed_entries_is_detected_from_its_log() {
+        let at = |term, index| LogPosition { term, index };
         let mut state = state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let lacked = |state: &TailState, commits, log: [Option<LogPlace>; 2]| {
-            state.lacked_by(LeaderId { term: 2, voted_for: 3 }, commits, log.into_iter().flatten())
+        let missing = |state: &TailState, leader_commit, log: [Option<LogPosition>; 2]| {
+            state.first_missing_on_leader(LeaderId { term: 2, voted_for: 3 }, leader_commit, log.into_iter().flatten())
         };
         let log = |one, other| [Some(one), Some(other)];
-        assert_eq!(lacked(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "the rest may differ");
-        assert_eq!(lacked(&state, None, log(at(1, 11), at(2, 12))), Some(at(2, 12)));
+        assert_eq!(missing(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "the rest may differ");
+        assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), Some(at(2, 12)));
         assert_eq!(
-            lacked(&state, Some(at(2, 12)), [None; 2]),
+            missing(&state, Some(at(2, 12)), [None; 2]),
             Some(at(1, 15)),
             "its own entries begin later"
         );
-        assert_eq!(lacked(&state, Some(at(2, 16)), [None; 2]), None);
-        assert_eq!(lacked(&state, None, [Some(at(0, 5)), None]), None, "what was freed cannot be compared");
+        assert_eq!(missing(&state, Some(at(2, 16)), [None; 2]), None);
+        assert_eq!(missing(&state, None, [Some(at(0, 5)), None]), None, "what was freed cannot be compared");
         state.set_vote(Vote::new(3, 1));
-        assert_eq!(lacked(&state, None, log(at(1, 11), at(2, 12))), None, "it leads no more");
+        assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), None, "it leads no more");
     }
 
     #[test]
-    fn a_member_agrees_with_the_leader_of_an_idle_group_only_if_nothing_differs() {
-        let at = |term, index| LogPlace { term, index };
+    fn idle_replica_is_in_sync_only_if_nothing_differs() {
+        let at = |term, index| LogPosition { term, index };
         let idle = |term, end| IdleGroup { group: GroupId(1), term, end };
         let mut state = state();
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.set_committed(Some(at(1, 18)));
-        assert!(!state.agrees(7, &idle(2, at(1, 19))), "it does not know that all is committed");
+        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "it does not know that all is committed");
         state.set_committed(Some(at(1, 19)));
-        assert!(state.agrees(7, &idle(2, at(1, 19))));
-        assert!(!state.agrees(8, &idle(2, at(1, 19))), "another node leads");
-        assert!(!state.agrees(7, &idle(1, at(1, 19))), "it led before");
-        assert!(!state.agrees(7, &idle(2, at(1, 18))) && !state.agrees(7, &idle(2, at(2, 19))));
+        assert!(state.is_in_sync(7, &idle(2, at(1, 19))));
+        assert!(!state.is_in_sync(8, &idle(2, at(1, 19))), "another node leads");
+        assert!(!state.is_in_sync(7, &idle(1, at(1, 19))), "it led before");
+        assert!(!state.is_in_sync(7, &idle(2, at(1, 18))) && !state.is_in_sync(7, &idle(2, at(2, 19))));
         state.set_vote(Vote::new(2, 7));
-        assert!(!state.agrees(7, &idle(2, at(1, 19))), "it is not known to be elected");
+        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "it is not known to be elected");
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.purge(at(2, 30));
-        assert!(state.agrees(7, &idle(2, at(2, 30))), "a snapshot has taken the log's place");
+        assert!(state.is_in_sync(7, &idle(2, at(2, 30))), "a snapshot has taken the log's place");
     }
 
     #[test]
-    fn what_is_committed_and_not_yet_on_the_disk_is_not_durable() {
-        let at = |index| LogPlace { term: 1, index };
+    fn committed_but_unflushed_entries_are_not_durable() {
+        let at = |index| LogPosition { term: 1, index };
         let tail = Tail::new(state(), 1 << 20);
         let entry =
             |index| codec::entry_from(at(index).log_id(), codec::kind::BLANK, 0, Bytes::new()).unwrap();
         tail.append(&[entry(20), entry(21)]);
-        let durable = |index| tail.durable(at(index)).map(|place| place.index);
+        let durable = |index| tail.durable(at(index)).map(|log_position| log_position.index);
         assert_eq!([15, 19, 20, 21].map(durable), [15, 19, 19, 19].map(Some));
         let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
-        tail.settle(&[(at(20), position)]);
+        tail.mark_durable(&[(at(20), position)]);
         assert_eq!([20, 21].map(durable), [Some(20); 2]);
         assert_eq!(durable(3), Some(3), "what was freed was durable before");
     }
 
     #[test]
-    fn entries_that_others_need_stay_as_long_as_there_is_room() {
-        let at = |index| LogPlace { term: 1, index };
+    fn needed_entries_are_retained_within_the_budget() {
+        let at = |index| LogPosition { term: 1, index };
         let mut state = state();
         assert_eq!(state.purgeable(at(15)), Some(at(15)), "nobody else needs any");
-        state.hold(1 << 20);
+        state.enable_retention(1 << 20);
         assert_eq!(state.purgeable(at(15)), None, "nobody has said how far he is");
-        for (through, goes) in
+        for (through, expected) in
             [(9, None), (12, Some(at(12))), (11, Some(at(12))), (15, Some(at(15))), (40, Some(at(15)))]
         {
-            state.let_go(through);
-            assert_eq!(state.purgeable(at(15)), goes, "through {through}");
+            state.release_through(through);
+            assert_eq!(state.purgeable(at(15)), expected, "through {through}");
         }
-        state.hold(10 << 10);
+        state.enable_retention(10 << 10);
         assert_eq!(state.purgeable(at(15)), Some(at(13)), "two of them have room");
         // A snapshot of another log, or of a later place, takes the place of all.
-        for state_snapshot in [LogPlace { term: 2, index: 15 }, at(30)] {
+        for state_snapshot in [LogPosition { term: 2, index: 15 }, at(30)] {
             assert_eq!(state.purgeable(state_snapshot), Some(state_snapshot));
         }
     }

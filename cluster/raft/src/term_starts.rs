@@ -5,8 +5,8 @@
 //!
 //! **Limit.** The latest [`TERMS_MAX`] terms are remembered.
 
-use crate::codec::{BytesReader, Ink};
-use crate::words::LogPlace;
+use crate::codec::{BytesReader, BytesWriter};
+use crate::types::LogPosition;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -19,43 +19,43 @@ pub(crate) struct TermStarts(BTreeMap<u64, u64>);
 
 impl TermStarts {
     /// This entry is committed.
-    pub(crate) fn note(&mut self, place: LogPlace) {
-        let index = self.0.entry(place.term).or_insert(place.index);
-        *index = place.index.min(*index);
+    pub(crate) fn record(&mut self, position: LogPosition) {
+        let index = self.0.entry(position.term).or_insert(position.index);
+        *index = position.index.min(*index);
         if self.0.len() > TERMS_MAX {
             self.0.pop_first();
         }
     }
 
     /// The oldest first.
-    pub(crate) fn places(&self) -> impl Iterator<Item = LogPlace> {
-        self.0.iter().map(|(term, index)| LogPlace { term: *term, index: *index })
+    pub(crate) fn positions(&self) -> impl Iterator<Item = LogPosition> {
+        self.0.iter().map(|(term, index)| LogPosition { term: *term, index: *index })
     }
 
     /// At the end of a mark of the log, or of a message.
-    pub(crate) fn write(&self, ink: &mut Ink) {
-        ink.count(self.0.len());
-        for place in self.places() {
-            ink.u64(place.term).u64(place.index);
+    pub(crate) fn write(&self, writer: &mut BytesWriter) {
+        writer.count(self.0.len());
+        for position in self.positions() {
+            writer.u64(position.term).u64(position.index);
         }
     }
 
     /// An earlier release has written none.
     pub(crate) fn read(reader: &mut BytesReader) -> io::Result<Self> {
         let mut starts = Self::default();
-        if reader.end().is_ok() {
+        if reader.expect_end().is_ok() {
             return Ok(starts);
         }
         for _term in 0..reader.u32()? {
-            starts.note(LogPlace { term: reader.u64()?, index: reader.u64()? });
+            starts.record(LogPosition { term: reader.u64()?, index: reader.u64()? });
         }
         Ok(starts)
     }
 }
 
-impl Extend<LogPlace> for TermStarts {
-    fn extend<I: IntoIterator<Item = LogPlace>>(&mut self, places: I) {
-        places.into_iter().for_each(|place| self.note(place));
+impl Extend<LogPosition> for TermStarts {
+    fn extend<I: IntoIterator<Item = LogPosition>>(&mut self, positions: I) {
+        positions.into_iter().for_each(|position| self.record(position));
     }
 }
 
@@ -64,13 +64,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_entries_of_the_latest_terms_fit_into_a_mark_and_come_back() {
+    fn latest_term_starts_fit_in_a_marker_and_round_trip() {
         let mut starts = TermStarts::default();
-        starts.extend((1..=1_000).map(|index| LogPlace { term: index / 4, index }));
-        assert_eq!(starts.places().next(), Some(LogPlace { term: 51, index: 204 }));
-        let mut ink = Ink::default();
-        starts.write(&mut ink);
-        let bytes = ink.done();
+        starts.extend((1..=1_000).map(|index| LogPosition { term: index / 4, index }));
+        assert_eq!(starts.positions().next(), Some(LogPosition { term: 51, index: 204 }));
+        let mut writer = BytesWriter::default();
+        starts.write(&mut writer);
+        let bytes = writer.finish();
         assert!(bytes.len() + 17 <= fen_store::wal::KEEP_BYTES_MAX, "beside a vote");
         assert_eq!(TermStarts::read(&mut BytesReader(bytes.into())).unwrap(), starts);
         assert_eq!(TermStarts::read(&mut BytesReader(bytes::Bytes::new())).unwrap(), TermStarts::default());

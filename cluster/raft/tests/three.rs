@@ -4,10 +4,10 @@
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
 use bytes::Bytes;
-use fen_net::{ClusterId, Links, Listener, ListenerStop, NodeId, Security};
+use fen_net::{ClusterId, Links, Listener, ListenerHandle, NodeId, Security};
 use fen_raft::{
-    Audience, Checkpoint, EntryBatch, Executor, GroupFault, GroupId, Groups, Inbox, LogPlace, LogWriter,
-    MachineAnswer, Mark, Members, Peer, ReplicationGroup, Serve, Site, StateMachine, StateSnapshot, Tempo,
+    Recipient, Checkpoint, EntryBatch, Executor, GroupError, GroupId, Groups, Inbox, LogPosition, LogWriter,
+    MachineResponse, SnapshotMark, Members, Peer, ReplicationGroup, ForwardHandler, GroupContext, StateMachine, StateSnapshot, RaftTiming,
 };
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -21,71 +21,71 @@ use std::time::{Duration, Instant};
 
 const CLUSTER: ClusterId = ClusterId(1);
 const GROUP: GroupId = GroupId(5);
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Counts entry batches and folds their bytes; the snapshot survives in what stands for the node's disk.
-struct Folding {
+struct HashingMachine {
     count: u64,
-    fold: u64,
-    kept: Arc<Mutex<Option<StateSnapshot>>>,
+    hash: u64,
+    stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
 }
 
-impl Folding {
-    fn open(kept: &Arc<Mutex<Option<StateSnapshot>>>) -> Self {
-        let mut machine = Self { count: 0, fold: 0, kept: kept.clone() };
+impl HashingMachine {
+    fn open(stored_snapshot: &Arc<Mutex<Option<StateSnapshot>>>) -> Self {
+        let mut machine = Self { count: 0, hash: 0, stored_snapshot: stored_snapshot.clone() };
         if let Some(state_snapshot) = machine.state_snapshot().unwrap() {
-            machine.take(&state_snapshot);
+            machine.restore(&state_snapshot);
         }
         machine
     }
-    fn take(&mut self, state_snapshot: &StateSnapshot) {
-        let mut words = [0; 16];
-        state_snapshot.content.read(0, &mut words).unwrap();
-        self.count = u64::from_le_bytes(words[..8].try_into().unwrap());
-        self.fold = u64::from_le_bytes(words[8..].try_into().unwrap());
+    fn restore(&mut self, state_snapshot: &StateSnapshot) {
+        let mut bytes = [0; 16];
+        state_snapshot.content.read(0, &mut bytes).unwrap();
+        self.count = u64::from_le_bytes(bytes[..8].try_into().unwrap());
+        self.hash = u64::from_le_bytes(bytes[8..].try_into().unwrap());
     }
 }
 
-impl StateMachine for Folding {
-    fn mark(&self) -> Mark {
-        self.kept
+impl StateMachine for HashingMachine {
+    fn meta(&self) -> SnapshotMark {
+        self.stored_snapshot
             .lock()
             .unwrap()
             .as_ref()
-            .map(|state_snapshot| state_snapshot.mark.clone())
+            .map(|state_snapshot| state_snapshot.meta.clone())
             .unwrap_or_default()
     }
     fn apply(
         &mut self,
-        _place: LogPlace,
+        _position: LogPosition,
         entry_batch: &EntryBatch,
-        _audience: Audience,
-    ) -> io::Result<MachineAnswer> {
+        _audience: Recipient,
+    ) -> io::Result<MachineResponse> {
         self.count += 1;
         for byte in &entry_batch.body {
-            self.fold = self.fold.wrapping_mul(31).wrapping_add(u64::from(*byte));
+            self.hash = self.hash.wrapping_mul(31).wrapping_add(u64::from(*byte));
         }
-        Ok(MachineAnswer(Bytes::copy_from_slice(&self.count.to_le_bytes())))
+        Ok(MachineResponse(Bytes::copy_from_slice(&self.count.to_le_bytes())))
     }
-    fn checkpoint(&mut self, mark: Mark) -> io::Result<Checkpoint> {
-        let words: Vec<u8> = [self.count.to_le_bytes(), self.fold.to_le_bytes()].concat();
-        let state_snapshot = StateSnapshot { mark, content: Arc::new(Bytes::from(words)) };
-        *self.kept.lock().unwrap() = Some(state_snapshot.clone());
-        Ok(Checkpoint::Whole(state_snapshot))
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
+        let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
+        let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) };
+        *self.stored_snapshot.lock().unwrap() = Some(state_snapshot.clone());
+        Ok(Checkpoint::Complete(state_snapshot))
     }
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
-        Ok(self.kept.lock().unwrap().clone())
+        Ok(self.stored_snapshot.lock().unwrap().clone())
     }
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
-        self.take(&state_snapshot);
-        *self.kept.lock().unwrap() = Some(state_snapshot);
+        self.restore(&state_snapshot);
+        *self.stored_snapshot.lock().unwrap() = Some(state_snapshot);
         Ok(())
     }
 }
 
-struct Nobody;
+struct RejectingHandler;
 
-impl Serve for Nobody {
+impl ForwardHandler for RejectingHandler {
     fn serve(
         &self,
         _group: GroupId,
@@ -99,18 +99,18 @@ struct Node {
     id: NodeId,
     address: String,
     disk: MemoryDisk,
-    kept: Arc<Mutex<Option<StateSnapshot>>>,
+    stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
     /// Whether its log is kept for an archive.
     is_archived: bool,
-    running: Option<(ReplicationGroup<Folding>, ListenerStop, LogWriter)>,
+    running: Option<(ReplicationGroup<HashingMachine>, ListenerHandle, LogWriter)>,
 }
 
 impl Node {
     async fn new(id: u64) -> Self {
         let probe = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = probe.local_addr().unwrap().to_string();
-        let (disk, kept) = (MemoryDisk::new(), Arc::default());
-        Self { id: NodeId(id), address, disk, kept, is_archived: false, running: None }
+        let (disk, stored_snapshot) = (MemoryDisk::new(), Arc::default());
+        Self { id: NodeId(id), address, disk, stored_snapshot, is_archived: false, running: None }
     }
 
     async fn start(&mut self) {
@@ -118,22 +118,22 @@ impl Node {
         let options = WalOptions { segment_bytes: 4 << 20, staging_bytes: 2 << 20, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
-        let log_writer = if self.is_archived { log_writer.holding(64 << 20) } else { log_writer };
+        let log_writer = if self.is_archived { log_writer.with_retention(64 << 20) } else { log_writer };
         let links = Links::new(CLUSTER, self.id, Security::Plain);
-        let tempo = Tempo::default();
-        let (replay_bytes_max, kept_entries) = (u64::MAX, 100);
+        let timing = RaftTiming::default();
+        let (replay_bytes_max, retained_entries) = (u64::MAX, 100);
         let inbox = Inbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
-        let groups = Groups::new(inbox.clone(), Arc::new(Nobody));
-        let site = Site {
+        let groups = Groups::new(inbox.clone(), Arc::new(RejectingHandler));
+        let context = GroupContext {
             node: self.id,
             log_writer: &log_writer,
             links,
             inbox,
-            tempo,
+            timing,
             replay_bytes_max,
-            kept_entries,
+            retained_entries,
         };
-        let group = ReplicationGroup::start(&site, GROUP, Folding::open(&self.kept)).await.unwrap();
+        let group = ReplicationGroup::start(&context, GROUP, HashingMachine::open(&self.stored_snapshot)).await.unwrap();
         groups.add(group.clone());
         let address = self.address.parse().unwrap();
         let listener = Listener::bind(address, CLUSTER, self.id, Security::Plain).await.unwrap();
@@ -147,7 +147,7 @@ impl Node {
         group.stop().await;
     }
 
-    fn group(&self) -> &ReplicationGroup<Folding> {
+    fn group(&self) -> &ReplicationGroup<HashingMachine> {
         &self.running.as_ref().unwrap().0
     }
 
@@ -156,7 +156,7 @@ impl Node {
     }
 
     async fn state(&self) -> (u64, u64) {
-        self.group().peek(|machine| (machine.count, machine.fold)).await.unwrap()
+        self.group().read_local(|machine| (machine.count, machine.hash)).await.unwrap()
     }
 }
 
@@ -167,46 +167,46 @@ fn running(nodes: &[Node]) -> impl Iterator<Item = &Node> {
 /// Proposes wherever the leader is; every entry batch counts once, since none is proposed again after it may have been
 /// applied.
 async fn propose(nodes: &[Node], body: &[u8]) -> u64 {
-    let trying = async {
+    let attempts = async {
         loop {
             for node in running(nodes) {
-                let entry_batch = EntryBatch { stamp: 1, body: Bytes::copy_from_slice(body) };
+                let entry_batch = EntryBatch { timestamp: 1, body: Bytes::copy_from_slice(body) };
                 match node.group().propose(entry_batch).await {
-                    Ok(answer) => return u64::from_le_bytes(answer.0[..].try_into().unwrap()),
-                    Err(GroupFault::NotLeader { .. }) => tokio::task::yield_now().await,
-                    Err(fault) => panic!("{fault}"),
+                    Ok(response) => return u64::from_le_bytes(response.0[..].try_into().unwrap()),
+                    Err(GroupError::NotLeader { .. }) => tokio::task::yield_now().await,
+                    Err(error) => panic!("{error}"),
                 }
             }
         }
     };
-    tokio::time::timeout(PATIENCE, trying).await.unwrap()
+    tokio::time::timeout(TIMEOUT, attempts).await.unwrap()
 }
 
 async fn leader(nodes: &[Node]) -> usize {
     let any = running(nodes).next().unwrap();
     let down: BTreeSet<NodeId> =
         nodes.iter().filter(|node| node.running.is_none()).map(|node| node.id).collect();
-    let led = |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
-    let status = any.group().wait_for(PATIENCE, led).await.unwrap();
+    let has_live_leader = |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
+    let status = any.group().wait_for(TIMEOUT, has_live_leader).await.unwrap();
     nodes.iter().position(|node| Some(node.id) == status.leader).unwrap()
 }
 
-async fn agree(nodes: &[Node], count: u64) {
+async fn assert_converged(nodes: &[Node], count: u64) {
     let mut states = BTreeSet::new();
     for node in running(nodes) {
-        let agreeing = async {
+        let catch_up = async {
             while node.state().await.0 < count {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, agreeing).await.unwrap();
+        tokio::time::timeout(TIMEOUT, catch_up).await.unwrap();
         states.insert(node.state().await);
     }
     assert_eq!(states.len(), 1, "all members have one state: {states:?}");
     assert_eq!(states.first().unwrap().0, count);
 }
 
-async fn found(count: u64) -> Vec<Node> {
+async fn bootstrap(count: u64) -> Vec<Node> {
     let mut nodes = Vec::new();
     for id in 1..=count {
         let mut node = Node::new(id).await;
@@ -214,13 +214,13 @@ async fn found(count: u64) -> Vec<Node> {
         nodes.push(node);
     }
     let members: Members = nodes.iter().map(|node| (node.id, node.peer())).collect();
-    nodes[0].group().found(&members).await.unwrap();
+    nodes[0].group().bootstrap(&members).await.unwrap();
     nodes
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_answered_survives_every_member_in_turn() {
-    let mut nodes = found(3).await;
+async fn acknowledged_writes_survive_each_replica_restart() {
+    let mut nodes = bootstrap(3).await;
     let mut count = 0;
     for round in 0..3_usize {
         for size in [0, 1, 5_000, 700_000] {
@@ -234,9 +234,9 @@ async fn what_was_answered_survives_every_member_in_turn() {
             count += 1;
             assert_eq!(propose(&nodes, &[1, 2, 3]).await, count);
         }
-        agree(&nodes, count).await;
+        assert_converged(&nodes, count).await;
         nodes[victim].start().await;
-        agree(&nodes, count).await;
+        assert_converged(&nodes, count).await;
     }
     for node in &mut nodes {
         node.stop().await;
@@ -246,17 +246,17 @@ async fn what_was_answered_survives_every_member_in_turn() {
     }
     count += 1;
     assert_eq!(propose(&nodes, b"after all were gone").await, count);
-    agree(&nodes, count).await;
+    assert_converged(&nodes, count).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_member_gets_the_state_snapshot_and_becomes_a_voter() {
-    let mut nodes = found(1).await;
+async fn new_replica_installs_snapshot_and_becomes_voter() {
+    let mut nodes = bootstrap(1).await;
     for entry_batch in 0..3_000_u64 {
         propose(&nodes, &entry_batch.to_le_bytes()).await;
     }
-    nodes[0].group().make_state_snapshot().await.unwrap();
-    while nodes[0].kept.lock().unwrap().is_none() {
+    nodes[0].group().trigger_snapshot().await.unwrap();
+    while nodes[0].stored_snapshot.lock().unwrap().is_none() {
         tokio::task::yield_now().await;
     }
     propose(&nodes, b"after the snapshot").await;
@@ -268,19 +268,19 @@ async fn a_new_member_gets_the_state_snapshot_and_becomes_a_voter() {
     }
     let voters: BTreeSet<NodeId> = nodes.iter().map(|node| node.id).collect();
     nodes[0].group().set_voters(voters.clone()).await.unwrap();
-    agree(&nodes, 3_001).await;
-    assert!(nodes[1].kept.lock().unwrap().is_some(), "the new member took the snapshot in");
-    let status = nodes[2].group().wait_for(PATIENCE, |status| status.voters == voters).await.unwrap();
+    assert_converged(&nodes, 3_001).await;
+    assert!(nodes[1].stored_snapshot.lock().unwrap().is_some(), "the new member took the snapshot in");
+    let status = nodes[2].group().wait_for(TIMEOUT, |status| status.voters == voters).await.unwrap();
     assert_eq!(status.leader, Some(NodeId(1)));
     nodes[0].group().transfer_leadership(NodeId(2)).await.unwrap();
-    nodes[2].group().wait_for(PATIENCE, |status| status.leader == Some(NodeId(2))).await.unwrap();
+    nodes[2].group().wait_for(TIMEOUT, |status| status.leader == Some(NodeId(2))).await.unwrap();
     propose(&nodes, b"under the new leader").await;
-    agree(&nodes, 3_002).await;
+    assert_converged(&nodes, 3_002).await;
 }
 
 /// Waits until the leader has nothing to do; its index.
-async fn idle(nodes: &[Node]) -> usize {
-    let idling = async {
+async fn wait_until_idle(nodes: &[Node]) -> usize {
+    let poll = async {
         loop {
             if let Some(leader) =
                 nodes.iter().position(|node| node.running.as_ref().is_some_and(|(group, ..)| group.is_idle()))
@@ -290,43 +290,43 @@ async fn idle(nodes: &[Node]) -> usize {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, idling).await.unwrap()
+    tokio::time::timeout(TIMEOUT, poll).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_group_takes_writes_at_once_and_replaces_its_leader_in_time() {
-    let mut nodes = found(3).await;
+async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
+    let mut nodes = bootstrap(3).await;
     propose(&nodes, b"the first").await;
     for count in 2..4 {
-        let leader = idle(&nodes).await;
-        let entry_batch = EntryBatch { stamp: 1, body: Bytes::from_static(b"after a rest") };
+        let leader = wait_until_idle(&nodes).await;
+        let entry_batch = EntryBatch { timestamp: 1, body: Bytes::from_static(b"after a rest") };
         nodes[leader].group().propose(entry_batch).await.unwrap();
-        agree(&nodes, count).await;
+        assert_converged(&nodes, count).await;
     }
-    let leader = idle(&nodes).await;
+    let leader = wait_until_idle(&nodes).await;
     let stopped_at = Instant::now();
     nodes[leader].stop().await;
     assert_eq!(propose(&nodes, b"under another leader").await, 4);
     assert!(stopped_at.elapsed() < Duration::from_secs(5), "{:?}", stopped_at.elapsed());
     nodes[leader].start().await;
-    agree(&nodes, 4).await;
+    assert_converged(&nodes, 4).await;
 
-    let leader = idle(&nodes).await;
+    let leader = wait_until_idle(&nodes).await;
     let next = nodes[(leader + 1) % 3].id;
     nodes[leader].group().transfer_leadership(next).await.unwrap();
-    nodes[leader].group().wait_for(PATIENCE, |status| status.leader == Some(next)).await.unwrap();
+    nodes[leader].group().wait_for(TIMEOUT, |status| status.leader == Some(next)).await.unwrap();
     assert_eq!(propose(&nodes, b"under the next").await, 5);
-    agree(&nodes, 5).await;
+    assert_converged(&nodes, 5).await;
 }
 
 /// One member is away and one comes back on an older image: they go on without what the third has answered, and by then may have freed
 /// their logs.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_keeps_what_its_leader_lacks_and_stops() {
-    for is_freed in [false, true] {
-        let mut nodes = found(3).await;
+async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
+    for is_purged in [false, true] {
+        let mut nodes = bootstrap(3).await;
         propose(&nodes, b"on all").await;
-        agree(&nodes, 1).await;
+        assert_converged(&nodes, 1).await;
         let first = leader(&nodes).await;
         nodes.swap(0, first);
         nodes[2].stop().await;
@@ -334,8 +334,8 @@ async fn a_member_keeps_what_its_leader_lacks_and_stops() {
         for _entry_batch in 0..20 {
             propose(&nodes, b"answered").await;
         }
-        agree(&nodes, 21).await;
-        let (term, answered) = (nodes[0].group().status().term, nodes[0].state().await);
+        assert_converged(&nodes, 21).await;
+        let (term, acknowledged_state) = (nodes[0].group().status().term, nodes[0].state().await);
         nodes[0].stop().await;
         nodes[1].stop().await;
         nodes[1].disk = image;
@@ -355,11 +355,11 @@ async fn a_member_keeps_what_its_leader_lacks_and_stops() {
         for _entry_batch in 0..200 {
             propose(&nodes, b"instead").await;
         }
-        if is_freed {
-            agree(&nodes, propose(&nodes, b"the last").await).await;
+        if is_purged {
+            assert_converged(&nodes, propose(&nodes, b"the last").await).await;
             for node in &mut nodes[1..] {
-                node.group().make_state_snapshot().await.unwrap();
-                node.group().wait_for(PATIENCE, |status| status.purged.is_some()).await.unwrap();
+                node.group().trigger_snapshot().await.unwrap();
+                node.group().wait_for(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
                 node.stop().await;
                 node.start().await;
             }
@@ -370,50 +370,50 @@ async fn a_member_keeps_what_its_leader_lacks_and_stops() {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, stopping).await.unwrap();
+        tokio::time::timeout(TIMEOUT, stopping).await.unwrap();
         assert!(nodes[0].group().status().stopped.unwrap().contains("its leader lacks them"));
-        assert_eq!(nodes[0].state().await, answered);
+        assert_eq!(nodes[0].state().await, acknowledged_state);
     }
 }
 
 /// Waits until a node's log begins at this entry.
-async fn begins(node: &Node, first: u64) {
-    let beginning = async {
-        while node.group().log_begins() != first {
+async fn wait_for_log_start(node: &Node, first: u64) {
+    let poll = async {
+        while node.group().first_log_index() != first {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, beginning).await.unwrap();
+    tokio::time::timeout(TIMEOUT, poll).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_keeps_what_its_archive_lacks_over_state_snapshots_and_restarts() {
+async fn unarchived_entries_survive_snapshots_and_restarts() {
     let mut nodes = vec![Node::new(1).await];
     nodes[0].is_archived = true;
     nodes[0].start().await;
-    nodes[0].group().found(&[(nodes[0].id, nodes[0].peer())].into()).await.unwrap();
+    nodes[0].group().bootstrap(&[(nodes[0].id, nodes[0].peer())].into()).await.unwrap();
     for entry_batch in 0..300_u64 {
         propose(&nodes, &entry_batch.to_le_bytes()).await;
     }
-    nodes[0].group().make_state_snapshot().await.unwrap();
-    nodes[0].group().wait_for(PATIENCE, |status| status.purged.is_some()).await.unwrap();
+    nodes[0].group().trigger_snapshot().await.unwrap();
+    nodes[0].group().wait_for(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
     nodes[0].stop().await;
     nodes[0].start().await;
     propose(&nodes, b"after the restart").await;
 
     let (mut all, mut next) = (Vec::new(), 0);
     loop {
-        let some = nodes[0].group().committed(next).await.unwrap();
-        let Some(last) = some.last() else { break };
-        next = last.place.index + 1;
-        all.extend(some);
+        let entries = nodes[0].group().committed(next).await.unwrap();
+        let Some(last) = entries.last() else { break };
+        next = last.position.index + 1;
+        all.extend(entries);
     }
-    assert!((0..).zip(&all).all(|(index, entry)| entry.place.index == index), "without a hole");
-    let parcels: Vec<Bytes> = all.iter().filter_map(|entry| Some(entry.entry_batch()?.body)).collect();
-    assert_eq!((parcels.len(), &parcels[299][..]), (301, &299_u64.to_le_bytes()[..]));
+    assert!((0..).zip(&all).all(|(index, entry)| entry.position.index == index), "without a hole");
+    let bodies: Vec<Bytes> = all.iter().filter_map(|entry| Some(entry.entry_batch()?.body)).collect();
+    assert_eq!((bodies.len(), &bodies[299][..]), (301, &299_u64.to_le_bytes()[..]));
 
-    nodes[0].group().archived(150);
-    nodes[0].group().make_state_snapshot().await.unwrap();
-    begins(&nodes[0], 151).await;
-    assert_eq!(nodes[0].group().committed(0).await.unwrap()[0].place.index, 151);
+    nodes[0].group().mark_archived(150);
+    nodes[0].group().trigger_snapshot().await.unwrap();
+    wait_for_log_start(&nodes[0], 151).await;
+    assert_eq!(nodes[0].group().committed(0).await.unwrap()[0].position.index, 151);
 }

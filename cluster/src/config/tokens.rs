@@ -1,6 +1,6 @@
 //! The bank's own token issuer, as `[security.tokens]` of a node's configuration names it; the same on all nodes.
 
-use fen_access::token::Expected;
+use fen_access::token::TokenConfig;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,8 +31,8 @@ pub struct TokensConfig {
 
 impl TokensConfig {
     /// What tokens have to say.
-    pub(crate) fn expected(&self) -> Expected {
-        let mut expected = Expected::new(&self.issuer, &self.audience);
+    pub(crate) fn expected(&self) -> TokenConfig {
+        let mut expected = TokenConfig::new(&self.issuer, &self.audience);
         expected.services.clone_from(&self.services);
         if let Some(claim) = &self.name_claim {
             expected.name_claim.clone_from(claim);
@@ -42,12 +42,12 @@ impl TokensConfig {
     }
 
     /// Its files lie beside the configuration.
-    pub(super) fn lies_in(&mut self, folder: &Path) {
+    pub(super) fn resolve_paths(&mut self, dir: &Path) {
         if !self.keys.contains("://") {
-            self.keys = folder.join(&self.keys).display().to_string();
+            self.keys = dir.join(&self.keys).display().to_string();
         }
-        if let Some(authority) = &mut self.keys_authority {
-            *authority = folder.join(&*authority);
+        if let Some(ca_path) = &mut self.keys_authority {
+            *ca_path = dir.join(&*ca_path);
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Changes of the directory, and the rules they keep: the same on every node, refused with a reason.
 
 use super::{
-    Directory, KEEPERS, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRun, SplitEnd,
+    Directory, DIRECTORY_VOTERS, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange, SplitOutcome,
     VERSION, is_default,
 };
-use crate::shard::passed_over::FailedCommand;
+use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_access::AccessChange;
 use fen_book::home::SLOTS;
-use fen_net::BEHAVIOUR_FIRST;
+use fen_net::INITIAL_BEHAVIOUR;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -187,12 +187,12 @@ impl DirectoryChange {
 
 impl Directory {
     /// Makes a change, or says why not; after a refusal the directory must not be used.
-    pub(super) fn change(&mut self, change: DirectoryChange) -> Result<(), String> {
-        if !matches!(change, DirectoryChange::Found { .. }) && !self.is_founded() {
+    pub(super) fn apply_change(&mut self, apply_change: DirectoryChange) -> Result<(), String> {
+        if !matches!(apply_change, DirectoryChange::Found { .. }) && !self.is_initialised() {
             return Err("the cluster has not been founded yet: fen cluster init".to_owned());
         }
-        match change {
-            DirectoryChange::Found { nodes, shards, replicas } => self.found(nodes, shards, replicas),
+        match apply_change {
+            DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
             DirectoryChange::Join { node, entry } => self.join(node, entry),
             DirectoryChange::Replace { lost, node, entry } => self.replace(lost, node, entry),
             DirectoryChange::Move { group, from, to } => self.move_replica(group, from, to),
@@ -232,9 +232,9 @@ impl Directory {
             }
             DirectoryChange::PutProduct(product) => self.put_product(product),
             DirectoryChange::Shelved { group, count } => {
-                let most = self.products.len();
+                let product_count = self.products.len();
                 let shard = self.shard_mut(group)?;
-                shard.shelved = shard.shelved.max(count.min(most));
+                shard.shelved = shard.shelved.max(count.min(product_count));
                 Ok(())
             }
             DirectoryChange::Behave { version } => {
@@ -258,11 +258,11 @@ impl Directory {
                 self.closed_through = self.closed_through.max(Some(through));
                 Ok(())
             }
-            DirectoryChange::Access(change) => self.access.change(*change),
-            DirectoryChange::Site(change) => self.change_site(*change),
-            DirectoryChange::Asked { by, change } => {
-                self.judge(&by, &change)?;
-                self.change(*change)
+            DirectoryChange::Access(apply_change) => self.access.change(*apply_change),
+            DirectoryChange::Site(apply_change) => self.change_site(*apply_change),
+            DirectoryChange::Asked { by, change: apply_change } => {
+                self.authorise(&by, &apply_change)?;
+                self.apply_change(*apply_change)
             }
         }
     }
@@ -277,8 +277,8 @@ impl Directory {
         self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or_else(unknown)
     }
 
-    fn found(&mut self, nodes: BTreeMap<u64, NodeEntry>, shards: u32, replicas: u32) -> Result<(), String> {
-        if self.is_founded() {
+    fn initialise(&mut self, nodes: BTreeMap<u64, NodeEntry>, shards: u32, replicas: u32) -> Result<(), String> {
+        if self.is_initialised() {
             return Err("the cluster has been founded already".to_owned());
         }
         if nodes.is_empty() || shards == 0 || shards > SHARDS_MAX {
@@ -287,7 +287,7 @@ impl Directory {
         self.replicas = replicas;
         let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.replicas());
         let entry = |shard: u32| {
-            let nodes = share(&ids, replicas, shard);
+            let nodes = initial_nodes(&ids, replicas, shard);
             ShardEntry {
                 group: shard + 1,
                 founders: nodes.clone(),
@@ -295,43 +295,43 @@ impl Directory {
                 wanted: nodes,
                 shelved: 0,
                 is_copy: false,
-                behaviour: BEHAVIOUR_FIRST,
+                behaviour: INITIAL_BEHAVIOUR,
                 grants: 0,
             }
         };
         self.shards = (0..shards).map(entry).collect();
         let first = |shard: u32| u16::try_from(u32::from(SLOTS) * shard / shards).unwrap_or(SLOTS);
-        self.slots = (0..shards).map(|shard| SlotRun { first: first(shard), group: shard + 1 }).collect();
+        self.slots = (0..shards).map(|shard| SlotRange { first: first(shard), group: shard + 1 }).collect();
         // All founders found the directory's group; who keeps it of a larger cluster is settled later.
-        self.keepers = ids.iter().copied().take(KEEPERS).collect();
+        self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
         self.nodes = nodes;
-        (self.version, self.behaviour) = (VERSION, BEHAVIOUR_FIRST);
+        (self.version, self.behaviour) = (VERSION, INITIAL_BEHAVIOUR);
         Ok(())
     }
 
     /// The same shards, slots, products and days on other nodes: a backup begins a cluster of its own.
-    pub(super) fn founded_anew(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
-        if nodes.is_empty() || !self.is_founded() {
+    pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+        if nodes.is_empty() || !self.is_initialised() {
             return Err("a cluster has nodes, and a directory of its shards".to_owned());
         }
-        let mut anew = self.clone();
+        let mut restored = self.clone();
         let ids: Vec<u64> = nodes.keys().copied().collect();
-        for (place, shard) in (0..).zip(&mut anew.shards) {
-            shard.founders = share(&ids, self.replicas(), place);
+        for (index, shard) in (0..).zip(&mut restored.shards) {
+            shard.founders = initial_nodes(&ids, self.replicas(), index);
             shard.is_copy = false;
             // The snapshot of its books may be older than the directory's: the reconciler sees to it again.
-            shard.behaviour = BEHAVIOUR_FIRST;
+            shard.behaviour = INITIAL_BEHAVIOUR;
             shard.grants = 0;
             (shard.holders, shard.wanted) = (shard.founders.clone(), shard.founders.clone());
         }
-        anew.keepers = ids.into_iter().take(KEEPERS).collect();
-        anew.nodes = nodes;
-        anew.leaving.clear();
-        anew.retired.clear();
-        anew.folders.clear();
-        (anew.standby, anew.fence, anew.takeover) = (None, None, None);
-        anew.begin_other_logs();
-        Ok(anew)
+        restored.keepers = ids.into_iter().take(DIRECTORY_VOTERS).collect();
+        restored.nodes = nodes;
+        restored.leaving.clear();
+        restored.retired.clear();
+        restored.folders.clear();
+        (restored.standby, restored.fence, restored.takeover) = (None, None, None);
+        restored.reset_for_restore();
+        Ok(restored)
     }
 
     /// A node that is new, under an id and at addresses that nobody has.
@@ -359,7 +359,7 @@ impl Directory {
             return Ok(());
         }
         self.admit(node, entry)?;
-        if self.keepers.len() < KEEPERS {
+        if self.keepers.len() < DIRECTORY_VOTERS {
             self.keepers.push(node);
         }
         let replicas = self.replicas();
@@ -396,7 +396,7 @@ impl Directory {
             && !shard_split.is_whole
             && shard_split.shard.founders.first() == Some(&lost)
         {
-            shard_split.end = Some(SplitEnd::GivenUp);
+            shard_split.end = Some(SplitOutcome::GivenUp);
             self.given_up = shard_split.shard.group;
         }
         let open_split = self
@@ -417,14 +417,14 @@ impl Directory {
             return Err(format!("node {to}: there is no such node; add it first"));
         }
         let shard = self.shard_mut(group)?;
-        let (is_from, is_to) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
-        if !is_from && is_to {
+        let (has_source, has_target) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
+        if !has_source && has_target {
             return Ok(());
         }
-        if !is_from {
+        if !has_source {
             return Err(format!("node {from}: it is not a member of shard {group}"));
         }
-        if is_to {
+        if has_target {
             return Err(format!("node {to}: it is a member of shard {group} already"));
         }
         shard.wanted.retain(|node| *node != from);
@@ -463,7 +463,7 @@ impl Directory {
 }
 
 /// The nodes of a shard, counted from nought, at the founding.
-fn share(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
+fn initial_nodes(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
     let from = usize::try_from(shard).unwrap_or(0);
     (0..replicas.min(nodes.len())).map(|next| nodes[(from + next) % nodes.len()]).collect()
 }
@@ -476,132 +476,132 @@ mod tests {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
-    fn founded(nodes: u64) -> Directory {
+    fn initialised(nodes: u64) -> Directory {
         let mut directory = Directory::default();
         let port = |node: u64| u16::try_from(node * 10).unwrap();
         let nodes = (1..=nodes).map(|node| (node, entry(port(node)))).collect();
-        directory.change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
         directory
     }
 
     #[test]
-    fn five_nodes_hold_each_shard_where_the_founders_wanted_so() {
+    fn shards_get_five_replicas_when_configured() {
         let mut directory = Directory::default();
         let nodes = (1..=4_u16).map(|node| (u64::from(node), entry(node * 10))).collect();
-        directory.change(DirectoryChange::Found { nodes, shards: 2, replicas: 5 }).unwrap();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 5 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.founders.len() == 4));
         for node in 5..=6_u16 {
             let entry = entry(node * 10);
-            directory.change(DirectoryChange::Join { node: u64::from(node), entry }).unwrap();
+            directory.apply_change(DirectoryChange::Join { node: u64::from(node), entry }).unwrap();
         }
         assert!(
             directory.shards.iter().all(|shard| shard.wanted.len() == 5),
             "the fifth joins, the sixth has no place"
         );
-        directory.change(DirectoryChange::Remove { node: 1 }).unwrap();
+        directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 5 && !shard.wanted.contains(&1)));
-        let anew = directory
-            .founded_anew((1..=7_u16).map(|node| (u64::from(node), entry(node * 10))).collect())
+        let restored = directory
+            .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), entry(node * 10))).collect())
             .unwrap();
-        assert!(anew.shards.iter().all(|shard| shard.founders.len() == 5), "a restored backup has as many");
+        assert!(restored.shards.iter().all(|shard| shard.founders.len() == 5), "a restored backup has as many");
     }
 
     #[test]
-    fn a_cluster_grows_and_a_change_asked_for_twice_is_done_once() {
-        let mut directory = founded(1);
+    fn cluster_grows_and_changes_are_idempotent() {
+        let mut directory = initialised(1);
         for (node, port) in [(2, 20), (3, 30), (4, 40)] {
             let join = DirectoryChange::Join { node, entry: entry(port) };
-            directory.change(join.clone()).unwrap();
+            directory.apply_change(join.clone()).unwrap();
             let once = directory.clone();
-            directory.change(join).unwrap();
+            directory.apply_change(join).unwrap();
             assert_eq!(directory, once);
         }
         assert_eq!(directory.keepers, [1, 2, 3, 4]);
         assert!(directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]), "three members, no more");
-        let refused = |change| directory.clone().change(change).unwrap_err();
-        assert!(refused(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
-        assert!(refused(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 has one"));
-        assert!(refused(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("not a member"));
-        assert!(refused(DirectoryChange::Move { group: 1, from: 1, to: 2 }).contains("already"));
-        assert!(refused(DirectoryChange::Move { group: 9, from: 1, to: 4 }).contains("no shard 9"));
-        let away = DirectoryChange::Move { group: 1, from: 1, to: 4 };
-        directory.change(away.clone()).unwrap();
-        directory.change(away).unwrap();
+        let rejected = |change| directory.clone().apply_change(change).unwrap_err();
+        assert!(rejected(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
+        assert!(rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 has one"));
+        assert!(rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("not a member"));
+        assert!(rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }).contains("already"));
+        assert!(rejected(DirectoryChange::Move { group: 9, from: 1, to: 4 }).contains("no shard 9"));
+        let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
+        directory.apply_change(move_replica.clone()).unwrap();
+        directory.apply_change(move_replica).unwrap();
         assert_eq!(directory.shards[0].wanted, [2, 3, 4]);
         assert_eq!(directory.shards[0].holders, [1, 2, 3, 4], "until it has left");
-        directory.change(DirectoryChange::MembersLeft { group: 1 }).unwrap();
+        directory.apply_change(DirectoryChange::MembersLeft { group: 1 }).unwrap();
         assert_eq!(directory.shards[0].holders, [2, 3, 4]);
     }
 
     #[test]
-    fn a_lost_node_is_replaced_everywhere_and_its_id_never_comes_back() {
-        let mut directory = founded(3);
+    fn lost_node_is_replaced_and_its_id_is_never_reused() {
+        let mut directory = initialised(3);
         let replace = DirectoryChange::Replace { lost: 2, node: 4, entry: entry(20) };
-        directory.change(replace.clone()).unwrap();
-        directory.change(replace.clone()).unwrap();
+        directory.apply_change(replace.clone()).unwrap();
+        directory.apply_change(replace.clone()).unwrap();
         assert_eq!(directory.keepers, [1, 4, 3]);
         assert!(directory.shards.iter().all(|shard| shard.wanted.contains(&4) && !shard.wanted.contains(&2)));
         assert!(
-            directory.clone().change(DirectoryChange::Retire { node: 2 }).is_err(),
+            directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
             "it holds shards still"
         );
         for group in [1, 2] {
-            directory.change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
         }
-        directory.change(DirectoryChange::Retire { node: 2 }).unwrap();
-        directory.change(replace).unwrap();
-        let again = directory.change(DirectoryChange::Join { node: 2, entry: entry(90) });
-        assert!(again.unwrap_err().contains("never used"));
+        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
+        directory.apply_change(replace).unwrap();
+        let rejoin = directory.apply_change(DirectoryChange::Join { node: 2, entry: entry(90) });
+        assert!(rejoin.unwrap_err().contains("never used"));
     }
 
     #[test]
-    fn a_shard_takes_half_of_anothers_slots_or_is_given_up_with_its_only_copy() {
-        let mut directory = founded(4);
+    fn split_takes_half_the_slots_or_aborts_if_only_copy_is_lost() {
+        let mut directory = initialised(4);
         let add = |group| DirectoryChange::AddShard { group, nodes: vec![3, 4], from: 0 };
-        directory.change(add(3)).unwrap();
-        directory.change(add(4)).unwrap();
+        directory.apply_change(add(3)).unwrap();
+        directory.apply_change(add(4)).unwrap();
         assert!(directory.shard_split.is_some(), "asked for again it is the same one");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
-        assert!(directory.clone().change(other.clone()).unwrap_err().contains("shard 3 is being made"));
+        assert!(directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being made"));
         assert_eq!((directory.shards.len(), directory.groups().count()), (2, 3), "nobody asks it yet");
 
         // Its first founder is lost with the only copy.
-        let mut given_up = directory.clone();
-        given_up.change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
-        assert_eq!(given_up.groups().count(), 2);
-        assert!(given_up.clone().change(other).is_err(), "the parent has to go on first");
-        given_up.change(DirectoryChange::SplitDone { group: 3 }).unwrap();
-        assert!(given_up.clone().change(add(3)).unwrap_err().contains("the next shard is 4"));
+        let mut aborted = directory.clone();
+        aborted.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
+        assert_eq!(aborted.groups().count(), 2);
+        assert!(aborted.clone().apply_change(other).is_err(), "the parent has to go on first");
+        aborted.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
+        assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
         // Once the others have it too, he is replaced like anybody.
-        directory.change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
-        directory.change(DirectoryChange::Whole { group: 3 }).unwrap();
-        directory.change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
+        directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
+        directory.apply_change(DirectoryChange::Whole { group: 3 }).unwrap();
+        directory.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
 
-        for _twice in 0..2 {
-            directory.change(DirectoryChange::Open { group: 3 }).unwrap();
+        for _attempt in 0..2 {
+            directory.apply_change(DirectoryChange::Open { group: 3 }).unwrap();
         }
         let slots =
-            |directory: &Directory| [1, 2, 3].map(|group| directory.slots_of(fen_raft::GroupId(group)));
+            |directory: &Directory| [1, 2, 3].map(|group| directory.slot_count(fen_raft::GroupId(group)));
         assert_eq!(slots(&directory), [1_024, 2_048, 1_024]);
         assert_eq!(directory.shards[2].wanted, [5, 4]);
-        directory.change(DirectoryChange::SplitDone { group: 3 }).unwrap();
-        directory.change(DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 3 }).unwrap();
-        directory.change(DirectoryChange::Open { group: 4 }).unwrap();
+        directory.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
+        directory.apply_change(DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 3 }).unwrap();
+        directory.apply_change(DirectoryChange::Open { group: 4 }).unwrap();
         assert_eq!(slots(&directory), [1_024, 2_048, 512]);
     }
 
     #[test]
-    fn products_are_kept_in_order_and_keep_their_currency() {
-        let mut directory = founded(1);
+    fn products_are_ordered_and_cannot_change_currency() {
+        let mut directory = initialised(1);
         let product = |ledger, command: &str| {
             DirectoryChange::PutProduct(ProductEntry { id: "7".into(), ledger, command: command.into() })
         };
         for command in ["aa", "aa", "bb", "aa"] {
-            directory.change(product(156, command)).unwrap();
+            directory.apply_change(product(156, command)).unwrap();
         }
         assert_eq!(directory.products.len(), 3, "what is in force is not put again");
-        assert_eq!(directory.change(product(840, "cc")), Err("ledger_must_not_change".into()));
-        directory.change(DirectoryChange::Shelved { group: 1, count: 99 }).unwrap();
+        assert_eq!(directory.apply_change(product(840, "cc")), Err("ledger_must_not_change".into()));
+        directory.apply_change(DirectoryChange::Shelved { group: 1, count: 99 }).unwrap();
         assert_eq!(directory.shards[0].shelved, 3);
     }
 }

@@ -4,18 +4,18 @@
 //! **Invariant.** The matches have no wildcard: a new kind of event does not compile before it has its operation.
 
 use crate::command_subjects::{
-    CommandFacts, CommandJudge, MovedAmount, Of, OrderDetails, ReservationDetails, moved_by_agreements,
-    moved_by_ends, moved_by_orders, moved_by_records, of_act, of_agreement, of_records, records,
+    CommandFacts, CommandAuthoriser, MovedAmount, LedgerAndProduct, OrderDetails, ReservationDetails, moved_by_agreements,
+    moved_by_ends, moved_by_orders, moved_by_records, classify_loan_event, agreement_operation, records_operation, records,
 };
 use crate::directory::{Directory, DirectoryChange};
 use crate::shard::kind;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::allowed_sums;
-use fen_access::check::{Eyes, Touched};
+use fen_access::check::{ApprovalRole, EventAttributes};
 use fen_access::day_sums::{DaySum, SumKind};
-use fen_access::{Operation, Principal, Refusal};
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_access::{Operation, Principal, Rejection};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{DUE, LoanOrder};
@@ -24,7 +24,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
     Transfer, TransferFlags, TransferId,
 };
-use fen_json::order::ExecCommand;
+use fen_json::command::ExecCommand;
 use fen_json::report::{Report, ReportSubject};
 use fen_terms::shown::{currency, unsigned_money};
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
 /// Events that are told in words; of the rest the number is.
-pub(crate) const TOLD_MAX: usize = 5;
+pub(crate) const DESCRIBED_EVENTS_MAX: usize = 5;
 
 /// A command on its way in.
 #[derive(Clone, Copy, Debug)]
@@ -87,19 +87,19 @@ impl<'a> GatewayFacts<'a> {
     }
 
     /// A judge for one person. Gateways go by the newest rules.
-    pub(crate) fn judge<'j>(&'j self, who: Option<&'j Principal>, eyes: Eyes) -> CommandJudge<'j> {
+    pub(crate) fn authoriser<'j>(&'j self, principal: Option<&'j Principal>, approval: ApprovalRole) -> CommandAuthoriser<'j> {
         let holders = self.directory.access.holders();
-        CommandJudge { holders, who, eyes, facts: self, behaviour: Behaviour::NEWEST }
+        CommandAuthoriser { holders, principal, approval, facts: self, behaviour: Behaviour::NEWEST }
     }
 }
 
 impl CommandFacts for GatewayFacts<'_> {
-    fn of_loan(&self, order: &LoanOrder, named: ProductId) -> Of {
+    fn loan_ledger_and_product(&self, order: &LoanOrder, named_product: ProductId) -> LedgerAndProduct {
         if let Some(details) = self.loans.get(&order.id) {
-            return (details.ledger, details.product.parse().unwrap_or(named));
+            return (details.ledger, details.product.parse().unwrap_or(named_product));
         }
-        let known = (named != 0).then(|| self.directory.product(named)).flatten();
-        (known.map_or(0, |product| product.ledger), named)
+        let product_entry = (named_product != 0).then(|| self.directory.product(named_product)).flatten();
+        (product_entry.map_or(0, |product| product.ledger), named_product)
     }
 
     fn moved_by(&self, order: &LoanOrder) -> Amount {
@@ -119,14 +119,14 @@ impl CommandFacts for GatewayFacts<'_> {
         self.reservations.get(&pending).map(ReservationDetails::in_chain).unwrap_or_default()
     }
 
-    fn moved_today(&self, _who: &Principal, ledger: u32, kind: SumKind) -> u128 {
+    fn moved_today(&self, _principal: &Principal, ledger: u32, kind: SumKind) -> u128 {
         allowed_sums::moved(&self.moved, ledger, kind)
     }
 }
 
 /// What a command of `fen exec` reads; `None` where it changes something, which its [`CommandContent`] says.
-pub(crate) fn of_look_up(order: &ExecCommand) -> Option<Operation> {
-    Some(match order {
+pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
+    Some(match command {
         ExecCommand::LookupAccounts(_)
         | ExecCommand::LookupPositions(_)
         | ExecCommand::AccountBalances(_)
@@ -134,7 +134,7 @@ pub(crate) fn of_look_up(order: &ExecCommand) -> Option<Operation> {
         ExecCommand::LookupTransfers(_)
         | ExecCommand::AccountTransfers(_)
         | ExecCommand::QueryTransfers(_) => Operation::ReadTransfers,
-        ExecCommand::Report(report) => of_report(report),
+        ExecCommand::Report(report) => report_operation(report),
         ExecCommand::LookupProducts(_) => Operation::ReadProducts,
         ExecCommand::DayEnd(_) => Operation::CloseDay,
         ExecCommand::CreateAccounts(_)
@@ -153,7 +153,7 @@ pub(crate) fn of_look_up(order: &ExecCommand) -> Option<Operation> {
 }
 
 /// What a report reads.
-pub(crate) fn of_report(report: &Report) -> Operation {
+pub(crate) fn report_operation(report: &Report) -> Operation {
     match report.subject() {
         ReportSubject::Account | ReportSubject::Receivable => Operation::ReadAccounts,
         ReportSubject::Loan | ReportSubject::Decision => Operation::ReadLoans,
@@ -164,12 +164,12 @@ pub(crate) fn of_report(report: &Report) -> Operation {
 
 impl CommandContent<'_> {
     /// Whether it is done once, however often it is sent.
-    pub(crate) fn bears_ids(&self) -> bool {
+    pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             Self::Records(number, _) => *number != kind::SET_LIMITS,
             Self::Orders(_) => true,
             Self::Agreements(orders) => {
-                orders.iter().all(|order| matches!(order.act, AgreementAct::Receivable(_)))
+                orders.iter().all(|order| matches!(order.act, AgreementAction::Receivable(_)))
             }
             Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => false,
         }
@@ -180,8 +180,8 @@ impl CommandContent<'_> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
                 let mut moved = vec![Vec::new(); self.count()];
-                for (place, amount) in moved_by_ends(bytes, facts) {
-                    moved[place].push(amount);
+                for (index, amount) in moved_by_ends(bytes, facts) {
+                    moved[index].push(amount);
                 }
                 return moved;
             }
@@ -195,20 +195,20 @@ impl CommandContent<'_> {
 
     /// The same for the same command: the SHA-256 of what a proposal would keep.
     pub(crate) fn fingerprint(&self) -> String {
-        HEXLOWER.encode(&Sha256::digest(serde_json::to_vec(&self.keep()).unwrap_or_default()))
+        HEXLOWER.encode(&Sha256::digest(serde_json::to_vec(&self.to_proposed()).unwrap_or_default()))
     }
 
     /// How many events it has.
     pub(crate) fn count(&self) -> usize {
         match self {
             Self::Records(number, bytes) => {
-                let each = match *number {
+                let record_size = match *number {
                     kind::OPEN_ACCOUNTS => size_of::<AccountOpening>(),
                     kind::SET_LIMITS => size_of::<LimitChange>(),
                     kind::END_CHAINS => size_of::<ChainEnd>(),
                     _account_or_transfer => size_of::<Transfer>(),
                 };
-                bytes.len() / each
+                bytes.len() / record_size
             }
             Self::Orders(orders) => orders.len(),
             Self::Agreements(orders) => orders.len(),
@@ -219,39 +219,39 @@ impl CommandContent<'_> {
     /// The operation, or of several events the first one's.
     pub(crate) fn operation(&self) -> Operation {
         match self {
-            Self::Records(number, _) => of_records(*number),
-            Self::Orders(orders) => orders.first().map_or(Operation::Repay, |order| of_act(&order.act).0),
+            Self::Records(number, _) => records_operation(*number),
+            Self::Orders(orders) => orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0),
             Self::Product(_) | Self::DepositProduct(_) => Operation::PutProduct,
             Self::Agreements(orders) => {
-                orders.first().map_or(Operation::OpenDeposit, |order| of_agreement(&order.act))
+                orders.first().map_or(Operation::OpenDeposit, |order| agreement_operation(&order.act))
             }
             Self::Change(change) => change.operation(),
         }
     }
 
     /// Whether somebody may do all of it.
-    pub(crate) fn judge(&self, judge: &CommandJudge<'_>) -> Result<(), Refusal> {
-        let admit = |operation, touched: Option<Touched>| {
-            judge.holders.admit(judge.who, judge.eyes, operation, touched.into_iter())
+    pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), Rejection> {
+        let admit = |operation, touched: Option<EventAttributes>| {
+            authoriser.holders.authorize(authoriser.principal, authoriser.approval, operation, touched.into_iter())
         };
         match self {
-            Self::Records(number, bytes) => judge.records(*number, bytes),
-            Self::Orders(orders) => judge.orders(orders),
-            Self::Product(product) => judge.product(product),
+            Self::Records(number, bytes) => authoriser.check_records(*number, bytes),
+            Self::Orders(orders) => authoriser.check_loan_events(orders),
+            Self::Product(product) => authoriser.check_product(product),
             Self::DepositProduct(product) => {
-                let touched = Touched { ledger: product.ledger.get(), ..Touched::default() };
+                let touched = EventAttributes { ledger: product.ledger.get(), ..EventAttributes::default() };
                 admit(Operation::PutProduct, Some(touched))
             }
-            Self::Agreements(orders) => judge.agreements(orders),
+            Self::Agreements(orders) => authoriser.check_agreements(orders),
             Self::Change(_) => admit(self.operation(), None),
         }
     }
 
     /// For the person who is to release it, and for the audit stream.
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Records(kind::CREATE_ACCOUNTS, bytes) => told(records::<Account>(bytes), |account| {
-                let limit = limit_of(&account, || "no overdraft".to_owned());
+            Self::Records(kind::CREATE_ACCOUNTS, bytes) => descriptions(records::<Account>(bytes), |account| {
+                let limit = describe_limit(&account, || "no overdraft".to_owned());
                 format!(
                     "account {} in {}, code {}, {limit}",
                     account.id,
@@ -259,31 +259,31 @@ impl CommandContent<'_> {
                     account.code
                 )
             }),
-            Self::Records(kind::OPEN_ACCOUNTS, bytes) => told(records::<AccountOpening>(bytes), |opening| {
+            Self::Records(kind::OPEN_ACCOUNTS, bytes) => descriptions(records::<AccountOpening>(bytes), |opening| {
                 let balance = opening.opening_debit.get().max(opening.opening_credit.get());
                 let ledger = opening.account.ledger.get();
                 let sum = |amount| format!("{} {}", unsigned_money(ledger, amount), currency(ledger));
-                let other = if balance == 0 {
+                let contra = if balance == 0 {
                     String::new()
                 } else {
                     format!(" from account {}", opening.contra_account_id)
                 };
                 format!(
-                    "account {} with {}{other}, {}",
+                    "account {} with {}{contra}, {}",
                     opening.account.id,
                     sum(balance),
-                    limit_of(&opening.account, || format!("overdraft {}", sum(opening.limit.get())))
+                    describe_limit(&opening.account, || format!("overdraft {}", sum(opening.limit.get())))
                 )
             }),
-            Self::Records(kind::SET_LIMITS, bytes) => told(records::<LimitChange>(bytes), |change| {
+            Self::Records(kind::SET_LIMITS, bytes) => descriptions(records::<LimitChange>(bytes), |change| {
                 format!("account {} has the limit {}", change.account_id, change.limit)
             }),
-            Self::Records(kind::END_CHAINS, bytes) => told(records::<ChainEnd>(bytes), |end| {
-                format!("{} of all reservations made with {}", how_it_ends(end.flags), end.pending_id)
+            Self::Records(kind::END_CHAINS, bytes) => descriptions(records::<ChainEnd>(bytes), |end| {
+                format!("{} of all reservations made with {}", resolution_name(end.flags), end.pending_id)
             }),
-            Self::Records(_transfers, bytes) => told(records::<Transfer>(bytes), |transfer| {
-                if transfer.flags.intersects(ENDS) {
-                    return format!("{} of reservation {}", how_it_ends(transfer.flags), transfer.pending_id);
+            Self::Records(_transfers, bytes) => descriptions(records::<Transfer>(bytes), |transfer| {
+                if transfer.flags.intersects(RESOLVING_FLAGS) {
+                    return format!("{} of reservation {}", resolution_name(transfer.flags), transfer.pending_id);
                 }
                 let is_reserved = transfer.flags.contains(TransferFlags::PENDING);
                 let ledger = transfer.ledger.get();
@@ -300,8 +300,8 @@ impl CommandContent<'_> {
                     transfer.credit_account_id,
                 )
             }),
-            Self::Orders(orders) => told(orders.iter(), |order| {
-                let (operation, _, amount) = of_act(&order.act);
+            Self::Orders(orders) => descriptions(orders.iter(), |order| {
+                let (operation, _, amount) = classify_loan_event(&order.act);
                 let amount =
                     if amount.is_zero() || amount == DUE { String::new() } else { format!(" of {amount}") };
                 format!("{}{amount}, loan {}", operation.name(), order.loan_id)
@@ -309,20 +309,20 @@ impl CommandContent<'_> {
             Self::DepositProduct(product) => {
                 format!("deposit product {} (ledger {})", product.id, product.ledger)
             }
-            Self::Agreements(orders) => told(orders.iter(), |order| {
-                let name = of_agreement(&order.act).name();
-                if let AgreementAct::Receivable(receivable) = &order.act {
+            Self::Agreements(orders) => descriptions(orders.iter(), |order| {
+                let name = agreement_operation(&order.act).name();
+                if let AgreementAction::Receivable(receivable) = &order.act {
                     return format!("{name}, receivable {}", receivable.receivable_id);
                 }
                 format!("{name} on account {}", order.account_id)
             }),
             Self::Product(product) => format!("product {} (ledger {})", product.id, product.ledger),
-            Self::Change(change) => change.in_words(),
+            Self::Change(change) => change.describe(),
         }
     }
 
     /// As a proposal keeps it.
-    pub(crate) fn keep(&self) -> ProposedCommand {
+    pub(crate) fn to_proposed(&self) -> ProposedCommand {
         match self {
             Self::Records(kind, records) => {
                 ProposedCommand::Records { kind: *kind, records: HEXLOWER.encode(records) }
@@ -345,7 +345,7 @@ impl CommandContent<'_> {
 }
 
 /// How far an account may be overdrawn, in words.
-fn limit_of(account: &Account, limited: impl FnOnce() -> String) -> String {
+fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String {
     if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         limited()
     } else {
@@ -354,9 +354,9 @@ fn limit_of(account: &Account, limited: impl FnOnce() -> String) -> String {
 }
 
 /// What ends a reservation.
-const ENDS: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const RESOLVING_FLAGS: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
-fn how_it_ends(flags: TransferFlags) -> &'static str {
+fn resolution_name(flags: TransferFlags) -> &'static str {
     if flags.contains(TransferFlags::POST_PENDING_TRANSFER) { "payment" } else { "release" }
 }
 
@@ -364,19 +364,19 @@ fn how_it_ends(flags: TransferFlags) -> &'static str {
 const BALANCING: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 
 /// The first few in words, with the number of the rest.
-fn told<T>(events: impl Iterator<Item = T>, words: impl Fn(T) -> String) -> String {
+fn descriptions<T>(events: impl Iterator<Item = T>, describe: impl Fn(T) -> String) -> String {
     let mut events = events.fuse();
-    let mut told: Vec<String> = events.by_ref().take(TOLD_MAX).map(words).collect();
-    let more = events.count();
-    if more > 0 {
-        told.push(format!("and {more} more"));
+    let mut descriptions: Vec<String> = events.by_ref().take(DESCRIBED_EVENTS_MAX).map(describe).collect();
+    let remaining = events.count();
+    if remaining > 0 {
+        descriptions.push(format!("and {remaining} more"));
     }
-    told.join("; ")
+    descriptions.join("; ")
 }
 
 /// What a proposal holds, ready to be judged and done.
 #[derive(Debug)]
-pub(crate) enum Opened {
+pub(crate) enum DecodedProposal {
     /// Packed records of a kind.
     Records(u16, Bytes),
     /// A loan command.
@@ -387,21 +387,21 @@ pub(crate) enum Opened {
     Change(DirectoryChange),
 }
 
-impl Opened {
+impl DecodedProposal {
     /// From a proposal's content.
-    pub(crate) fn read(content: &str) -> Result<Self, String> {
-        let unreadable =
+    pub(crate) fn decode(content: &str) -> Result<Self, String> {
+        let unsupported =
             || "the proposal was made by another release, and cannot be read by this one".to_owned();
-        Ok(match serde_json::from_str(content).map_err(|_| unreadable())? {
+        Ok(match serde_json::from_str(content).map_err(|_| unsupported())? {
             ProposedCommand::Records { kind, records } => Self::Records(
                 kind,
-                Bytes::from(HEXLOWER.decode(records.as_bytes()).map_err(|_| unreadable())?),
+                Bytes::from(HEXLOWER.decode(records.as_bytes()).map_err(|_| unsupported())?),
             ),
             ProposedCommand::Agreements(bytes) => Self::Agreements(AgreementCommand::decode(
-                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unreadable())?,
+                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unsupported())?,
             )?),
             ProposedCommand::Loans(bytes) => Self::Loans(LoanCommand::decode(
-                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unreadable())?,
+                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unsupported())?,
             )?),
             ProposedCommand::Change(change) => Self::Change(change),
         })

@@ -13,10 +13,10 @@ use crate::shard::books::grants::forbidden;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::day_sums::DaySums;
-use fen_book::Stamp;
+use fen_book::Timestamp;
 use fen_book::batches::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
-    Audience, Checkpoint, EntryBatch, LogPlace, MachineAnswer, Mark, Members, StateMachine, StateSnapshot,
+    Recipient, Checkpoint, EntryBatch, LogPosition, MachineResponse, SnapshotMark, Members, StateMachine, StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use serde::{Deserialize, Serialize};
@@ -27,17 +27,17 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// Where it lies among a node's data.
-pub(crate) const FOLDER: &str = "directory";
+pub(crate) const SUBDIRECTORY: &str = "directory";
 
 /// What an entry batch to the registry begins with; no JSON does.
 const REGISTRY: u8 = 0;
 
 /// An entry batch with an order to the registry, whose bytes must be one.
-pub(crate) fn registry_entry_batch(stamp: u64, order: &[u8]) -> EntryBatch {
-    let mut body = Vec::with_capacity(1 + order.len());
+pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch {
+    let mut body = Vec::with_capacity(1 + command.len());
     body.push(REGISTRY);
-    body.extend_from_slice(order);
-    EntryBatch { stamp, body: Bytes::from(body) }
+    body.extend_from_slice(command);
+    EntryBatch { timestamp, body: Bytes::from(body) }
 }
 
 /// The same behind the entry's log time; from [`log_time::SINCE`](crate::log_time::SINCE) on.
@@ -50,23 +50,23 @@ const REGISTRY_BY: u8 = 3;
 pub(crate) const IDLE: u8 = 2;
 
 /// As [`registry_entry_batch`], with a log time.
-pub(crate) fn registry_entry_batch_at(log_time: u64, stamp: u64, order: &[u8]) -> EntryBatch {
-    EntryBatch { stamp, body: [&[REGISTRY_AT][..], &log_time.to_le_bytes(), order].concat().into() }
+pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
+    EntryBatch { timestamp, body: [&[REGISTRY_AT][..], &log_time.to_le_bytes(), command].concat().into() }
 }
 
 /// The same with who asks, as history names them: a byte says how long that is.
-pub(crate) fn registry_entry_batch_by(log_time: u64, stamp: u64, by: &str, order: &[u8]) -> EntryBatch {
-    let length = u8::try_from(by.len()).unwrap_or(0);
-    let by = &by.as_bytes()[..usize::from(length)];
+pub(crate) fn registry_entry_batch_by(log_time: u64, timestamp: u64, requester: &str, command: &[u8]) -> EntryBatch {
+    let length = u8::try_from(requester.len()).unwrap_or(0);
+    let requester = &requester.as_bytes()[..usize::from(length)];
     EntryBatch {
-        stamp,
-        body: [&[REGISTRY_BY][..], &log_time.to_le_bytes(), &[length], by, order].concat().into(),
+        timestamp,
+        body: [&[REGISTRY_BY][..], &log_time.to_le_bytes(), &[length], requester, command].concat().into(),
     }
 }
 
 /// An entry batch that lets time pass.
-pub(crate) fn idle_entry_batch(log_time: u64, stamp: u64) -> EntryBatch {
-    EntryBatch { stamp, body: [&[IDLE][..], &log_time.to_le_bytes()].concat().into() }
+pub(crate) fn idle_entry_batch(log_time: u64, timestamp: u64) -> EntryBatch {
+    EntryBatch { timestamp, body: [&[IDLE][..], &log_time.to_le_bytes()].concat().into() }
 }
 
 /// The log time that an entry batch to the directory bears; 0 where it bears none.
@@ -76,7 +76,7 @@ pub(crate) fn log_time_of(entry_batch: &EntryBatch) -> u64 {
         Some((&(REGISTRY_AT | REGISTRY_BY | IDLE), rest)) => {
             rest.first_chunk().map_or(0, |time| u64::from_le_bytes(*time))
         }
-        Some(_change) => entry_batch.stamp,
+        Some(_change) => entry_batch.timestamp,
     }
 }
 
@@ -89,11 +89,11 @@ pub struct DirectoryMachine {
     /// The last stamp that the registry was given; they rise, whatever leaders' clocks say.
     clock: u64,
     /// The last entry that may have changed something, and the latest log time up to there.
-    applied: Option<LogPlace>,
+    applied: Option<LogPosition>,
     latest: u64,
     log_time: LogTime,
     published: watch::Sender<Arc<Directory>>,
-    mark: Mark,
+    mark: SnapshotMark,
     disk: Arc<dyn Disk>,
     path: PathBuf,
 }
@@ -134,20 +134,20 @@ impl DirectoryMachine {
             latest: 0,
             log_time: LogTime::default(),
             published,
-            mark: Mark::default(),
+            mark: SnapshotMark::default(),
             disk,
             path,
         };
         if let Some(bytes) = machine.read()? {
-            machine.take(&bytes)?;
+            machine.load(&bytes)?;
         }
         Ok((machine, changes))
     }
 
     /// The same on a node that knows of log times.
     #[must_use]
-    pub(crate) fn timed_by(mut self, log_time: LogTime) -> Self {
-        log_time.meet(self.latest);
+    pub(crate) fn with_log_time(mut self, log_time: LogTime) -> Self {
+        log_time.observe(self.latest);
         self.log_time = log_time;
         self
     }
@@ -163,28 +163,28 @@ impl DirectoryMachine {
         Ok(Some(bytes))
     }
 
-    fn take(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let kept = read_kept(bytes)?;
-        let place = kept.term.zip(kept.index).map(|(term, index)| LogPlace { term, index });
-        self.mark = Mark { place, membership: Bytes::from(kept.membership) };
-        (self.applied, self.latest) = (place, kept.log_time);
-        self.log_time.meet(self.latest);
+    fn load(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let stored = parse_stored(bytes)?;
+        let position = stored.term.zip(stored.index).map(|(term, index)| LogPosition { term, index });
+        self.mark = SnapshotMark { position, membership: Bytes::from(stored.membership) };
+        (self.applied, self.latest) = (position, stored.log_time);
+        self.log_time.observe(self.latest);
         let bytes = HEXLOWER
-            .decode(kept.batches.as_bytes())
+            .decode(stored.batches.as_bytes())
             .map_err(|_| io::Error::other("the registry of files is not hex"))?;
         self.batches = Batches::from_bytes(&bytes).map_err(io::Error::other)?;
-        self.submitted = kept.submitted;
-        self.clock = kept.clock;
-        self.directory = kept.directory;
-        self.directory.complete();
+        self.submitted = stored.submitted;
+        self.clock = stored.clock;
+        self.directory = stored.directory;
+        self.directory.fill_legacy_defaults();
         self.published.send_replace(Arc::new(self.directory.clone()));
         Ok(())
     }
 
-    fn bytes(&self, mark: &Mark) -> Vec<u8> {
-        let kept = StoredDirectory {
-            term: mark.place.map(|place| place.term),
-            index: mark.place.map(|place| place.index),
+    fn bytes(&self, mark: &SnapshotMark) -> Vec<u8> {
+        let stored = StoredDirectory {
+            term: mark.position.map(|position| position.term),
+            index: mark.position.map(|position| position.index),
             membership: mark.membership.to_vec(),
             directory: self.directory.clone(),
             batches: HEXLOWER.encode(&self.batches.to_bytes()),
@@ -192,26 +192,26 @@ impl DirectoryMachine {
             clock: self.clock,
             log_time: self.latest,
         };
-        serde_json::to_vec(&kept).expect("the directory is plain data")
+        serde_json::to_vec(&stored).expect("the directory is plain data")
     }
 
     fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        let draft = self.path.with_extension("draft");
-        if let Err(error) = self.disk.remove(&draft)
+        let temporary_path = self.path.with_extension("draft");
+        if let Err(error) = self.disk.remove(&temporary_path)
             && error.kind() != io::ErrorKind::NotFound
         {
             return Err(error);
         }
-        let file = self.disk.create(&draft)?;
+        let file = self.disk.create(&temporary_path)?;
         file.write_at(bytes, 0)?;
         file.sync()?;
-        self.disk.rename(&draft, &self.path)?;
+        self.disk.rename(&temporary_path, &self.path)?;
         self.disk.sync_dir(self.path.parent().unwrap_or(Path::new("")))
     }
 
     /// All of it, for a backup: the same bytes while nothing changes. It says from where on the log goes on.
     pub(crate) fn snapshot(&self) -> Vec<u8> {
-        self.bytes(&Mark { place: self.applied, ..Mark::default() })
+        self.bytes(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
     }
 
     /// The registry of payment files.
@@ -220,64 +220,64 @@ impl DirectoryMachine {
     }
 
     /// Carries out an order to the registry, if it is one.
-    fn order(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<MachineAnswer>> {
-        let (first, order) = entry_batch.body.split_first()?;
-        let behind_time = order.get(size_of::<u64>()..).unwrap_or_default();
+    fn apply_if_registry_command(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<MachineResponse>> {
+        let (first, apply_if_registry_command) = entry_batch.body.split_first()?;
+        let after_log_time = apply_if_registry_command.get(size_of::<u64>()..).unwrap_or_default();
         match *first {
-            REGISTRY => Some(self.enter(order, entry_batch.stamp)),
-            REGISTRY_AT => Some(self.enter(behind_time, entry_batch.stamp)),
-            REGISTRY_BY => Some(self.enter_for(behind_time, entry_batch.stamp)),
+            REGISTRY => Some(self.apply_encoded(apply_if_registry_command, entry_batch.timestamp)),
+            REGISTRY_AT => Some(self.apply_encoded(after_log_time, entry_batch.timestamp)),
+            REGISTRY_BY => Some(self.apply_authorised(after_log_time, entry_batch.timestamp)),
             _change => None,
         }
     }
 
-    fn enter(&mut self, order: &[u8], stamp: u64) -> io::Result<MachineAnswer> {
-        let order = BatchOrder::decode(order).map_err(newer)?;
-        Ok(MachineAnswer(Bytes::from(self.take_order(&order, stamp).encode())))
+    fn apply_encoded(&mut self, apply_if_registry_command: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+        let apply_if_registry_command = BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
+        Ok(MachineResponse(Bytes::from(self.apply_command(&apply_if_registry_command, timestamp).encode())))
     }
 
-    fn take_order(&mut self, order: &BatchOrder, stamp: u64) -> BatchReply {
-        self.clock = stamp.max(self.clock + 1);
-        self.batches.take(order, Stamp::new(self.clock))
+    fn apply_command(&mut self, apply_if_registry_command: &BatchOrder, timestamp: u64) -> BatchReply {
+        self.clock = timestamp.max(self.clock + 1);
+        self.batches.take(apply_if_registry_command, Timestamp::new(self.clock))
     }
 
     /// The same for an order that somebody asked for.
-    fn enter_for(&mut self, rest: &[u8], stamp: u64) -> io::Result<MachineAnswer> {
-        let cut_off = || newer("an order to the registry that ends too early");
-        let (length, rest) = rest.split_first().ok_or_else(cut_off)?;
-        let (by, order) = rest.split_at_checked(usize::from(*length)).ok_or_else(cut_off)?;
-        let mut order = BatchOrder::decode(order).map_err(newer)?;
-        let (by, submitted) = (String::from_utf8_lossy(by), (&self.batches, &self.submitted));
-        let judged = self.directory.judge_order(&by, &order, &self.batches);
-        let now = stamp.max(self.clock + 1);
-        match judged.and_then(|()| self.directory.judge_day(&by, &mut order, submitted, now)) {
+    fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+        let truncated = || newer_release_error("an order to the registry that ends too early");
+        let (length, rest) = rest.split_first().ok_or_else(truncated)?;
+        let (requester, apply_if_registry_command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
+        let mut apply_if_registry_command = BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
+        let (requester, submitted) = (String::from_utf8_lossy(requester), (&self.batches, &self.submitted));
+        let authorised = self.directory.authorise_registry_command(&requester, &apply_if_registry_command, &self.batches);
+        let now = timestamp.max(self.clock + 1);
+        match authorised.and_then(|()| self.directory.check_daily_limit(&requester, &mut apply_if_registry_command, submitted, now)) {
             Ok(file) => {
-                let reply = self.take_order(&order, stamp);
+                let reply = self.apply_command(&apply_if_registry_command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
                     file.add_to(&mut self.submitted);
                 }
-                Ok(MachineAnswer(Bytes::from(reply.encode())))
+                Ok(MachineResponse(Bytes::from(reply.encode())))
             }
-            Err(refusal) => Ok(MachineAnswer(forbidden(&refusal))),
+            Err(rejection) => Ok(MachineResponse(forbidden(&rejection))),
         }
     }
 
     fn change(&mut self, change: DirectoryChange) -> Result<(), String> {
         // A refusal leaves everything as it was.
         let mut next = self.directory.clone();
-        next.change(change)?;
+        next.apply_change(change)?;
         self.directory = next;
         Ok(())
     }
 }
 
 /// What a backup holds of the directory, and how another cluster begins with it.
-pub(crate) struct KeptDirectory(StoredDirectory);
+pub(crate) struct DirectoryBackup(StoredDirectory);
 
-impl KeptDirectory {
+impl DirectoryBackup {
     /// From the bytes of [`DirectoryMachine::snapshot`].
     pub(crate) fn read(bytes: &[u8]) -> io::Result<Self> {
-        read_kept(bytes).map(Self)
+        parse_stored(bytes).map(Self)
     }
 
     pub(crate) fn directory(&self) -> &Directory {
@@ -285,114 +285,114 @@ impl KeptDirectory {
     }
 
     /// Founds the directory on these nodes: slots, shards, products, days and payment files are as they were.
-    pub(crate) fn found(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
-        self.0.directory = self.0.directory.founded_anew(nodes)?;
+    pub(crate) fn bootstrap(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+        self.0.directory = self.0.directory.with_new_nodes(nodes)?;
         Ok(self)
     }
 
     /// The same as a standby, which goes on with the log of the cluster that the backup was taken of.
-    pub(crate) fn following(mut self, standby: Standby) -> Self {
+    pub(crate) fn into_standby(mut self, standby: Standby) -> Self {
         self.0.directory.standby = Some(standby);
         self
     }
 
     /// The last entry of the directory's log that it holds, and the latest log time up to there; `None` where an earlier release has
     /// taken it.
-    pub(crate) fn place(&self) -> Option<(u64, u64)> {
+    pub(crate) fn log_position(&self) -> Option<(u64, u64)> {
         Some((self.0.index?, self.0.log_time))
     }
 
     /// The same after these further entries of its log.
-    pub(crate) fn gone_on(self, log: &[(LogPlace, EntryBatch)]) -> io::Result<Self> {
+    pub(crate) fn replay(self, log: &[(LogPosition, EntryBatch)]) -> io::Result<Self> {
         let disk = Arc::new(MemoryDisk::new());
-        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(FOLDER))?;
-        machine.take(&serde_json::to_vec(&self.0)?)?;
-        for (place, entry_batch) in log {
-            machine.apply(*place, entry_batch, Audience::Nobody)?;
+        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
+        machine.load(&serde_json::to_vec(&self.0)?)?;
+        for (log_position, entry_batch) in log {
+            machine.apply(*log_position, entry_batch, Recipient::Discard)?;
         }
         Self::read(&machine.snapshot())
     }
 
     /// Puts it where a node looks for it that begins with it as one of these members.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
-        let mark = Mark::founding(members)?;
-        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(FOLDER))?;
-        machine.take(&serde_json::to_vec(&self.0)?)?;
+        let mark = SnapshotMark::bootstrap(members)?;
+        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
+        machine.load(&serde_json::to_vec(&self.0)?)?;
         machine.write(&machine.bytes(&mark))
     }
 }
 
 /// An entry of the log that this release does not know.
-fn newer(fault: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("{fault}: a newer release has written it; install that"))
+fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
+    io::Error::other(format!("{error}: a newer release has written it; install that"))
 }
 
 /// The directory as it was kept, if this release knows its version.
-fn read_kept(bytes: &[u8]) -> io::Result<StoredDirectory> {
-    let kept: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
-    if kept.directory.version > VERSION {
+fn parse_stored(bytes: &[u8]) -> io::Result<StoredDirectory> {
+    let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
+    if stored.directory.version > VERSION {
         return Err(io::Error::other(format!(
             "the directory has version {}; this release knows {VERSION}",
-            kept.directory.version
+            stored.directory.version
         )));
     }
-    Ok(kept)
+    Ok(stored)
 }
 
 impl StateMachine for DirectoryMachine {
-    fn mark(&self) -> Mark {
+    fn meta(&self) -> SnapshotMark {
         self.mark.clone()
     }
 
     /// The answer is empty, or the reason for a refusal; from the registry, its reply.
     fn apply(
         &mut self,
-        place: LogPlace,
+        position: LogPosition,
         entry_batch: &EntryBatch,
-        _audience: Audience,
-    ) -> io::Result<MachineAnswer> {
+        _audience: Recipient,
+    ) -> io::Result<MachineResponse> {
         self.latest = self.latest.max(log_time_of(entry_batch));
-        self.log_time.meet(self.latest);
+        self.log_time.observe(self.latest);
         if entry_batch.body.first() == Some(&IDLE) {
-            return Ok(MachineAnswer::default());
+            return Ok(MachineResponse::default());
         }
-        self.applied = Some(place);
-        if let Some(entered) = self.order(entry_batch) {
-            return entered;
+        self.applied = Some(position);
+        if let Some(result) = self.apply_if_registry_command(entry_batch) {
+            return result;
         }
         // Only a newer release proposes what this one cannot read: to go on without it would be another directory.
-        let change = DirectoryChange::decode(&entry_batch.body).map_err(newer)?;
-        if let Some(answer) = self.follow(&change)? {
+        let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
+        if let Some(response) = self.follow(&change)? {
             self.published.send_replace(Arc::new(self.directory.clone()));
-            return Ok(answer);
+            return Ok(response);
         }
-        let refused = self.directory.serves_nobody().filter(|_| change.is_followed());
-        match refused.map_or_else(|| self.change(change), Err) {
+        let rejected = self.directory.read_only_reason().filter(|_| change.is_followed());
+        match rejected.map_or_else(|| self.change(change), Err) {
             Ok(()) => {
                 self.published.send_replace(Arc::new(self.directory.clone()));
-                Ok(MachineAnswer::default())
+                Ok(MachineResponse::default())
             }
-            Err(reason) => Ok(MachineAnswer(Bytes::from(reason))),
+            Err(reason) => Ok(MachineResponse(Bytes::from(reason))),
         }
     }
 
-    fn checkpoint(&mut self, mark: Mark) -> io::Result<Checkpoint> {
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
         let bytes = self.bytes(&mark);
         self.write(&bytes)?;
         self.mark = mark.clone();
-        Ok(Checkpoint::Whole(StateSnapshot { mark, content: Arc::new(Bytes::from(bytes)) }))
+        Ok(Checkpoint::Complete(StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) }))
     }
 
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
         let bytes = self.read()?;
         Ok(bytes
-            .map(|bytes| StateSnapshot { mark: self.mark.clone(), content: Arc::new(Bytes::from(bytes)) }))
+            .map(|bytes| StateSnapshot { meta: self.mark.clone(), content: Arc::new(Bytes::from(bytes)) }))
     }
 
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
         let mut bytes = vec![0; usize::try_from(state_snapshot.content.size()?).map_err(io::Error::other)?];
         state_snapshot.content.read(0, &mut bytes)?;
-        self.take(&bytes)?;
+        self.load(&bytes)?;
         self.write(&bytes)
     }
 }
@@ -400,32 +400,32 @@ impl StateMachine for DirectoryMachine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::directory::REPLICAS;
-    use crate::shard::books::grants::NANOSECONDS_A_DAY;
-    use crate::shard::books::refusal_in;
+    use crate::directory::DEFAULT_REPLICAS;
+    use crate::shard::books::grants::NANOSECONDS_PER_DAY;
+    use crate::shard::books::parse_rejection;
     use fen_access::Role;
-    use fen_access::access::{Access, AccessChange, AccessOrder, Scope};
+    use fen_access::access::{Access, AccessChange, AccessCommand, Scope};
     use fen_book::batches::{BatchFile, BatchState, Instruction};
     use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, Outcome};
     use fen_terms::{Period, PeriodUnit};
 
-    fn founding(shards: u32) -> EntryBatch {
+    fn bootstrap_entry(shards: u32) -> EntryBatch {
         let entry =
             |port| NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) };
         let nodes = [(1, entry(10)), (2, entry(20)), (3, entry(30)), (4, entry(40))].into();
-        EntryBatch { stamp: 1, body: DirectoryChange::Found { nodes, shards, replicas: 0 }.encode() }
+        EntryBatch { timestamp: 1, body: DirectoryChange::Found { nodes, shards, replicas: 0 }.encode() }
     }
 
     #[test]
-    fn a_cluster_is_founded_once_and_every_slot_has_a_shard() {
+    fn cluster_bootstraps_once_and_assigns_every_slot() {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
-        let place = LogPlace { term: 1, index: 1 };
-        assert_eq!(machine.apply(place, &founding(7), Audience::Client).unwrap(), MachineAnswer::default());
-        assert_ne!(machine.apply(place, &founding(2), Audience::Client).unwrap(), MachineAnswer::default());
+        let position = LogPosition { term: 1, index: 1 };
+        assert_eq!(machine.apply(position, &bootstrap_entry(7), Recipient::Client).unwrap(), MachineResponse::default());
+        assert_ne!(machine.apply(position, &bootstrap_entry(2), Recipient::Client).unwrap(), MachineResponse::default());
         let directory = changes.borrow().clone();
         assert_eq!(directory.shards.len(), 7);
-        assert!(directory.shards.iter().all(|shard| shard.founders.len() == REPLICAS));
+        assert!(directory.shards.iter().all(|shard| shard.founders.len() == DEFAULT_REPLICAS));
         let mut counts = BTreeMap::new();
         for customer in 1..=7_000_u128 {
             let fen_book::home::Home::Slot(slot) =
@@ -438,67 +438,67 @@ mod tests {
         assert!(counts.len() == 7 && counts.values().all(|count| (800..1_200).contains(count)), "{counts:?}");
 
         let file = BatchFile { key: 7, message_id: "M".into(), items: 1, ..BatchFile::default() };
-        let enter = BatchOrder::Enter(Box::new(file)).encode();
-        let mut answers = Vec::new();
-        for stamp in [90, 20] {
-            let answer =
-                machine.apply(place, &registry_entry_batch(stamp, &enter), Audience::Client).unwrap();
-            answers.push(BatchReply::decode(&answer.0).unwrap().outcome);
+        let register = BatchOrder::Enter(Box::new(file)).encode();
+        let mut outcomes = Vec::new();
+        for timestamp in [90, 20] {
+            let response =
+                machine.apply(position, &registry_entry_batch(timestamp, &register), Recipient::Client).unwrap();
+            outcomes.push(BatchReply::decode(&response.0).unwrap().outcome);
         }
-        let stamp = Stamp::new(90);
+        let timestamp = Timestamp::new(90);
         assert_eq!(
-            answers,
-            [BatchStatus::Created, BatchStatus::Exists].map(|status| Outcome { timestamp: stamp, status })
+            outcomes,
+            [BatchStatus::Created, BatchStatus::Exists].map(|status| Outcome { timestamp, status })
         );
-        for of_a_newer_release in
-            [registry_entry_batch(1, b"?"), EntryBatch { stamp: 1, body: Bytes::from_static(b"{}") }]
+        for unknown_entry in
+            [registry_entry_batch(1, b"?"), EntryBatch { timestamp: 1, body: Bytes::from_static(b"{}") }]
         {
-            let fault = machine.apply(place, &of_a_newer_release, Audience::Client).unwrap_err().to_string();
-            assert!(fault.contains("newer release"), "{fault}");
+            let error = machine.apply(position, &unknown_entry, Recipient::Client).unwrap_err().to_string();
+            assert!(error.contains("newer release"), "{error}");
         }
 
-        let mark = Mark { place: Some(place), membership: Bytes::from_static(b"us") };
+        let mark = SnapshotMark { position: Some(position), membership: Bytes::from_static(b"us") };
         machine.checkpoint(mark.clone()).unwrap();
-        let kept = machine.batches().clone();
-        let (again, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
-        assert_eq!((again.mark(), changes.borrow().clone()), (mark, directory));
-        assert_eq!((again.batches(), again.clock), (&kept, 91));
+        let stored = machine.batches().clone();
+        let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
+        assert_eq!((reopened.meta(), changes.borrow().clone()), (mark, directory));
+        assert_eq!((reopened.batches(), reopened.clock), (&stored, 91));
     }
 
     /// A submitter who may move 3.00 a day alone.
-    fn closed() -> Access {
+    fn enforced_access() -> Access {
         let (mut access, all) = (Access::default(), Scope::default());
-        let of_day = Scope { per_day: Some(300), ..Scope::default() };
+        let daily_limit = Scope { per_day: Some(300), ..Scope::default() };
         for (name, role, scope) in [
             ("sun", Role::SecurityOfficer, all.clone()),
             ("wu", Role::SecurityOfficer, all),
-            ("li", Role::Submitter, of_day),
+            ("li", Role::Submitter, daily_limit),
         ] {
-            let order = AccessOrder::Grant { principal: name.parse().unwrap(), role, scope, person: None };
-            access.change(AccessChange::Order { order, by: None, at: 1, proposal: None }).unwrap();
+            let command = AccessCommand::Grant { principal: name.parse().unwrap(), role, scope, person: None };
+            access.change(AccessChange::Order { order: command, by: None, at: 1, proposal: None }).unwrap();
         }
         access.change(AccessChange::Close { by: "sun".parse().unwrap(), at: 2 }).unwrap();
         access
     }
 
     /// What the registry answers to somebody.
-    fn answer_to(machine: &mut DirectoryMachine, by: &str, order: &BatchOrder, stamp: u64) -> Bytes {
-        let entry_batch = registry_entry_batch_by(stamp, stamp, by, &order.encode());
-        machine.apply(LogPlace { term: 1, index: 1 }, &entry_batch, Audience::Client).unwrap().0
+    fn apply_as(machine: &mut DirectoryMachine, requester: &str, command: &BatchOrder, timestamp: u64) -> Bytes {
+        let entry_batch = registry_entry_batch_by(timestamp, timestamp, requester, &command.encode());
+        machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, Recipient::Client).unwrap().0
     }
 
-    fn submitting() -> DirectoryMachine {
+    fn machine_with_submitter() -> DirectoryMachine {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
         let behaviour = Behaviour::FIFTH.get();
-        machine.directory = Directory { behaviour, access: closed(), ..Directory::default() };
+        machine.directory = Directory { behaviour, access: enforced_access(), ..Directory::default() };
         machine
     }
 
     #[test]
-    fn many_files_find_no_more_room_in_a_day_than_one() {
-        let mut machine = submitting();
-        let submit = |machine: &mut DirectoryMachine, key: u128, amount: u128, stamp: u64| {
+    fn daily_limit_applies_across_files() {
+        let mut machine = machine_with_submitter();
+        let submit = |machine: &mut DirectoryMachine, key: u128, amount: u128, timestamp: u64| {
             let file = BatchFile {
                 key,
                 message_id: key.to_string(),
@@ -508,28 +508,28 @@ mod tests {
                 submitted_by: "li".into(),
                 ..BatchFile::default()
             };
-            let answer = answer_to(machine, "person/li", &BatchOrder::Enter(Box::new(file)), stamp);
-            BatchReply::decode(&answer).unwrap().entry.unwrap().state
+            let response = apply_as(machine, "person/li", &BatchOrder::Enter(Box::new(file)), timestamp);
+            BatchReply::decode(&response).unwrap().entry.unwrap().state
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
-        let (goes_on, awaits) = (BatchState::GoesOn, BatchState::AwaitsRelease);
-        assert_eq!(states, [goes_on, goes_on, goes_on, goes_on, awaits], "sent again, it counts once");
-        let next_day = NANOSECONDS_A_DAY;
-        assert_eq!([5, 6].map(|key| submit(&mut machine, key, 200, next_day)), [goes_on, awaits]);
-        assert_eq!(submit(&mut machine, 7, 100, next_day), goes_on, "what awaits its release takes no room");
+        let (running, awaits_approval) = (BatchState::GoesOn, BatchState::AwaitsRelease);
+        assert_eq!(states, [running, running, running, running, awaits_approval], "sent again, it counts once");
+        let next_day = NANOSECONDS_PER_DAY;
+        assert_eq!([5, 6].map(|key| submit(&mut machine, key, 200, next_day)), [running, awaits_approval]);
+        assert_eq!(submit(&mut machine, 7, 100, next_day), running, "what awaits its release takes no room");
         // From the first day-end on the bank's day counts, whatever the clock shows.
         machine.directory.closed_through = Some(40);
-        assert_eq!(submit(&mut machine, 8, 300, next_day), goes_on);
-        let kept = machine.snapshot();
-        machine.take(&kept).unwrap();
-        assert_eq!(submit(&mut machine, 9, 1, 3 * next_day), awaits);
+        assert_eq!(submit(&mut machine, 8, 300, next_day), running);
+        let stored = machine.snapshot();
+        machine.load(&stored).unwrap();
+        assert_eq!(submit(&mut machine, 9, 1, 3 * next_day), awaits_approval);
     }
 
     #[test]
-    fn instructions_are_held_against_the_days_on_which_they_pay() {
-        let mut machine = submitting();
-        let mut give = |name: &str, amount: u128, first: i32, last: Option<i32>| {
-            let given = Instruction {
+    fn instructions_count_towards_the_limit_on_their_payment_days() {
+        let mut machine = machine_with_submitter();
+        let mut instruct = |name: &str, amount: u128, first: i32, last: Option<i32>| {
+            let instruction = Instruction {
                 name: name.to_owned(),
                 debit_account_id: AccountId::new(1),
                 credit_account_id: AccountId::new(2),
@@ -542,18 +542,18 @@ mod tests {
                 given_by: "li".to_owned(),
                 cancelled_by: String::new(),
             };
-            let answer = answer_to(&mut machine, "person/li", &BatchOrder::Instruct(Box::new(given)), 1);
-            refusal_in(&answer).map_or_else(
-                || BatchReply::decode(&answer).unwrap().outcome.status.name().to_owned(),
-                |refusal| refusal.split(':').nth(1).unwrap().trim().to_owned(),
+            let response = apply_as(&mut machine, "person/li", &BatchOrder::Instruct(Box::new(instruction)), 1);
+            parse_rejection(&response).map_or_else(
+                || BatchReply::decode(&response).unwrap().outcome.status.name().to_owned(),
+                |rejection| rejection.split(':').nth(1).unwrap().trim().to_owned(),
             )
         };
-        let beyond = "the role of person/li does not reach so far on one of its days, with what else is submitted for that day";
-        assert_eq!(give("A", 200, 1_000, None), "created");
-        assert_eq!(give("B", 101, 10, None), beyond, "they meet years later");
-        assert_eq!(give("B", 101, 10, Some(999)), "created");
-        assert_eq!(give("C", 100, 1_000, None), "created");
-        assert_eq!(give("D", 1, 1_000, None), beyond);
-        assert_eq!(give("A", 200, 1_000, None), "exists", "sent again, it is answered as it was");
+        let over_limit = "the role of person/li does not reach so far on one of its days, with what else is submitted for that day";
+        assert_eq!(instruct("A", 200, 1_000, None), "created");
+        assert_eq!(instruct("B", 101, 10, None), over_limit, "they meet years later");
+        assert_eq!(instruct("B", 101, 10, Some(999)), "created");
+        assert_eq!(instruct("C", 100, 1_000, None), "created");
+        assert_eq!(instruct("D", 1, 1_000, None), over_limit);
+        assert_eq!(instruct("A", 200, 1_000, None), "exists", "sent again, it is answered as it was");
     }
 }

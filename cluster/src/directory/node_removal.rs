@@ -2,7 +2,7 @@
 //!
 //! These changes came with [`SINCE`]: an earlier release cannot read them, so they are proposed only once that version is in force.
 
-use super::{Directory, KEEPERS, NodeEntry, ShardEntry};
+use super::{Directory, DIRECTORY_VOTERS, NodeEntry, ShardEntry};
 
 /// The behaviour from which on the directory takes these changes.
 pub(crate) const SINCE: u16 = 2;
@@ -16,7 +16,7 @@ impl Directory {
         if !self.nodes.contains_key(&node) {
             return Err(format!("node {node}: there is none to be removed"));
         }
-        if let Some(shard_split) = self.open_split() {
+        if let Some(shard_split) = self.active_split() {
             return Err(format!("shard {} is being made: wait until it is there", shard_split.shard.group));
         }
         let others: Vec<u64> = self
@@ -28,15 +28,15 @@ impl Directory {
         if others.is_empty() {
             return Err(format!("node {node} is the last one of the cluster"));
         }
-        for place in 0..self.shards.len() {
-            if self.shards[place].wanted.contains(&node) {
-                let heir = self.heir(&self.shards[place], &others);
-                let shard = &mut self.shards[place];
-                shard.wanted.retain(|member| *member != node);
-                if let Some(heir) = heir {
-                    shard.wanted.push(heir);
-                    if !shard.holders.contains(&heir) {
-                        shard.holders.push(heir);
+        for index in 0..self.shards.len() {
+            if self.shards[index].wanted.contains(&node) {
+                let choose_replacement = self.choose_replacement(&self.shards[index], &others);
+                let shard = &mut self.shards[index];
+                shard.wanted.retain(|replica| *replica != node);
+                if let Some(choose_replacement) = choose_replacement {
+                    shard.wanted.push(choose_replacement);
+                    if !shard.holders.contains(&choose_replacement) {
+                        shard.holders.push(choose_replacement);
                     }
                 }
                 if shard.wanted.is_empty() {
@@ -46,7 +46,7 @@ impl Directory {
         }
         self.keepers.retain(|keeper| *keeper != node);
         let next = others.iter().copied().find(|other| !self.keepers.contains(other));
-        if self.keepers.len() < KEEPERS {
+        if self.keepers.len() < DIRECTORY_VOTERS {
             self.keepers.extend(next);
         }
         self.leaving.insert(node);
@@ -54,9 +54,9 @@ impl Directory {
     }
 
     /// Who takes a place in a shard: of those that have none there, the one that holds the fewest.
-    fn heir(&self, shard: &ShardEntry, others: &[u64]) -> Option<u64> {
-        let holds = |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
-        others.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(holds)
+    fn choose_replacement(&self, shard: &ShardEntry, others: &[u64]) -> Option<u64> {
+        let replica_count = |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
+        others.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(replica_count)
     }
 
     /// A node is reached elsewhere from now on.
@@ -67,15 +67,15 @@ impl Directory {
         if let Some((other, _)) = self.nodes.iter().find(|(id, other)| **id != node && is_taken(other)) {
             return Err(format!("node {node}: node {other} has one of these addresses"));
         }
-        let known = self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
-        *known = entry;
+        let current = self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
+        *current = entry;
         Ok(())
     }
 
     /// A node is known by the folder that it was first seen with.
-    pub(super) fn identify(&mut self, node: u64, folder: u64) {
-        if self.nodes.contains_key(&node) && folder != 0 {
-            self.folders.entry(node).or_insert(folder);
+    pub(super) fn identify(&mut self, node: u64, data_directory_id: u64) {
+        if self.nodes.contains_key(&node) && data_directory_id != 0 {
+            self.folders.entry(node).or_insert(data_directory_id);
         }
     }
 }
@@ -89,54 +89,54 @@ mod tests {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
-    fn founded(nodes: u64) -> Directory {
+    fn bootstrapped(nodes: u64) -> Directory {
         let mut directory = Directory::default();
         let nodes = (1..=nodes).map(|node| (node, entry(node * 10))).collect();
-        directory.change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
         directory
     }
 
     #[test]
-    fn a_node_that_is_removed_leaves_its_places_to_others_and_goes() {
-        let mut directory = founded(4);
+    fn removed_node_hands_over_its_replicas_and_retires() {
+        let mut directory = bootstrapped(4);
         let remove = DirectoryChange::Remove { node: 2 };
-        directory.change(remove.clone()).unwrap();
-        directory.change(remove.clone()).unwrap();
+        directory.apply_change(remove.clone()).unwrap();
+        directory.apply_change(remove.clone()).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 3 && !shard.wanted.contains(&2)));
         assert_eq!(directory.keepers, [1, 3, 4]);
         assert!(
-            directory.clone().change(DirectoryChange::Retire { node: 2 }).is_err(),
+            directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
             "it holds shards still"
         );
         for group in [1, 2] {
-            directory.change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
         }
-        directory.change(DirectoryChange::Retire { node: 2 }).unwrap();
-        directory.change(remove).unwrap();
+        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
+        directory.apply_change(remove).unwrap();
         // With three nodes nobody can take the place: two members are left.
-        directory.change(DirectoryChange::Remove { node: 1 }).unwrap();
+        directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
-        let mut last = founded(1);
-        assert!(last.change(DirectoryChange::Remove { node: 1 }).unwrap_err().contains("the last one"));
-        assert!(last.change(DirectoryChange::Remove { node: 7 }).unwrap_err().contains("none to be removed"));
+        let mut last = bootstrapped(1);
+        assert!(last.apply_change(DirectoryChange::Remove { node: 1 }).unwrap_err().contains("the last one"));
+        assert!(last.apply_change(DirectoryChange::Remove { node: 7 }).unwrap_err().contains("none to be removed"));
     }
 
     #[test]
-    fn a_node_moves_and_is_known_by_its_first_folder() {
-        let mut directory = founded(3);
-        directory.change(DirectoryChange::Readdress { node: 2, entry: entry(70) }).unwrap();
+    fn node_changes_address_and_keeps_its_first_data_directory() {
+        let mut directory = bootstrapped(3);
+        directory.apply_change(DirectoryChange::Readdress { node: 2, entry: entry(70) }).unwrap();
         assert_eq!(directory.nodes[&2], entry(70));
-        let taken = directory.clone().change(DirectoryChange::Readdress { node: 2, entry: entry(10) });
+        let taken = directory.clone().apply_change(DirectoryChange::Readdress { node: 2, entry: entry(10) });
         assert!(taken.unwrap_err().contains("node 1 has one"));
-        for folder in [5, 6] {
-            directory.change(DirectoryChange::Identify { node: 2, folder }).unwrap();
+        for data_directory_id in [5, 6] {
+            directory.apply_change(DirectoryChange::Identify { node: 2, folder: data_directory_id }).unwrap();
         }
         assert_eq!(directory.folders[&2], 5);
-        directory.change(DirectoryChange::Replace { lost: 2, node: 9, entry: entry(90) }).unwrap();
+        directory.apply_change(DirectoryChange::Replace { lost: 2, node: 9, entry: entry(90) }).unwrap();
         for group in [1, 2] {
-            directory.change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
         }
-        directory.change(DirectoryChange::Retire { node: 2 }).unwrap();
+        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
         assert!(directory.folders.is_empty());
     }
 }

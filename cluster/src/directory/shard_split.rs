@@ -1,9 +1,9 @@
 //! A shard is split: which slots the new one takes over, and when they are its own. What each shard does for it is in
 //! `node/reconciler/shard_split.rs` and `shard/books/split_order.rs`.
 
-use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRun, SplitEnd};
+use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
 use fen_book::home::SLOTS;
-use fen_net::BEHAVIOUR_FIRST;
+use fen_net::INITIAL_BEHAVIOUR;
 
 impl Directory {
     /// The shard split of a shard that does not serve anybody yet.
@@ -29,11 +29,11 @@ impl Directory {
         if group != next || next > SHARDS_MAX {
             return Err(format!("the next shard is {next}, and a cluster has at most {SHARDS_MAX}"));
         }
-        let mut known = nodes.clone();
-        known.sort_unstable();
-        known.dedup();
-        let is_there = |node: &u64| self.nodes.contains_key(node) && !self.leaving.contains(node);
-        if nodes.is_empty() || known.len() != nodes.len() || !nodes.iter().all(is_there) {
+        let mut distinct = nodes.clone();
+        distinct.sort_unstable();
+        distinct.dedup();
+        let is_active = |node: &u64| self.nodes.contains_key(node) && !self.leaving.contains(node);
+        if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
             return Err("a shard has one or more nodes of the cluster, each once".to_owned());
         }
         let slots = |shard: &&ShardEntry| self.slots_in(shard.group).count();
@@ -53,7 +53,7 @@ impl Directory {
             shelved: 0,
             is_copy: true,
             // The copy has the parent's; what came into force there since, the reconciler puts into its own log.
-            behaviour: BEHAVIOUR_FIRST,
+            behaviour: INITIAL_BEHAVIOUR,
             // What it was told before counts for its parent.
             grants: 0,
         };
@@ -66,23 +66,23 @@ impl Directory {
     /// The shard that was being made has its place among the others, and its slots.
     pub(super) fn open_shard(&mut self, group: u32) {
         let Some(shard_split) = self.shard_split_of(group) else { return };
-        shard_split.end = Some(SplitEnd::Open);
+        shard_split.end = Some(SplitOutcome::Open);
         let (mut shard, parent, moved) =
             (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());
         // Nothing was put on the parent's shelf since the copy was made. What is marked there lies on both.
         shard.shelved =
             self.shards.iter().find(|other| other.group == parent).map_or(0, |other| other.shelved);
         self.shards.push(shard);
-        let holder = |slot: u16| {
+        let owner = |slot: u16| {
             let after = self.slots.partition_point(|run| run.first <= slot);
             let before = after.checked_sub(1).and_then(|run| self.slots.get(run));
             if moved.binary_search(&slot).is_ok() { group } else { before.map_or(group, |run| run.group) }
         };
-        let mut runs: Vec<SlotRun> = Vec::new();
+        let mut runs: Vec<SlotRange> = Vec::new();
         for first in 0..SLOTS {
-            let group = holder(first);
+            let group = owner(first);
             if runs.last().is_none_or(|run| run.group != group) {
-                runs.push(SlotRun { first, group });
+                runs.push(SlotRange { first, group });
             }
         }
         self.slots = runs;

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// So long what one person asked for waits for a second one.
-const ASKED_FOR_MS: u64 = 3_600_000;
+const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
 
 /// A site that follows another one.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -44,7 +44,7 @@ pub struct Standby {
 
 impl Standby {
     /// One that has begun with a backup: up to which entries of its logs, and up to which log time.
-    pub(crate) fn begun(
+    pub(crate) fn from_backup(
         (site, cluster): (&str, &str),
         archive: PathBuf,
         (places, reached): (BTreeMap<u32, u64>, u64),
@@ -190,9 +190,9 @@ impl DirectoryChange {
 
 impl Directory {
     /// Why nobody can change the books here; nothing where they can.
-    pub(crate) fn serves_nobody(&self) -> Option<String> {
+    pub(crate) fn read_only_reason(&self) -> Option<String> {
         if let Some(fence) = &self.fence {
-            return Some(fence.words());
+            return Some(fence.message());
         }
         let standby = self.standby.as_ref()?;
         Some(if standby.promoted_at.is_some() {
@@ -215,10 +215,10 @@ impl Directory {
         match change {
             SiteChange::Followed { .. } => Err("only a standby follows".to_owned()),
             SiteChange::Promote { by, at, accept_data_loss } => self.promote(by, at, accept_data_loss),
-            SiteChange::TakenOver { feed, fence_fault, stopped_at } => {
+            SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
                     self.term += 1;
-                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault, stopped_at });
+                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at });
                 }
                 Ok(())
             }
@@ -226,9 +226,9 @@ impl Directory {
                 if self.standby.is_some() {
                     return Err("this site is a standby: stop its nodes, it needs no fence".to_owned());
                 }
-                let known = self.fence.get_or_insert_with(SiteFence::default);
-                if known.site.is_empty() || fence.term > known.term {
-                    *known = fence;
+                let current = self.fence.get_or_insert_with(SiteFence::default);
+                if current.site.is_empty() || fence.term > current.term {
+                    *current = fence;
                 }
                 Ok(())
             }
@@ -236,27 +236,27 @@ impl Directory {
     }
 
     fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
-        let is_closed = self.access.mode() == Mode::Closed;
+        let is_enforced = self.access.mode() == Mode::Closed;
         let standby =
             self.standby.as_mut().ok_or("this site is no standby: there is nothing to take over")?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
-        if is_closed {
-            let who = by.as_ref().ok_or("say who you are: grants are in force")?;
-            self.access.judge(Some(who), Operation::SwitchSites).map_err(|refusal| refusal.to_string())?;
-            let person = |who| self.access.person_behind(who);
-            let waits = standby.asked.as_ref().filter(|(_, since)| at.saturating_sub(*since) < ASKED_FOR_MS);
-            let is_second = waits
-                .is_some_and(|(first, _)| first.as_ref().is_some_and(|first| person(first) != person(who)));
+        if is_enforced {
+            let principal = by.as_ref().ok_or("say who you are: grants are in force")?;
+            self.access.authorize(Some(principal), Operation::SwitchSites).map_err(|rejection| rejection.to_string())?;
+            let person = |principal| self.access.person_of(principal);
+            let pending = standby.asked.as_ref().filter(|(_, since)| at.saturating_sub(*since) < PROMOTION_REQUEST_TTL_MS);
+            let is_second_user = pending
+                .is_some_and(|(first, _)| first.as_ref().is_some_and(|first| person(first) != person(principal)));
             // Data loss needs the approval of both operators, too.
-            is_loss_approved &= is_second && standby.asked_with_data_loss;
-            if waits.is_none() || is_second {
+            is_loss_approved &= is_second_user && standby.asked_with_data_loss;
+            if pending.is_none() || is_second_user {
                 standby.asked = Some((by, at));
             }
             standby.asked_with_data_loss = accept_data_loss;
-            if !is_second {
+            if !is_second_user {
                 return Ok(());
             }
         }
@@ -267,10 +267,10 @@ impl Directory {
 }
 
 impl SiteFence {
-    pub(crate) fn words(&self) -> String {
-        let place =
+    pub(crate) fn message(&self) -> String {
+        let successor =
             if self.site.is_empty() { "another site".to_owned() } else { format!("site {}", self.site) };
-        format!("this site is shut out: {place} takes its place, ask there")
+        format!("this site is shut out: {successor} takes its place, ask there")
     }
 }
 
@@ -278,39 +278,39 @@ impl SiteFence {
 mod tests {
     use super::*;
     use crate::directory::NodeEntry;
-    use fen_access::access::AccessOrder;
+    use fen_access::access::AccessCommand;
     use fen_access::{AccessChange, Role, Scope};
 
     fn standby() -> Directory {
         let entry = NodeEntry { peer_address: "h:1".into(), client_address: "h:2".into() };
         let mut directory = Directory::default();
         directory
-            .change(DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 })
+            .apply_change(DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 })
             .unwrap();
         directory.standby =
-            Some(Standby::begun(("north", "c0ffee"), "archive".into(), ([(0, 7)].into(), 70)));
+            Some(Standby::from_backup(("north", "c0ffee"), "archive".into(), ([(0, 7)].into(), 70)));
         directory
     }
 
     #[test]
-    fn one_person_is_enough_where_nobody_has_a_role_and_two_are_needed_where_they_have() {
+    fn promotion_needs_two_users_only_when_grants_are_enforced() {
         let mut open = standby();
-        assert!(open.serves_nobody().unwrap().contains("is a standby"));
+        assert!(open.read_only_reason().unwrap().contains("is a standby"));
         open.change_site(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
-        assert!(open.serves_nobody().unwrap().contains("taking over"));
+        assert!(open.read_only_reason().unwrap().contains("taking over"));
         open.change_site(SiteChange::TakenOver {
             feed: "1:1.1.1".into(),
             fence_fault: String::new(),
             stopped_at: None,
         })
         .unwrap();
-        assert_eq!((open.serves_nobody(), open.term), (None, 1));
+        assert_eq!((open.read_only_reason(), open.term), (None, 1));
         assert_eq!(open.takeover.as_ref().map(|takeover| takeover.at), Some(70));
 
         let mut closed = standby();
-        let who = |name: &str| -> Principal { name.parse().unwrap() };
+        let principal = |name: &str| -> Principal { name.parse().unwrap() };
         let grant = |name: &str, role| AccessChange::Order {
-            order: AccessOrder::Grant { principal: who(name), role, scope: Scope::default(), person: None },
+            order: AccessCommand::Grant { principal: principal(name), role, scope: Scope::default(), person: None },
             by: None,
             at: 1,
             proposal: None,
@@ -323,27 +323,27 @@ mod tests {
         ] {
             closed.access.change(grant(name, role)).unwrap();
         }
-        closed.access.change(AccessChange::Close { by: who("chen"), at: 2 }).unwrap();
-        let ask = |directory: &mut Directory, name: &str, at| {
-            directory.change_site(SiteChange::Promote { by: Some(who(name)), at, accept_data_loss: false })
+        closed.access.change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
+        let request_promotion = |directory: &mut Directory, name: &str, at| {
+            directory.change_site(SiteChange::Promote { by: Some(principal(name)), at, accept_data_loss: false })
         };
-        assert!(ask(&mut closed, "chen", 5).is_err(), "he runs no nodes");
-        for at in [6, 7, 8 + ASKED_FOR_MS] {
-            ask(&mut closed, "li", at).unwrap();
+        assert!(request_promotion(&mut closed, "chen", 5).is_err(), "he runs no nodes");
+        for at in [6, 7, 8 + PROMOTION_REQUEST_TTL_MS] {
+            request_promotion(&mut closed, "li", at).unwrap();
             assert_eq!(closed.standby.as_ref().unwrap().promoted_at, None, "the same person, or too late");
         }
-        ask(&mut closed, "wang", 9 + ASKED_FOR_MS).unwrap();
+        request_promotion(&mut closed, "wang", 9 + PROMOTION_REQUEST_TTL_MS).unwrap();
         assert!(closed.standby.as_ref().unwrap().promoted_at.is_some());
 
         for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
-            let (by, at) = (Some(who(name)), 10 + ASKED_FOR_MS);
+            let (by, at) = (Some(principal(name)), 10 + PROMOTION_REQUEST_TTL_MS);
             closed.change_site(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
             assert_eq!(closed.standby.as_ref().unwrap().accepts_data_loss, is_approved, "after {name}");
         }
     }
 
     #[test]
-    fn a_fence_is_for_good_and_a_later_site_takes_the_place_of_an_earlier_one() {
+    fn fence_is_permanent_and_the_highest_term_wins() {
         let mut directory = standby();
         let fence = |site: &str, term| SiteChange::Fence(SiteFence { site: site.into(), term });
         assert!(directory.change_site(fence("south", 1)).unwrap_err().contains("is a standby"));
@@ -351,6 +351,6 @@ mod tests {
         for (site, term) in [("", 0), ("south", 2), ("east", 1)] {
             directory.change_site(fence(site, term)).unwrap();
         }
-        assert!(directory.serves_nobody().unwrap().contains("site south takes its place"));
+        assert!(directory.read_only_reason().unwrap().contains("site south takes its place"));
     }
 }

@@ -10,8 +10,8 @@
 //!
 //! What is done inside the node, without a caller, is not judged.
 
-use super::call_operations::{self, NamedCall};
-use super::door::outcome;
+use super::call_operations::{self, CallAccess};
+use super::listener::outcome;
 use super::{Gateway, rest, sites};
 use crate::node::NodeContext;
 use crate::node::access::known_grants;
@@ -20,7 +20,7 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use fen_access::token::TokenFault;
+use fen_access::token::TokenError;
 use fen_access::{Mode, Principal};
 use fen_api::REASON_KEY;
 use fen_api::report::EventKind;
@@ -34,44 +34,44 @@ pub(crate) struct Peer {
     /// From where.
     pub(crate) from: IpAddr,
     /// By what.
-    pub(crate) shown: Shown,
+    pub(crate) credential: PresentedCredential,
 }
 
 /// See [`Peer`].
 #[derive(Clone, Debug)]
-pub(crate) enum Shown {
+pub(crate) enum PresentedCredential {
     /// Nothing: there is no TLS, on loopback.
     Plaintext,
     /// TLS without a certificate: a token has to say who it is.
-    Nothing,
+    NoCertificate,
     /// A certificate of the cluster's authority, and whom it names, if anybody.
     Certificate(Option<Principal>, Option<CertificateId>),
     /// A login of the console by a link: for whom it was made, if for anybody, and by which certificate they asked for it.
     Link(Option<Principal>, Option<CertificateId>),
 }
 
-impl Shown {
+impl PresentedCredential {
     /// By a connection that has TLS.
-    pub(crate) fn of(certificate: Option<&[u8]>) -> Self {
-        let named = |der| {
-            Principal::of_certificate(der).unwrap_or_else(|reason| {
+    pub(crate) fn from_tls(certificate: Option<&[u8]>) -> Self {
+        let principal_of = |der| {
+            Principal::from_certificate(der).unwrap_or_else(|reason| {
                 tracing::warn!(reason, "a client's certificate is taken for nobody's");
                 None
             })
         };
-        certificate.map_or(Self::Nothing, |der| Self::Certificate(named(der), CertificateId::of(der)))
+        certificate.map_or(Self::NoCertificate, |der| Self::Certificate(principal_of(der), CertificateId::of(der)))
     }
 }
 
 /// Why nobody is let in.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Stranger {
+pub(crate) struct AuthError {
     pub(crate) reason: String,
     /// Whether the token's key may be one that the issuer has only just begun to use.
     pub(crate) key_is_unknown: bool,
 }
 
-impl From<&str> for Stranger {
+impl From<&str> for AuthError {
     fn from(reason: &str) -> Self {
         Self { reason: reason.to_owned(), key_is_unknown: false }
     }
@@ -79,103 +79,103 @@ impl From<&str> for Stranger {
 
 /// Who asks: by the token where there is one, else by the certificate. What a certificate has opened ends with it: logins, links, and
 /// what the console does for its holder. The connection itself is cut off by the door.
-pub(crate) fn identify(
-    office: &NodeContext,
+pub(crate) fn authenticate(
+    context: &NodeContext,
     peer: Option<&Peer>,
     headers: &HeaderMap,
-) -> Result<Caller, Stranger> {
+) -> Result<Caller, AuthError> {
     let from = peer.map(|peer| peer.from);
-    if let (Some(issuer), Some(shown)) = (office.access.issuer(), headers.get(header::AUTHORIZATION)) {
-        let token = shown.to_str().ok().and_then(|text| text.split_once(' '));
+    if let (Some(issuer), Some(authorization)) = (context.access.issuer(), headers.get(header::AUTHORIZATION)) {
+        let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
         let (_, token) = token.ok_or("authorization: a bearer token is expected")?;
-        let who = issuer.principal(token.trim()).map_err(|fault| Stranger {
-            reason: fault.to_string(),
-            key_is_unknown: fault == TokenFault::UnknownKey,
+        let principal = issuer.principal(token.trim()).map_err(|error| AuthError {
+            reason: error.to_string(),
+            key_is_unknown: error == TokenError::UnknownKey,
         })?;
-        return Ok(Caller::new(Some(who), "token", from));
+        return Ok(Caller::new(Some(principal), "token", from));
     }
-    let certified = |who: &Option<Principal>, certificate: &Option<CertificateId>, known_by| {
-        let credentials = office.health.credentials();
+    let from_certificate = |principal: &Option<Principal>, certificate: &Option<CertificateId>, auth_method| {
+        let credentials = context.health.credentials();
         let is_revoked =
             |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
         if certificate.as_ref().is_some_and(is_revoked) {
-            return Err(Stranger::from("the certificate has been revoked: ask for a new one"));
+            return Err(AuthError::from("the certificate has been revoked: ask for a new one"));
         }
-        Ok(Caller::new(who.clone(), known_by, from).certified(certificate.clone()))
+        Ok(Caller::new(principal.clone(), auth_method, from).with_certificate(certificate.clone()))
     };
-    match peer.map(|peer| &peer.shown) {
-        None | Some(Shown::Plaintext) => Ok(Caller::new(None, "", from)),
-        Some(Shown::Nothing) => Err("show a certificate of the cluster, or a bearer token".into()),
-        Some(Shown::Certificate(who, certificate)) => certified(who, certificate, "certificate"),
-        Some(Shown::Link(who, certificate)) => certified(who, certificate, "link"),
+    match peer.map(|peer| &peer.credential) {
+        None | Some(PresentedCredential::Plaintext) => Ok(Caller::new(None, "", from)),
+        Some(PresentedCredential::NoCertificate) => Err("show a certificate of the cluster, or a bearer token".into()),
+        Some(PresentedCredential::Certificate(principal, certificate)) => from_certificate(principal, certificate, "certificate"),
+        Some(PresentedCredential::Link(principal, certificate)) => from_certificate(principal, certificate, "link"),
     }
 }
 
 /// Why something is asked for, where the call says so.
-fn reason_in(headers: &HeaderMap) -> String {
+fn reason_header(headers: &HeaderMap) -> String {
     let reason = headers.get(REASON_KEY).and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
     reason.unwrap_or_default().trim().to_owned()
 }
 
 /// What a refused caller is told of how to log in, in the words of HTTP.
-const HOW_TO_LOG_IN: HeaderValue = HeaderValue::from_static("Bearer realm=\"fen\"");
+const AUTH_CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"fen\"");
 
 /// In words of the protocol that the caller speaks.
-fn refused(headers: &HeaderMap, status: StatusCode, reason: &str) -> Response {
+fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
         if status != StatusCode::UNAUTHORIZED {
             return tonic::Status::permission_denied(reason).into_http();
         }
         let mut response: Response = tonic::Status::unauthenticated(reason).into_http();
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, HOW_TO_LOG_IN);
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
         return response;
     }
     let mut response = rest::error(status, "", reason);
     if status == StatusCode::UNAUTHORIZED {
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, HOW_TO_LOG_IN);
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
     }
     response
 }
 
 /// Lets a call in, if its caller may ask for it at all.
 pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next: Next) -> Response {
-    let office = gateway.office();
-    let (control, directory) = (&office.access, office.router.directory());
+    let context = gateway.context();
+    let (control, directory) = (&context.access, context.router.directory());
     let mode = directory.access.mode();
     let headers = request.headers();
     let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let (asked, call) = call_operations::asked(request.method(), request.uri().path(), matched);
+    let (named_call, call) = call_operations::classify(request.method(), request.uri().path(), matched);
     let call = call.to_owned();
-    let mut identified = identify(&office, request.extensions().get(), headers);
-    if identified.as_ref().is_err_and(|stranger| stranger.key_is_unknown) {
-        control.look_for_key().await;
-        identified = identify(&office, request.extensions().get(), headers);
+    let mut authenticated = authenticate(&context, request.extensions().get(), headers);
+    if authenticated.as_ref().is_err_and(|error| error.key_is_unknown) {
+        control.refresh_keys().await;
+        authenticated = authenticate(&context, request.extensions().get(), headers);
     }
-    let caller = match identified {
-        Ok(caller) => Arc::new(caller.named_in_log(known_grants(&directory)).giving(reason_in(headers))),
-        Err(Stranger { reason, .. }) => {
-            let nobody = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
-            nobody.note_refusal(reason.clone());
-            control.remember(&nobody, mode, call, "refused");
-            return refused(headers, StatusCode::UNAUTHORIZED, &reason);
+    let caller = match authenticated {
+        Ok(caller) => Arc::new(caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers))),
+        Err(AuthError { reason, .. }) => {
+            let anonymous = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
+            anonymous.record_rejection(reason.clone());
+            control.audit_call(&anonymous, mode, call, "refused");
+            return rejection_response(headers, StatusCode::UNAUTHORIZED, &reason);
         }
     };
-    let judged = match asked {
-        NamedCall::Operation(operation) => gateway.permits(&caller, operation),
-        NamedCall::Unknown if mode == Mode::Closed => return rest::unknown(headers.clone()).await,
-        NamedCall::Page | NamedCall::ByContent | NamedCall::Unknown => Ok(()),
+    let decision = match named_call {
+        CallAccess::Operation(operation) => gateway.authorize(&caller, operation),
+        CallAccess::Unknown if mode == Mode::Closed => return rest::not_found(headers.clone()).await,
+        CallAccess::Unrestricted | CallAccess::ByContent | CallAccess::Unknown => Ok(()),
     };
-    let judged = judged.map_err(|fault| fault.to_string());
-    let mut response = match judged.and_then(|()| sites::refusal(&office, &call).map_or(Ok(()), Err)) {
-        Ok(()) => caller.clone().does(next.run(request)).await,
-        Err(reason) => refused(headers, StatusCode::FORBIDDEN, &reason),
+    let decision = decision.map_err(|error| error.to_string());
+    let mut response = match decision.and_then(|()| sites::rejection_reason(&context, &call).map_or(Ok(()), Err)) {
+        Ok(()) => caller.clone().scope(next.run(request)).await,
+        Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
     };
-    sites::note_age(&office, &mut response);
-    control.remember(&caller, mode, call, outcome(&response));
-    if let Some(refusal) = control.news_of(&caller) {
-        office.router.recent().note(EventKind::Refusal, refusal);
+    sites::add_staleness(&context, &mut response);
+    control.audit_call(&caller, mode, call, outcome(&response));
+    if let Some(rejection) = control.rejection_event(&caller) {
+        context.router.recent().record(EventKind::Refusal, rejection);
     }
     response
 }

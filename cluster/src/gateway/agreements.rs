@@ -2,16 +2,16 @@
 //! added later has them too; the rest goes to the shard of its account.
 
 use super::receivables::is_sale;
-use super::{Call, Gateway, not_founded};
-use crate::ask::ShardQuestion;
+use super::{Call, Gateway, not_bootstrapped};
+use crate::peer_request::ShardQuestion;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::kind;
 use crate::shard::new_ids::{confirmed_receivable, recorded_decision};
 use data_encoding::HEXLOWER;
 use fen_api::wire;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
@@ -23,27 +23,27 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 
 /// How the directory calls a deposit product: no loan product has such an id.
-fn name_of(id: u128) -> String {
+fn directory_key(id: u128) -> String {
     format!("deposit/{id}")
 }
 
-fn told(status: Status) -> wire::Result {
+fn result_of(status: Status) -> wire::Result {
     wire::Result { timestamp: 0, status: u32::from(status.number()), name: status.name().to_owned() }
 }
 
 /// Orders that the gateway refuses itself, by their places.
-type Refusals = BTreeMap<usize, Status>;
+type Rejections = BTreeMap<usize, Status>;
 
 /// The orders that go to shards.
-fn without<T>(refusals: &Refusals, orders: Vec<T>) -> Vec<T> {
-    let others = orders.into_iter().enumerate().filter(|(place, _)| !refusals.contains_key(place));
-    others.map(|(_, order)| order).collect()
+fn without_rejected<T>(rejections: &Rejections, operations: Vec<T>) -> Vec<T> {
+    let others = operations.into_iter().enumerate().filter(|(index, _)| !rejections.contains_key(index));
+    others.map(|(_, operation)| operation).collect()
 }
 
 /// Their results, with the refusals in their places.
-fn with_refusals(refusals: Refusals, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
-    for (place, status) in refusals {
-        results.insert(place, told(status));
+fn with_rejections(rejections: Rejections, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
+    for (index, status) in rejections {
+        results.insert(index, result_of(status));
     }
     results
 }
@@ -54,13 +54,13 @@ impl Gateway {
         &self,
         command: &[u8],
         call: &Call,
-    ) -> Result<Vec<wire::Result>, ServeFault> {
-        match AgreementCommand::decode(command).map_err(ServeFault::Refused)? {
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        match AgreementCommand::decode(command).map_err(ServeError::Rejected)? {
             AgreementCommand::PutProduct(product) => {
                 Ok(vec![self.put_deposit_product(&product, call).await?])
             }
-            AgreementCommand::Orders(orders) => self.agree(orders, call).await,
-            AgreementCommand::Lend(loans) => self.lend(loans, call).await,
+            AgreementCommand::Orders(operations) => self.apply_agreements(operations, call).await,
+            AgreementCommand::Lend(loans) => self.disburse_decided(loans, call).await,
         }
     }
 
@@ -69,78 +69,78 @@ impl Gateway {
         &self,
         product: &DepositProduct,
         call: &Call,
-    ) -> Result<wire::Result, ServeFault> {
-        let needs = if product.terms.has_later_fields() { Behaviour::FIFTH } else { Behaviour::THIRD };
-        let directory = self.directory_that_knows(needs, call).await?;
+    ) -> Result<wire::Result, ServeError> {
+        let required = if product.terms.has_later_fields() { Behaviour::FIFTH } else { Behaviour::THIRD };
+        let directory = self.directory_supporting(required, call).await?;
         if let Some(status) = product.first_contradiction() {
-            return Ok(told(status));
+            return Ok(result_of(status));
         }
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
-        let (id, ledger) = (name_of(product.id), product.ledger.get());
+        let (id, ledger) = (directory_key(product.id), product.ledger.get());
         let entry = ProductEntry { id, ledger, command: HEXLOWER.encode(&command) };
         let accounts =
             DepositRole::ALL.map(|role| deposit_control_account(product.id, role).get()).into_iter();
-        let known = directory.products.iter().rev().find(|known| known.id == entry.id);
-        let is_known = known == Some(&entry);
-        match known {
-            Some(known) if known.ledger != entry.ledger => return Ok(told(Status::LedgerMustNotChange)),
-            None if self.has_one_of(accounts, call).await? => {
-                return Ok(told(Status::ControlAccountExists));
+        let existing = directory.products.iter().rev().find(|existing| existing.id == entry.id);
+        let is_known = existing == Some(&entry);
+        match existing {
+            Some(existing) if existing.ledger != entry.ledger => return Ok(result_of(Status::LedgerMustNotChange)),
+            None if self.any_account_exists(accounts, call).await? => {
+                return Ok(result_of(Status::ControlAccountExists));
             }
             Some(_) | None => {}
         }
-        self.shelve(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call).await?;
-        Ok(told(if is_known { Status::Exists } else { Status::Created }))
+        self.register_product(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call).await?;
+        Ok(result_of(if is_known { Status::Exists } else { Status::Created }))
     }
 
     /// What is agreed on accounts, each at the shard of its account.
-    pub(super) async fn agree(
+    pub(super) async fn apply_agreements(
         &self,
-        orders: Vec<AgreementOrder>,
+        operations: Vec<AgreementOrder>,
         call: &Call,
-    ) -> Result<Vec<wire::Result>, ServeFault> {
-        let directory = self.directory_that_knows(Behaviour::THIRD, call).await?;
-        let orders = self.with_holders(&directory, orders, call).await?;
-        let content = CommandContent::Agreements(&orders);
-        self.do_admitted(content, call, || self.agree_admitted(&directory, orders.clone(), call)).await
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
+        let operations = self.resolve_holders(&directory, operations, call).await?;
+        let content = CommandContent::Agreements(&operations);
+        self.authorize_and_run(content, call, || self.apply_authorized_agreements(&directory, operations.clone(), call)).await
     }
 
-    async fn agree_admitted(
+    async fn apply_authorized_agreements(
         &self,
         directory: &Directory,
-        orders: Vec<AgreementOrder>,
+        operations: Vec<AgreementOrder>,
         call: &Call,
-    ) -> Result<Vec<wire::Result>, ServeFault> {
-        if orders.iter().any(|order| order.act.is_the_banks()) {
-            return self.agree_everywhere(directory, &orders, call).await;
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        if operations.iter().any(|operation| operation.act.is_the_banks()) {
+            return self.apply_on_all_shards(directory, &operations, call).await;
         }
-        let mut kept = self.kept_by_parties(directory, &orders, call).await?;
-        let closing = self.closes_holders(directory, &orders, call).await?;
-        kept.extend(closing.into_iter().map(|place| (place, Status::CustomerHasAReceivable)));
-        kept.extend(self.decided_elsewhere(directory, &orders, call).await?);
-        if !kept.is_empty() {
-            let results = Box::pin(self.agree_admitted(directory, without(&kept, orders), call)).await?;
-            return Ok(with_refusals(kept, results));
+        let mut rejections = self.rejections_by_parties(directory, &operations, call).await?;
+        let closing = self.closures_with_receivables(directory, &operations, call).await?;
+        rejections.extend(closing.into_iter().map(|index| (index, Status::CustomerHasAReceivable)));
+        rejections.extend(self.duplicate_decisions(directory, &operations, call).await?);
+        if !rejections.is_empty() {
+            let results = Box::pin(self.apply_authorized_agreements(directory, without_rejected(&rejections, operations), call)).await?;
+            return Ok(with_rejections(rejections, results));
         }
-        let opens = |order: &&AgreementOrder| matches!(order.act, AgreementAct::OpenDeposit { .. });
-        let dates = orders.iter().filter(opens).map(|order| order.effective_on);
+        let opens = |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
+        let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
         self.open_first_day(directory, dates.into_iter().find(|on| *on != BusinessDate::default()), call)
             .await?;
-        let confirmed = self.confirmed_before(directory, &orders, call).await?;
-        let at_home = |order: AgreementOrder| {
+        let confirmed = self.existing_debtors(directory, &operations, call).await?;
+        let route = |operation: AgreementOrder| {
             // The shard that has a receivable of this id says that it does, also where somebody else is to owe the new one.
-            let known = confirmed_receivable(&order).and_then(|id| confirmed.get(&id).copied());
-            Ok((shard_of(directory, known.unwrap_or(order.account_id))?, order))
+            let existing_account = confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
+            Ok((shard_of(directory, existing_account.unwrap_or(operation.account_id))?, operation))
         };
-        let orders = orders.into_iter().map(at_home).collect::<Result<Vec<_>, ServeFault>>()?;
-        let has_claims = orders.iter().any(|(_, order)| matches!(order.act, AgreementAct::Receivable(_)));
-        let sales = orders.iter().enumerate().filter(|(_, (_, order))| is_sale(order));
-        let sales: Vec<_> = sales.map(|(place, (group, order))| (place, *group, order.clone())).collect();
-        let encode = |orders| AgreementCommand::Orders(orders).encode();
-        let mut results = self.submit_orders(orders, kind::AGREEMENTS, encode, call).await?;
+        let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
+        let has_claims = operations.iter().any(|(_, operation)| matches!(operation.act, AgreementAction::Receivable(_)));
+        let sales = operations.iter().enumerate().filter(|(_, (_, operation))| is_sale(operation));
+        let sales: Vec<_> = sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
+        let encode = |operations| AgreementCommand::Orders(operations).encode();
+        let mut results = self.submit_orders(operations, kind::AGREEMENTS, encode, call).await?;
         // A customer who has moved to another shard meanwhile was not looked for there. Asked again, each order says whether it was done.
-        if has_claims && self.office.router.directory().shards.len() != directory.shards.len() {
-            return Err(ServeFault::Busy);
+        if has_claims && self.context.router.directory().shards.len() != directory.shards.len() {
+            return Err(ServeError::Busy);
         }
         if !sales.is_empty() && directory.shards.len() > 1 {
             self.pay_for_sales(sales, &mut results, call).await?;
@@ -149,82 +149,82 @@ impl Gateway {
     }
 
     /// Loans that are paid out on the decisions that come with them: one command of their shard does both.
-    async fn lend(&self, loans: Vec<DecidedLoan>, call: &Call) -> Result<Vec<wire::Result>, ServeFault> {
-        let directory = self.directory_that_knows(Behaviour::FOURTH, call).await?;
+    async fn disburse_decided(&self, loans: Vec<DecidedLoan>, call: &Call) -> Result<Vec<wire::Result>, ServeError> {
+        let directory = self.directory_supporting(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
-        let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
+        let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.admit(CommandContent::Agreements(&decisions), call).await?;
-        if let Err(refusal) = self.admit(CommandContent::Orders(&orders), call).await {
+        if let Err(rejection) = self.admit(CommandContent::Orders(&operations), call).await {
             // The decision stands, also where the caller may not pay out or a second person has to release the loan.
-            self.agree(decisions, call).await?;
-            return Err(refusal);
+            self.apply_agreements(decisions, call).await?;
+            return Err(rejection);
         }
-        let kept = self.decided_elsewhere(&directory, &decisions, call).await?;
-        let loans = self.shards_for(&orders, call).await?.into_iter().zip(loans).collect();
+        let rejections = self.duplicate_decisions(&directory, &decisions, call).await?;
+        let loans = self.shards_for(&operations, call).await?.into_iter().zip(loans).collect();
         let encode = |loans| AgreementCommand::Lend(loans).encode();
-        let lent = self.submit_orders(without(&kept, loans), kind::AGREEMENTS, encode, call).await;
-        let lent = lent.map(|results| with_refusals(kept, results));
-        self.settle_day(&lent, call).await;
-        lent
+        let results = self.submit_orders(without_rejected(&rejections, loans), kind::AGREEMENTS, encode, call).await;
+        let results = results.map(|results| with_rejections(rejections, results));
+        self.settle_allowance(&results, call).await;
+        results
     }
 
     /// The places of decisions under an id that another shard than their customer's has: it is unique over all shards.
-    async fn decided_elsewhere(
+    async fn duplicate_decisions(
         &self,
         directory: &Directory,
-        orders: &[AgreementOrder],
+        operations: &[AgreementOrder],
         call: &Call,
-    ) -> Result<Refusals, ServeFault> {
+    ) -> Result<Rejections, ServeError> {
         let decided =
-            orders.iter().enumerate().filter_map(|(place, order)| Some((place, recorded_decision(order)?)));
-        let (places, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
-        let mut refusals = Refusals::new();
+            operations.iter().enumerate().filter_map(|(position, operation)| Some((position, recorded_decision(operation)?)));
+        let (indexes, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
+        let mut rejections = Rejections::new();
         if ids.is_empty() || directory.shards.len() < 2 {
-            return Ok(refusals);
+            return Ok(rejections);
         }
-        let question = ShardQuestion::Report(wire::Command { json: Report::Decisions(ids).line() });
-        let found = self.ask_all_for::<wire::LoanDocuments>(&question, &call.of_leaders()).await?;
-        for (index, place) in places.into_iter().enumerate() {
-            let has_it =
+        let query = ShardQuestion::Report(wire::Command { json: Report::Decisions(ids).line() });
+        let found = self.query_all_as::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
+        for (index, position) in indexes.into_iter().enumerate() {
+            let has_decision =
                 |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
             let holders: Vec<GroupId> =
-                found.iter().filter(|(_, part)| has_it(part)).map(|(group, _)| *group).collect();
-            if !holders.is_empty() && !holders.contains(&shard_of(directory, orders[place].account_id)?) {
-                refusals.insert(place, Status::ExistsWithDifferentDecision);
+                found.iter().filter(|(_, part)| has_decision(part)).map(|(group, _)| *group).collect();
+            if !holders.is_empty() && !holders.contains(&shard_of(directory, operations[position].account_id)?) {
+                rejections.insert(position, Status::ExistsWithDifferentDecision);
             }
         }
-        Ok(refusals)
+        Ok(rejections)
     }
 
     /// What the bank itself decides, on every shard; one that is added later is part of one of them until then.
-    async fn agree_everywhere(
+    async fn apply_on_all_shards(
         &self,
         directory: &Directory,
-        orders: &[AgreementOrder],
+        operations: &[AgreementOrder],
         call: &Call,
-    ) -> Result<Vec<wire::Result>, ServeFault> {
-        let encode = |orders| AgreementCommand::Orders(orders).encode();
-        let mut results = Vec::with_capacity(orders.len());
-        for order in orders {
-            let everywhere = directory.shards.iter().map(|shard| (GroupId(shard.group), order.clone()));
-            let told = self.submit_orders(everywhere.collect(), kind::AGREEMENTS, encode, call).await?;
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let encode = |operations| AgreementCommand::Orders(operations).encode();
+        let mut results = Vec::with_capacity(operations.len());
+        for operation in operations {
+            let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
+            let shard_result = self.submit_orders(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
             // A refusal goes before what is done, and what is done now before what was done before.
-            let worst = told.into_iter().max_by_key(|told| match told.name.as_str() {
+            let worst = shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
                 "exists" => 0,
                 "created" => 1,
-                _refusal => 2,
+                _rejection => 2,
             });
-            results.push(worst.ok_or_else(not_founded)?);
+            results.push(worst.ok_or_else(not_bootstrapped)?);
         }
         Ok(results)
     }
 }
 
-fn shard_of(directory: &Directory, account: AccountId) -> Result<GroupId, ServeFault> {
-    let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_founded)?;
+fn shard_of(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
+    let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
     match home(account) {
-        Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_founded),
-        Home::Everywhere if directory.shards.len() > 1 => Err(ServeFault::Refused(format!(
+        Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_bootstrapped),
+        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::Rejected(format!(
             "account_id: {account} is one of the bank's own, with a part on every shard: agree on a customer's account"
         ))),
         Home::Everywhere | Home::Inherited => Ok(first),

@@ -1,9 +1,9 @@
 //! Reads over all shards: each is asked for what it can have, and the answers are joined.
 
-use super::{Call, Gateway, not_founded, unreadable};
-use crate::ask::{self, Ask, ShardQuestion};
-use crate::fault::ServeFault;
-use crate::gateway::crossed;
+use super::{Call, Gateway, not_bootstrapped, malformed_response};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::error::ServeError;
+use crate::gateway::cross_shard_transfers;
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, wire};
@@ -20,115 +20,115 @@ use std::fmt::Display;
 
 impl Gateway {
     /// A read of one shard, from its leader, or from any member where the caller said so.
-    pub(super) async fn look(
+    pub(super) async fn read_shard(
         &self,
         group: GroupId,
-        question: &ShardQuestion,
+        query: &ShardQuestion,
         call: &Call,
-    ) -> Result<Bytes, ServeFault> {
-        if !call.is_near && question.holds_up() {
-            return self.office.router.ask_aside(group, question, call.deadline).await;
+    ) -> Result<Bytes, ServeError> {
+        if !call.allows_replica_reads && query.holds_up() {
+            return self.context.router.read_from_follower(group, query, call.deadline).await;
         }
-        if !call.is_near {
-            let question = Ask::Read(question.clone());
-            return Ok(self.office.router.ask(group, &question, call.deadline).await?.bytes);
+        if !call.allows_replica_reads {
+            let query = PeerRequest::Read(query.clone());
+            return Ok(self.context.router.request(group, &query, call.deadline).await?.bytes);
         }
-        let (bytes, age_ms) = self.office.router.near(group, question, call.deadline).await?;
-        call.note_age(age_ms);
+        let (bytes, age_ms) = self.context.router.stale_read(group, query, call.deadline).await?;
+        call.record_age(age_ms);
         Ok(bytes)
     }
 
     /// The same question to every shard, all at once.
-    pub(super) fn ask_all<'a>(
+    pub(super) fn query_all<'a>(
         &'a self,
-        question: &'a ShardQuestion,
+        query: &'a ShardQuestion,
         call: &'a Call,
-    ) -> BoxFuture<'a, Result<Vec<(GroupId, Bytes)>, ServeFault>> {
+    ) -> BoxFuture<'a, Result<Vec<(GroupId, Bytes)>, ServeError>> {
         Box::pin(async move {
-            let directory = self.office.router.directory();
-            if !directory.is_founded() {
-                return Err(not_founded());
+            let directory = self.context.router.directory();
+            if !directory.is_initialised() {
+                return Err(not_bootstrapped());
             }
-            let asking = directory.shards.iter().map(|shard| async {
+            let requests = directory.shards.iter().map(|shard| async {
                 let group = GroupId(shard.group);
-                Ok((group, self.look(group, question, call).await?))
+                Ok((group, self.read_shard(group, query, call).await?))
             });
-            join_all(asking).await.into_iter().collect()
+            join_all(requests).await.into_iter().collect()
         })
     }
 
     /// What every shard answers, as the message that it is.
-    pub(super) async fn ask_all_for<M: Message + Default>(
+    pub(super) async fn query_all_as<M: Message + Default>(
         &self,
-        question: &ShardQuestion,
+        query: &ShardQuestion,
         call: &Call,
-    ) -> Result<Vec<(GroupId, M)>, ServeFault> {
-        let answers = self.ask_all(question, call).await?.into_iter();
-        answers
-            .map(|(group, answer)| Ok((group, ask::read(answer).map_err(ServeFault::Unavailable)?)))
+    ) -> Result<Vec<(GroupId, M)>, ServeError> {
+        let responses = self.query_all(query, call).await?.into_iter();
+        responses
+            .map(|(group, response)| Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?)))
             .collect()
     }
 
     /// Which of the ids each shard can have, by their places.
-    fn places(&self, ids: &wire::Ids) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeFault> {
-        let directory = self.office.router.directory();
-        let mut places: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
-        for (place, id) in ids.ids.iter().enumerate() {
+    fn indexes_by_shard(&self, ids: &wire::Ids) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
+        let directory = self.context.router.directory();
+        let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+        for (index, id) in ids.ids.iter().enumerate() {
             match home::home(AccountId::new(records::wide(Some(*id)))) {
                 Home::Slot(slot) => {
-                    let group = directory.shard_of(slot).ok_or_else(not_founded)?;
-                    places.entry(group).or_default().push(place);
+                    let group = directory.shard_of(slot).ok_or_else(not_bootstrapped)?;
+                    indexes.entry(group).or_default().push(index);
                 }
                 Home::Everywhere => {
                     for shard in &directory.shards {
-                        places.entry(GroupId(shard.group)).or_default().push(place);
+                        indexes.entry(GroupId(shard.group)).or_default().push(index);
                     }
                 }
                 Home::Inherited => {}
             }
         }
-        Ok(places)
+        Ok(indexes)
     }
 
     /// Asks each shard for the accounts that it can have.
-    async fn by_home<M: Message + Default>(
+    async fn query_home_shards<M: Message + Default>(
         &self,
         ids: &wire::Ids,
-        ask: impl Fn(wire::Ids) -> ShardQuestion,
+        make_query: impl Fn(wire::Ids) -> ShardQuestion,
         call: &Call,
-    ) -> Result<Vec<(Vec<usize>, M)>, ServeFault> {
-        let ask = &ask;
-        let asking = self.places(ids)?.into_iter().map(|(group, places)| async move {
-            let ids = wire::Ids { ids: places.iter().map(|place| ids.ids[*place]).collect() };
-            let answer = self.look(group, &ask(ids), call).await?;
-            Ok((places, ask::read(answer).map_err(ServeFault::Unavailable)?))
+    ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
+        let make_query = &make_query;
+        let requests = self.indexes_by_shard(ids)?.into_iter().map(|(group, indexes)| async move {
+            let ids = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
+            let response = self.read_shard(group, &make_query(ids), call).await?;
+            Ok((indexes, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         });
-        join_all(asking).await.into_iter().collect()
+        join_all(requests).await.into_iter().collect()
     }
 
     pub(super) async fn lookup_accounts(
         &self,
         ids: &wire::Ids,
         call: &Call,
-    ) -> Result<wire::Accounts, ServeFault> {
-        Self::is_about(|| accounts_of(ids));
+    ) -> Result<wire::Accounts, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        for (places, part) in self.by_home::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await? {
-            if part.found.len() != places.len() {
-                return Err(unreadable());
+        for (indexes, part) in self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await? {
+            if part.found.len() != indexes.len() {
+                return Err(malformed_response());
             }
-            for (place, there) in places.into_iter().zip(part.found) {
-                let so_far = &mut found[place].account;
-                *so_far = match (so_far.take(), there.account) {
+            for (index, shard_result) in indexes.into_iter().zip(part.found) {
+                let merged = &mut found[index].account;
+                *merged = match (merged.take(), shard_result.account) {
                     (Some(one), Some(other)) => Some(sum(&one, &other)?),
                     (one, other) => one.or(other),
                 };
             }
         }
-        if let Some(reach) = self.reach(Operation::ReadAccounts) {
-            let is_within = |account: &wire::Account| reach.has(account.ledger, 0);
+        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+            let is_in_scope = |account: &wire::Account| scope.allows(account.ledger, 0);
             for found in &mut found {
-                found.account = found.account.take().filter(is_within);
+                found.account = found.account.take().filter(is_in_scope);
             }
         }
         Ok(wire::Accounts { found })
@@ -138,41 +138,41 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         call: &Call,
-    ) -> Result<wire::Positions, ServeFault> {
-        Self::is_about(|| accounts_of(ids));
+    ) -> Result<wire::Positions, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::Position::default(); ids.ids.len()];
-        for (places, part) in self.by_home::<wire::Positions>(ids, ShardQuestion::Positions, call).await? {
-            if part.found.len() != places.len() {
-                return Err(unreadable());
+        for (indexes, part) in self.query_home_shards::<wire::Positions>(ids, ShardQuestion::Positions, call).await? {
+            if part.found.len() != indexes.len() {
+                return Err(malformed_response());
             }
-            for (place, there) in places.into_iter().zip(part.found) {
-                let so_far = &mut found[place];
-                so_far.pendings.extend(there.pendings);
-                so_far.limit = so_far.limit.or(there.limit);
-                so_far.account = match (so_far.account.take(), there.account) {
+            for (index, shard_result) in indexes.into_iter().zip(part.found) {
+                let merged = &mut found[index];
+                merged.pendings.extend(shard_result.pendings);
+                merged.limit = merged.limit.or(shard_result.limit);
+                merged.account = match (merged.account.take(), shard_result.account) {
                     (Some(one), Some(other)) => Some(sum(&one, &other)?),
                     (one, other) => one.or(other),
                 };
             }
         }
-        self.name_as_payers_do(ids, &mut found, call).await?;
-        if let Some(reach) = self.reach(Operation::ReadAccounts) {
-            let is_out = |found: &&mut wire::Position| {
-                found.account.is_some_and(|account| !reach.has(account.ledger, 0))
+        self.use_payer_ids(ids, &mut found, call).await?;
+        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+            let is_out_of_scope = |found: &&mut wire::Position| {
+                found.account.is_some_and(|account| !scope.allows(account.ledger, 0))
             };
-            found.iter_mut().filter(is_out).for_each(|found| *found = wire::Position::default());
+            found.iter_mut().filter(is_out_of_scope).for_each(|found| *found = wire::Position::default());
         }
         Ok(wire::Positions { found })
     }
 
     /// What is reserved for an account from another shard has an id of its own on the payee's; clients know the payer's, and end it by that.
-    async fn name_as_payers_do(
+    async fn use_payer_ids(
         &self,
         ids: &wire::Ids,
         found: &mut [wire::Position],
         call: &Call,
-    ) -> Result<(), ServeFault> {
-        let directory = self.office.router.directory();
+    ) -> Result<(), ServeError> {
+        let directory = self.context.router.directory();
         let mut open: Vec<(wire::Uint128, &mut wire::Position)> = ids
             .ids
             .iter()
@@ -180,16 +180,16 @@ impl Gateway {
             .zip(found)
             .filter(|(_, position)| !position.pendings.is_empty())
             .collect();
-        if open.is_empty() || directory.shards.len() < 2 || !self.goes_by(Behaviour::FIFTH, call).await? {
+        if open.is_empty() || directory.shards.len() < 2 || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {
             return Ok(());
         }
-        let asked = ShardQuestion::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
-        for (_group, part) in self.ask_all_for::<wire::Positions>(&asked, call).await? {
-            for ((_, position), there) in open.iter_mut().zip(part.found) {
-                for reserved in there.pendings {
-                    let payers = TransferId::new(records::wide(reserved.id));
-                    let payees = records::halves(step_id(payers, Step::Leg).get());
-                    if let Some(listed) = position.pendings.iter_mut().find(|listed| listed.id == payees) {
+        let query = ShardQuestion::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
+        for (_group, part) in self.query_all_as::<wire::Positions>(&query, call).await? {
+            for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
+                for reserved in shard_result.pendings {
+                    let payer_id = TransferId::new(records::wide(reserved.id));
+                    let payee_id = records::halves(step_id(payer_id, Step::Leg).get());
+                    if let Some(listed) = position.pendings.iter_mut().find(|listed| listed.id == payee_id) {
                         (listed.id, listed.expires_at) = (reserved.id, reserved.expires_at);
                     }
                 }
@@ -202,27 +202,27 @@ impl Gateway {
         &self,
         ids: wire::Ids,
         call: &Call,
-    ) -> Result<wire::Transfers, ServeFault> {
-        let told = self.find_transfers(ids.clone(), call).await;
+    ) -> Result<wire::Transfers, ServeError> {
+        let transfers = self.find_transfers(ids.clone(), call).await;
         // Who asks what became of a customer's payment has looked at the customer.
-        Self::is_about(|| match &told {
-            Ok(told) => transfers_with_accounts(&ids, told),
-            Err(_) => named("transfer", &ids),
+        Self::set_audit_subject(|| match &transfers {
+            Ok(transfers) => describe_transfers(&ids, transfers),
+            Err(_) => describe_wire_ids("transfer", &ids),
         });
-        let mut told = told?;
-        if let Some(reach) = self.reach(Operation::ReadTransfers) {
-            let is_within = |transfer: &wire::Transfer| reach.has_transfer(transfer);
-            told.found.iter_mut().for_each(|found| found.transfer = found.transfer.take().filter(is_within));
+        let mut transfers = transfers?;
+        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+            let is_in_scope = |transfer: &wire::Transfer| scope.allows_transfer(transfer);
+            transfers.found.iter_mut().for_each(|found| found.transfer = found.transfer.take().filter(is_in_scope));
         }
-        Ok(told)
+        Ok(transfers)
     }
 
-    async fn find_transfers(&self, ids: wire::Ids, call: &Call) -> Result<wire::Transfers, ServeFault> {
-        let directory = self.office.router.directory();
-        if !call.is_near && directory.shards.len() > 1 {
+    async fn find_transfers(&self, ids: wire::Ids, call: &Call) -> Result<wire::Transfers, ServeError> {
+        let directory = self.context.router.directory();
+        if !call.allows_replica_reads && directory.shards.len() > 1 {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
-            let found = crossed::transfers(&self.office.router, &ids, call.deadline).await?;
+            let found = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
             let message = |record: Option<Transfer>| wire::FoundTransfer {
                 transfer: record.as_ref().map(records::transfer_message),
             };
@@ -230,10 +230,10 @@ impl Gateway {
         }
         let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
         for (_group, part) in
-            self.ask_all_for::<wire::Transfers>(&ShardQuestion::Transfers(ids), call).await?
+            self.query_all_as::<wire::Transfers>(&ShardQuestion::Transfers(ids), call).await?
         {
-            for (so_far, there) in found.iter_mut().zip(part.found) {
-                so_far.transfer = so_far.transfer.take().or(there.transfer.and_then(crossed::told_by_payers));
+            for (merged, shard_result) in found.iter_mut().zip(part.found) {
+                merged.transfer = merged.transfer.take().or(shard_result.transfer.and_then(cross_shard_transfers::payer_view));
             }
         }
         Ok(wire::Transfers { found })
@@ -243,7 +243,7 @@ impl Gateway {
         &self,
         ids: wire::Ids,
         call: &Call,
-    ) -> Result<wire::LoanDocuments, ServeFault> {
+    ) -> Result<wire::LoanDocuments, ServeError> {
         let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
         let found = self.report(&Report::Loans(ids), call).await?.into_iter();
         let message = |found: Option<Document>| wire::FoundLoan { json: found.map(|document| document.0) };
@@ -251,14 +251,14 @@ impl Gateway {
     }
 
     /// The loans and lines of some accounts.
-    pub(super) async fn loans_of(&self, accounts: &wire::Ids, call: &Call) -> Result<wire::Ids, ServeFault> {
-        Self::is_about(|| accounts_of(accounts));
-        let parts = self.by_home::<wire::Ids>(accounts, ShardQuestion::LoansOf, call).await?;
+    pub(super) async fn loans_of(&self, accounts: &wire::Ids, call: &Call) -> Result<wire::Ids, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(accounts));
+        let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuestion::LoansOf, call).await?;
         let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
-        if self.reach(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
+        if self.read_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
-            let mut seen = found.iter().map(|found| found.json.is_some());
-            ids.ids.retain(|_| seen.next().unwrap_or(false));
+            let mut visible = found.iter().map(|found| found.json.is_some());
+            ids.ids.retain(|_| visible.next().unwrap_or(false));
         }
         Ok(ids)
     }
@@ -269,29 +269,29 @@ impl Gateway {
         &self,
         mut filter: wire::QueryFilter,
         call: &Call,
-    ) -> Result<wire::Accounts, ServeFault> {
-        Self::is_about(|| format!("all accounts, ledger {}, code {}", filter.ledger, filter.code));
-        if let Some(reach) = self.reach(Operation::ReadAccounts) {
-            filter.ledger = reach.ledger(Some(filter.ledger))?.unwrap_or_default();
+    ) -> Result<wire::Accounts, ServeError> {
+        Self::set_audit_subject(|| format!("all accounts, ledger {}, code {}", filter.ledger, filter.code));
+        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+            filter.ledger = scope.ledger(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut accounts: Vec<wire::Account> = Vec::new();
         for (_group, part) in
-            self.ask_all_for::<wire::Accounts>(&ShardQuestion::QueryAccounts(filter), call).await?
+            self.query_all_as::<wire::Accounts>(&ShardQuestion::QueryAccounts(filter), call).await?
         {
             accounts.extend(part.found.into_iter().filter_map(|found| found.account));
         }
         let id = |account: &wire::Account| records::wide(account.id);
         accounts.sort_by_key(|account| (id(account), account.timestamp));
-        let mut whole: Vec<wire::Account> = Vec::with_capacity(accounts.len());
+        let mut merged: Vec<wire::Account> = Vec::with_capacity(accounts.len());
         for account in accounts {
-            match whole.last_mut() {
+            match merged.last_mut() {
                 Some(last) if id(last) == id(&account) => *last = sum(last, &account)?,
-                _another => whole.push(account),
+                _another => merged.push(account),
             }
         }
-        whole.sort_by_key(|account| account.timestamp);
-        cut(&mut whole, filter.reversed, filter.limit);
-        let found = whole.into_iter().map(|account| wire::FoundAccount { account: Some(account) }).collect();
+        merged.sort_by_key(|account| account.timestamp);
+        order_and_limit(&mut merged, filter.reversed, filter.limit);
+        let found = merged.into_iter().map(|account| wire::FoundAccount { account: Some(account) }).collect();
         Ok(wire::Accounts { found })
     }
 
@@ -299,51 +299,51 @@ impl Gateway {
         &self,
         mut filter: wire::QueryFilter,
         call: &Call,
-    ) -> Result<wire::Transfers, ServeFault> {
-        Self::is_about(|| format!("all transfers, ledger {}, code {}", filter.ledger, filter.code));
-        if let Some(reach) = self.reach(Operation::ReadTransfers) {
-            filter.ledger = reach.ledger(Some(filter.ledger))?.unwrap_or_default();
+    ) -> Result<wire::Transfers, ServeError> {
+        Self::set_audit_subject(|| format!("all transfers, ledger {}, code {}", filter.ledger, filter.code));
+        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+            filter.ledger = scope.ledger(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut transfers: Vec<wire::Transfer> = Vec::new();
         for (_group, part) in
-            self.ask_all_for::<wire::Transfers>(&ShardQuestion::QueryTransfers(filter), call).await?
+            self.query_all_as::<wire::Transfers>(&ShardQuestion::QueryTransfers(filter), call).await?
         {
             transfers.extend(part.found.into_iter().filter_map(|found| found.transfer));
         }
-        if let Some(reach) = self.reach(Operation::ReadTransfers) {
-            transfers.retain(|transfer| reach.has_transfer(transfer));
+        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+            transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
         transfers.sort_by_key(|transfer| transfer.timestamp);
-        cut(&mut transfers, filter.reversed, filter.limit);
+        order_and_limit(&mut transfers, filter.reversed, filter.limit);
         let found = |transfer| wire::FoundTransfer { transfer: Some(transfer) };
         Ok(wire::Transfers { found: transfers.into_iter().map(found).collect() })
     }
 
     /// What each ledger adds up to, over all shards.
-    pub(crate) async fn trial_balance(&self, call: &Call) -> Result<wire::TrialBalance, ServeFault> {
+    pub(crate) async fn trial_balance(&self, call: &Call) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
-        for (_group, part) in self.ask_all_for::<wire::TrialBalance>(&ShardQuestion::Totals, call).await? {
+        for (_group, part) in self.query_all_as::<wire::TrialBalance>(&ShardQuestion::Totals, call).await? {
             for totals in part.ledgers {
                 ledgers.entry(totals.ledger).or_default().push(totals);
             }
         }
-        if let Some(reach) = self.reach(Operation::ReadSums) {
-            ledgers.retain(|ledger, _| reach.has(*ledger, 0));
+        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+            ledgers.retain(|ledger, _| scope.allows(*ledger, 0));
         }
-        let ledgers = ledgers.into_values().map(|parts| added_up(&parts));
-        Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(unreadable)? })
+        let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
+        Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })
     }
 
     /// The shards that have an account, or a part of it.
-    pub(super) fn homes(&self, account: u128) -> Result<Vec<GroupId>, ServeFault> {
-        let directory = self.office.router.directory();
-        let homes: Vec<GroupId> = match home::home(AccountId::new(account)) {
+    pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
+        let directory = self.context.router.directory();
+        let shards: Vec<GroupId> = match home::home(AccountId::new(account)) {
             Home::Slot(slot) => directory.shard_of(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
             // No account has such an id: any shard can say so.
             Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
         };
-        if homes.is_empty() { Err(not_founded()) } else { Ok(homes) }
+        if shards.is_empty() { Err(not_bootstrapped()) } else { Ok(shards) }
     }
 
     /// An account's transfers: of one of the bank's own those of all its parts, in the order of their stamps.
@@ -351,28 +351,28 @@ impl Gateway {
         &self,
         filter: wire::AccountFilter,
         call: &Call,
-    ) -> Result<wire::Transfers, ServeFault> {
-        Self::is_about(|| accounts_of(&wire::Ids { ids: filter.account_id.into_iter().collect() }));
-        let (question, homes) =
-            (&ShardQuestion::AccountTransfers(filter), self.homes(records::wide(filter.account_id))?);
-        let asking = homes.iter().map(|home| self.look(*home, question, call));
+    ) -> Result<wire::Transfers, ServeError> {
+        Self::set_audit_subject(|| describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() }));
+        let (query, shards) =
+            (&ShardQuestion::AccountTransfers(filter), self.home_shards(records::wide(filter.account_id))?);
+        let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
-        for answer in join_all(asking).await {
-            found.extend(ask::read::<wire::Transfers>(answer?).map_err(ServeFault::Unavailable)?.found);
+        for response in join_all(requests).await {
+            found.extend(peer_request::decode_message::<wire::Transfers>(response?).map_err(ServeError::Unavailable)?.found);
         }
-        if let Some(reach) = self.reach(Operation::ReadTransfers) {
-            found.retain(|found| found.transfer.is_none_or(|transfer| reach.has_transfer(&transfer)));
+        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+            found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
         }
-        if homes.len() > 1 {
+        if shards.len() > 1 {
             found.sort_by_key(|found| found.transfer.map_or(0, |transfer| transfer.timestamp));
-            cut(&mut found, filter.reversed, filter.limit);
+            order_and_limit(&mut found, filter.reversed, filter.limit);
         }
         Ok(wire::Transfers { found })
     }
 
     /// Whether the caller's grants reach an account; one that is not there, they do not.
-    pub(super) async fn reaches_account(&self, account: u128, call: &Call) -> Result<bool, ServeFault> {
-        if self.reach(Operation::ReadAccounts).is_none() {
+    pub(super) async fn is_account_in_scope(&self, account: u128, call: &Call) -> Result<bool, ServeError> {
+        if self.read_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
         }
         let ids = wire::Ids { ids: vec![records::halves(account).unwrap_or_default()] };
@@ -384,26 +384,26 @@ impl Gateway {
         &self,
         filter: wire::AccountFilter,
         call: &Call,
-    ) -> Result<wire::BalanceLines, ServeFault> {
+    ) -> Result<wire::BalanceLines, ServeError> {
         let account = records::wide(filter.account_id);
-        Self::is_about(|| format!("account {account}"));
-        if !self.reaches_account(account, call).await? {
+        Self::set_audit_subject(|| format!("account {account}"));
+        if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::BalanceLines::default());
         }
-        let answer = self.ask_home(account, &ShardQuestion::Balances(filter), call).await?;
-        ask::read(answer).map_err(ServeFault::Unavailable)
+        let response = self.query_home_shard(account, &ShardQuestion::Balances(filter), call).await?;
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
     /// Asks the shard of one customer's account.
-    async fn ask_home(
+    async fn query_home_shard(
         &self,
         account: u128,
-        question: &ShardQuestion,
+        query: &ShardQuestion,
         call: &Call,
-    ) -> Result<Bytes, ServeFault> {
-        match &self.homes(account)?[..] {
-            [home] => self.look(*home, question, call).await,
-            _several => Err(ServeFault::Refused(
+    ) -> Result<Bytes, ServeError> {
+        match &self.home_shards(account)?[..] {
+            [home] => self.read_shard(*home, query, call).await,
+            _several => Err(ServeError::Rejected(
                 "the bank's own accounts have a part on every shard: a statement tells the balance after each entry"
                 .to_owned(),
             )),
@@ -412,38 +412,38 @@ impl Gateway {
 }
 
 /// Ids that a line of the audit stream names; of the rest the number is.
-pub(super) const NAMED_MAX: usize = 100;
+pub(super) const AUDITED_IDS_MAX: usize = 100;
 
 /// What a question names, for the audit stream.
-pub(super) fn named(what: &str, ids: &wire::Ids) -> String {
-    in_a_line(what, &ids.ids.iter().map(|id| records::wide(Some(*id))).collect::<Vec<_>>())
+pub(super) fn describe_wire_ids(kind: &str, ids: &wire::Ids) -> String {
+    describe_ids(kind, &ids.ids.iter().map(|id| records::wide(Some(*id))).collect::<Vec<_>>())
 }
 
 /// The same of any ids.
-pub(super) fn in_a_line(what: &str, ids: &[impl Display]) -> String {
-    let told = ids.iter().take(NAMED_MAX).map(|id| format!("{what} {id}"));
-    let mut told = told.collect::<Vec<_>>().join(", ");
-    if ids.len() > NAMED_MAX {
-        told.extend([format!(" and {} more", ids.len() - NAMED_MAX)]);
+pub(super) fn describe_ids(kind: &str, ids: &[impl Display]) -> String {
+    let text = ids.iter().take(AUDITED_IDS_MAX).map(|id| format!("{kind} {id}"));
+    let mut text = text.collect::<Vec<_>>().join(", ");
+    if ids.len() > AUDITED_IDS_MAX {
+        text.extend([format!(" and {} more", ids.len() - AUDITED_IDS_MAX)]);
     }
-    told
+    text
 }
 
-fn transfers_with_accounts(ids: &wire::Ids, told: &wire::Transfers) -> String {
-    let found = told.found.iter().filter_map(|found| found.transfer).take(NAMED_MAX);
+fn describe_transfers(ids: &wire::Ids, transfers: &wire::Transfers) -> String {
+    let found = transfers.found.iter().filter_map(|found| found.transfer).take(AUDITED_IDS_MAX);
     let sides = found.flat_map(|transfer| [transfer.debit_account_id, transfer.credit_account_id]);
     let accounts: BTreeSet<u128> = sides.map(records::wide).filter(|account| *account != 0).collect();
     let accounts: Vec<u128> = accounts.into_iter().collect();
-    let names = [named("transfer", ids), in_a_line("account", &accounts)];
+    let names = [describe_wire_ids("transfer", ids), describe_ids("account", &accounts)];
     names.into_iter().filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn accounts_of(ids: &wire::Ids) -> String {
-    named("account", ids)
+pub(super) fn describe_accounts(ids: &wire::Ids) -> String {
+    describe_wire_ids("account", ids)
 }
 
 /// In the filter's order, and no more than it asks for.
-fn cut<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
+fn order_and_limit<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
     if reversed {
         records.reverse();
     }
@@ -451,10 +451,10 @@ fn cut<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
 }
 
 /// The parts of one ledger on all shards as one.
-fn added_up(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
+fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
     let first = parts.first()?;
-    let total = |figure: fn(&wire::LedgerTotals) -> &String| {
-        parts.iter().map(|part| figure(part).parse::<fen_ledger::Total>().ok()).try_fold(
+    let total = |field: fn(&wire::LedgerTotals) -> &String| {
+        parts.iter().map(|part| field(part).parse::<fen_ledger::Total>().ok()).try_fold(
             fen_ledger::Total::default(),
             |mut sum, part| {
                 sum.include(part?);
@@ -476,10 +476,10 @@ fn added_up(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
 }
 
 /// Two parts of one of the bank's own accounts.
-pub(super) fn sum(one: &wire::Account, other: &wire::Account) -> Result<wire::Account, ServeFault> {
+pub(super) fn sum(one: &wire::Account, other: &wire::Account) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::wide(one).checked_add(records::wide(other));
-        let overflow = || ServeFault::Refused("the parts of an account add up to more than 2^128".to_owned());
+        let overflow = || ServeError::Rejected("the parts of an account add up to more than 2^128".to_owned());
         sum.map(records::halves).ok_or_else(overflow)
     };
     Ok(wire::Account {

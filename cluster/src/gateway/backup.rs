@@ -1,12 +1,12 @@
 //! Takes a snapshot of all shards at one moment; why it is one, `shard/snapshot.rs` says. Before it is given out the shards' parts are
 //! held against each other (`cut.rs`): one that is not of one moment is taken again.
 
-use super::clearing_check::{self, Cuts, Uneven};
-use super::{Call, Gateway, not_founded, unreadable};
-use crate::ask::{self, Ask, ShardQuestion};
-use crate::directory::KeptDirectory;
-use crate::fault::ServeFault;
-use crate::node::router::Answered;
+use super::clearing_check::{self, Cuts, Imbalances};
+use super::{Call, Gateway, not_bootstrapped, malformed_response};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::directory::DirectoryBackup;
+use crate::error::ServeError;
+use crate::node::router::RoutedResponse;
 use fen_api::wire::{self, PictureMove};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -15,92 +15,92 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often it is tried while leaders change, or the directory does.
-const TRIES_MAX: u32 = 10;
+const ATTEMPTS_MAX: u32 = 10;
 /// For one try, from standing still to going on: a little less than a leader stands still by itself.
-const TRY_PATIENCE: Duration = Duration::from_secs(4);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Between two tries.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 impl Gateway {
     /// A snapshot that can be read piece by piece from now on.
-    pub(super) async fn begin_backup(&self, call: &Call) -> Result<wire::BackupReply, ServeFault> {
-        let directory = self.office.router.directory();
-        if !directory.is_founded() {
-            return Err(not_founded());
+    pub(super) async fn begin_backup(&self, call: &Call) -> Result<wire::BackupReply, ServeError> {
+        let directory = self.context.router.directory();
+        if !directory.is_initialised() {
+            return Err(not_bootstrapped());
         }
         if directory.standby.is_some() {
             let reason = "this site is a standby: take backups of the site that it follows";
-            return Err(ServeFault::Refused(reason.to_owned()));
+            return Err(ServeError::Rejected(reason.to_owned()));
         }
         // A node that its peers refuse says so at once.
-        self.office.router.directory_now(call.deadline).await?;
-        let (mut tries, mut before) = (0, None);
+        self.context.router.latest_directory(call.deadline).await?;
+        let (mut attempts, mut previous_imbalance) = (0, None);
         loop {
-            tries += 1;
-            match self.take_checked(&mut before, call).await {
+            attempts += 1;
+            match self.take_checked_snapshot(&mut previous_imbalance, call).await {
                 Ok(reply) => return Ok(reply),
-                Err(fault) if tries >= TRIES_MAX || Instant::now() >= call.deadline => return Err(fault),
-                Err(fault) => tracing::info!(%fault, "the picture for a backup is taken again"),
+                Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => return Err(error),
+                Err(error) => tracing::info!(fault = %error, "the picture for a backup is taken again"),
             }
             // Steps between shards that had to wait have their turn first.
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
     /// A piece of one shard's snapshot, from the member that keeps it.
     pub(super) async fn read_backup(
         &self,
-        asked: wire::BackupPieceRequest,
+        request: wire::BackupPieceRequest,
         call: &Call,
-    ) -> Result<wire::BackupPiece, ServeFault> {
-        let (node, group) = (NodeId(asked.node), GroupId(asked.group));
-        let question = ShardQuestion::BackupPiece(asked);
-        let answer = match self.office.router.ask_member(node, group, &question, call.deadline).await {
-            Err(ServeFault::Refused(reason)) => {
-                return Err(ServeFault::Refused(format!("shard {} on {node}: {reason}", group.0)));
+    ) -> Result<wire::BackupPiece, ServeError> {
+        let (node, group) = (NodeId(request.node), GroupId(request.group));
+        let query = ShardQuestion::BackupPiece(request);
+        let response = match self.context.router.query_replica(node, group, &query, call.deadline).await {
+            Err(ServeError::Rejected(reason)) => {
+                return Err(ServeError::Rejected(format!("shard {} on {node}: {reason}", group.0)));
             }
-            answer => answer?,
+            response => response?,
         };
-        ask::read(answer).map_err(ServeFault::Unavailable)
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
     /// A snapshot whose shards add up. Where one does not, in the very way of the one `before`, the books themselves are so:
     /// that snapshot is the best there is, and its faults are told.
-    async fn take_checked(
+    async fn take_checked_snapshot(
         &self,
-        before: &mut Option<Uneven>,
+        previous_imbalance: &mut Option<Imbalances>,
         call: &Call,
-    ) -> Result<wire::BackupReply, ServeFault> {
+    ) -> Result<wire::BackupReply, ServeError> {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
-        let Some(uneven) = self.compare(&cuts, call).await? else { return Ok(reply) };
+        let Some(imbalance) = self.compare_cuts(&cuts, call).await? else { return Ok(reply) };
         #[cfg(feature = "planted")]
-        if fen_raft::planted::is_here(fen_raft::planted::Bug::SnapshotOfTwoMoments) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::InconsistentBackup) {
             return Ok(reply);
         }
-        let faults = clearing_check::words(&uneven);
-        if !faults.is_empty() && before.as_ref() != Some(&uneven) {
-            *before = Some(uneven);
-            return Err(ServeFault::Unavailable(format!("money between shards: {}", faults.join("; "))));
+        let findings = clearing_check::describe_imbalances(&imbalance);
+        if !findings.is_empty() && previous_imbalance.as_ref() != Some(&imbalance) {
+            *previous_imbalance = Some(imbalance);
+            return Err(ServeError::Unavailable(format!("money between shards: {}", findings.join("; "))));
         }
-        Ok(wire::BackupReply { is_checked: true, faults, ..reply })
+        Ok(wire::BackupReply { is_checked: true, faults: findings, ..reply })
     }
 
-    async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, Cuts), ServeFault> {
-        let known = self.office.router.directory();
-        if !known.is_founded() {
-            return Err(not_founded());
+    async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, Cuts), ServeError> {
+        let cached_directory = self.context.router.directory();
+        if !cached_directory.is_initialised() {
+            return Err(not_bootstrapped());
         }
-        let shards: Vec<GroupId> = known.shards.iter().map(|shard| GroupId(shard.group)).collect();
-        let snapshot = crate::node::identity::draw();
-        let all = |step, deadline| self.move_all(snapshot, step, deadline);
-        all(PictureMove::Prepare, deadline).await?;
-        let soon = deadline.min(Instant::now() + TRY_PATIENCE);
+        let shards: Vec<GroupId> = cached_directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
+        let snapshot = crate::node::identity::random_id();
+        let run_step = |step, deadline| self.step_all_shards(snapshot, step, deadline);
+        run_step(PictureMove::Prepare, deadline).await?;
+        let attempt_deadline = deadline.min(Instant::now() + ATTEMPT_TIMEOUT);
         let taken = async {
-            all(PictureMove::StandStill, soon).await?;
-            let before = self.directory_now(soon).await?;
-            all(PictureMove::Take, soon).await?;
-            if self.directory_now(soon).await? != before {
-                return Err(ServeFault::Unavailable(
+            run_step(PictureMove::StandStill, attempt_deadline).await?;
+            let before = self.read_leader_directory(attempt_deadline).await?;
+            run_step(PictureMove::Take, attempt_deadline).await?;
+            if self.read_leader_directory(attempt_deadline).await? != before {
+                return Err(ServeError::Unavailable(
                     "the directory, or a payment file's state in it, keeps changing: ask again".to_owned(),
                 ));
             }
@@ -108,56 +108,56 @@ impl Gateway {
         };
         let taken = taken.await;
         // Whatever came of it, they go on.
-        let stood = all(PictureMove::GoOn, Instant::now() + TRY_PATIENCE).await;
-        let (directory, _) = (taken?, stood?);
-        let kept = KeptDirectory::read(&directory).map_err(|_| unreadable())?;
-        if !kept.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
-            return Err(ServeFault::Unavailable(
+        let resumed = run_step(PictureMove::GoOn, Instant::now() + ATTEMPT_TIMEOUT).await;
+        let (directory, _) = (taken?, resumed?);
+        let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
+        if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
+            return Err(ServeError::Unavailable(
                 "a further shard was founded meanwhile: ask again".to_owned(),
             ));
         }
-        if let Some(shard_split) = kept.directory().open_split() {
+        if let Some(shard_split) = stored.directory().active_split() {
             let shard = shard_split.shard.group;
-            return Err(ServeFault::Unavailable(format!(
+            return Err(ServeError::Unavailable(format!(
                 "shard {shard} is being made: ask again when it is there"
             )));
         }
         let (mut parts, mut cuts) = (Vec::new(), Cuts::new());
-        for (group, finished) in shards.iter().zip(all(PictureMove::Finish, deadline).await?) {
+        for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
-            cuts.push((*group, ask::read(finished.bytes).map_err(ServeFault::Unavailable)?));
+            cuts.push((*group, peer_request::decode_message(finished.bytes).map_err(ServeError::Unavailable)?));
         }
-        let cluster_id = self.office.cluster_id().to_owned();
+        let cluster_id = self.context.cluster_id().to_owned();
         let reply =
             wire::BackupReply { cluster_id, picture: snapshot, directory, parts, ..Default::default() };
         Ok((reply, cuts))
     }
 
     /// One move of all shards' leaders, all at once.
-    pub(super) async fn move_all(
+    pub(super) async fn step_all_shards(
         &self,
         snapshot: u64,
         step: PictureMove,
         deadline: Instant,
-    ) -> Result<Vec<Answered>, ServeFault> {
-        let question =
-            Ask::Snapshot(wire::PictureRequest { picture: snapshot, r#move: step.into(), offset: 0 });
-        let directory = self.office.router.directory();
+    ) -> Result<Vec<RoutedResponse>, ServeError> {
+        let query =
+            PeerRequest::Snapshot(wire::PictureRequest { picture: snapshot, r#move: step.into(), offset: 0 });
+        let directory = self.context.router.directory();
         let shards = directory.shards.iter().map(|shard| GroupId(shard.group));
         // Each is asked, also where another one has failed: nobody is left standing still.
-        let asking = shards.map(|shard| self.office.router.ask(shard, &question, deadline));
-        join_all(asking).await.into_iter().collect()
+        let requests = shards.map(|shard| self.context.router.request(shard, &query, deadline));
+        join_all(requests).await.into_iter().collect()
     }
 
     /// The directory as its leader has it.
-    async fn directory_now(&self, deadline: Instant) -> Result<Vec<u8>, ServeFault> {
+    async fn read_leader_directory(&self, deadline: Instant) -> Result<Vec<u8>, ServeError> {
         let mut directory = Vec::new();
         loop {
-            let asked = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
-            let answer = self.office.router.ask_directory(&Ask::Snapshot(asked), deadline).await?;
-            let piece: wire::BackupPiece = ask::read(answer).map_err(ServeFault::Unavailable)?;
-            directory.extend_from_slice(&piece.content);
-            if piece.content.is_empty() || directory.len() as u64 >= piece.size {
+            let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
+            let response = self.context.router.request_directory(&PeerRequest::Snapshot(request), deadline).await?;
+            let chunk: wire::BackupPiece = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            directory.extend_from_slice(&chunk.content);
+            if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {
                 return Ok(directory);
             }
         }

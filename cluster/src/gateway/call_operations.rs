@@ -5,24 +5,24 @@ use axum::http::Method;
 use fen_access::Operation;
 use fen_json::report::Report;
 
-pub(crate) use super::rest::routes::NamedCall;
+pub(crate) use super::rest::routes::CallAccess;
 
 /// What a call asks for, and its name for people: `Ledger/CreateTransfers`, or the route.
-pub(crate) fn asked<'a>(method: &Method, path: &'a str, matched: Option<&'a str>) -> (NamedCall, &'a str) {
+pub(crate) fn classify<'a>(method: &Method, path: &'a str, matched: Option<&'a str>) -> (CallAccess, &'a str) {
     // Whether a node serves, and which calls it has, is for everybody who is let in.
     if path.starts_with("/grpc.health.") || path.starts_with("/grpc.reflection.") {
-        return (NamedCall::Page, path);
+        return (CallAccess::Unrestricted, path);
     }
     match path.strip_prefix("/fen.v1.") {
-        Some(call) => (of_grpc(call), call),
-        None => (matched.map_or(NamedCall::Unknown, |route| of_rest(method, route)), matched.unwrap_or(path)),
+        Some(call) => (classify_grpc(call), call),
+        None => (matched.map_or(CallAccess::Unknown, |route| classify_rest(method, route)), matched.unwrap_or(path)),
     }
 }
 
 /// By the names in `fen.proto`.
-fn of_grpc(call: &str) -> NamedCall {
+fn classify_grpc(call: &str) -> CallAccess {
     use Operation as Op;
-    NamedCall::Operation(match call {
+    CallAccess::Operation(match call {
         "Ledger/CreateAccounts"
         | "Ledger/CreateTransfers"
         | "Ledger/Submit"
@@ -42,7 +42,7 @@ fn of_grpc(call: &str) -> NamedCall {
         | "Batches/Order"
         // Who closes days sees which files are due, and no more of them.
         | "Batches/List"
-        | "Batches/Standing" => return NamedCall::ByContent,
+        | "Batches/Standing" => return CallAccess::ByContent,
         "Ledger/LookupAccounts"
         | "Ledger/GetAccountBalances"
         | "Ledger/GetPosition"
@@ -77,18 +77,18 @@ fn of_grpc(call: &str) -> NamedCall {
         "Cluster/Archive" | "Cluster/ArchiveTo" => Op::Archive,
         "Cluster/Upgrade" => Op::Upgrade,
         "Cluster/BeginBackup" | "Cluster/ReadBackup" | "Cluster/NoteBackup" => Op::BackUp,
-        _unknown => return NamedCall::Unknown,
+        _unknown => return CallAccess::Unknown,
     })
 }
 
 /// By the routes of REST; what goes through a command of `fen exec` is judged as that.
-fn of_rest(method: &Method, path: &str) -> NamedCall {
+fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let method = if *method == Method::HEAD { &Method::GET } else { method };
-    let is_it = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
+    let is_match = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
     // A path that has no such method is answered so, and by nothing else.
-    let route = ROUTES.iter().find(is_it).or_else(|| ROUTES.iter().find(|route| route.path == path));
+    let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
     let is_report = || Report::ROUTES.iter().any(|report| report.path == path);
-    route.map_or(if is_report() { NamedCall::ByContent } else { NamedCall::Unknown }, |route| route.call)
+    route.map_or(if is_report() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
 }
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
 
     /// A call that is served and has no place in the tables would not be served once grants are in force.
     #[test]
-    fn every_call_that_is_served_has_its_place() {
+    fn every_served_call_is_classified() {
         let (mut service, mut calls) = (String::new(), 0);
         for line in include_str!("../../api/proto/fen.proto").lines().map(str::trim) {
             if let Some(name) = line.strip_prefix("service ") {
@@ -105,19 +105,19 @@ mod tests {
             }
             if let Some(name) = line.strip_prefix("rpc ").and_then(|rest| rest.split('(').next()) {
                 let path = format!("/fen.v1.{service}/{name}");
-                assert_ne!(asked(&Method::POST, &path, None).0, NamedCall::Unknown, "{path}");
+                assert_ne!(classify(&Method::POST, &path, None).0, CallAccess::Unknown, "{path}");
                 calls += 1;
             }
         }
         assert!(calls > 50, "{calls}");
-        let routes = include_str!("rest.rs").lines().chain(include_str!("door.rs").lines());
+        let routes = include_str!("rest.rs").lines().chain(include_str!("listener.rs").lines());
         let routes = routes.filter_map(|line| line.trim().strip_prefix(".route(\"")?.split('"').next());
         let routes: Vec<&str> = routes.collect();
         assert!(routes.len() > 20, "{routes:?}");
         for route in routes {
-            assert_ne!(asked(&Method::GET, route, Some(route)).0, NamedCall::Unknown, "{route}");
+            assert_ne!(classify(&Method::GET, route, Some(route)).0, CallAccess::Unknown, "{route}");
         }
-        assert_eq!(asked(&Method::POST, "/fen.v1.Ledger/Steal", None).0, NamedCall::Unknown);
-        assert_eq!(asked(&Method::GET, "/v1/steal", None).0, NamedCall::Unknown);
+        assert_eq!(classify(&Method::POST, "/fen.v1.Ledger/Steal", None).0, CallAccess::Unknown);
+        assert_eq!(classify(&Method::GET, "/v1/steal", None).0, CallAccess::Unknown);
     }
 }

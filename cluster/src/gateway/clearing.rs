@@ -8,11 +8,11 @@
 //! Where a shard's leader is of an earlier release, the shards are asked twice instead. A clearing account's posted sums never
 //! fall, so what was the same both times was so all the while between.
 
-use super::clearing_check::{Cuts, Taken};
+use super::clearing_check::{Cuts, AppliedSteps};
 use super::{Call, Gateway};
-use crate::ask::{self, ShardQuestion};
-use crate::fault::ServeFault;
-use crate::shard::tally::{SettledSum, pair};
+use crate::peer_request::{self, ShardQuestion};
+use crate::error::ServeError;
+use crate::shard::tally::{SettledSum, shard_pair};
 use fen_api::wire::PictureMove;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id};
@@ -23,107 +23,107 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Between two rounds.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// For so long money may go on moving between shards.
 const ROUNDS_MAX: u32 = 20;
 /// How often a moment of all shards is tried while leaders change.
-const MOMENTS_MAX: u32 = 5;
+const CUT_ATTEMPTS_MAX: u32 = 5;
 /// How long a moment may take, from standing still to going on.
-const MOMENT_PATIENCE: Duration = Duration::from_secs(4);
+const CUT_TIMEOUT: Duration = Duration::from_secs(4);
 /// So many transfers are named that only one side has.
-const NAMED_MAX: usize = 5;
+const REPORTED_MAX: usize = 5;
 
 type Parts = Vec<(GroupId, wire::ClearingPart)>;
 
 impl Gateway {
     /// How many transfers between shards are settled, and what is wrong.
     pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<String>) {
-        let not_added = |fault: &ServeFault| {
-            (0, vec![format!("money between shards could not be added up, verify again: {fault}")])
+        let sum_failed = |error: &ServeError| {
+            (0, vec![format!("money between shards could not be added up, verify again: {error}")])
         };
         // History is walked before anybody stands still; then only what is new is left.
         let first = match self.clearing_parts(call).await {
             Ok(first) => first,
-            Err(fault) => return not_added(&fault),
+            Err(error) => return sum_failed(&error),
         };
         if first.iter().any(|(_, part)| part.cut.is_none()) {
-            return self.verify_when_quiet(call).await;
+            return self.verify_when_idle(call).await;
         }
-        let mut tries = 0;
-        let (parts, taken) = loop {
-            tries += 1;
-            match self.at_one_moment(call).await {
-                Ok(moment) => break moment,
-                Err(fault) if tries >= MOMENTS_MAX || Instant::now() + PAUSE >= call.deadline => {
-                    return not_added(&fault);
+        let mut attempts = 0;
+        let (parts, applied_steps) = loop {
+            attempts += 1;
+            match self.consistent_cut(call).await {
+                Ok(cut) => break cut,
+                Err(error) if attempts >= CUT_ATTEMPTS_MAX || Instant::now() + RETRY_DELAY >= call.deadline => {
+                    return sum_failed(&error);
                 }
-                Err(_again) => tokio::time::sleep(PAUSE).await,
+                Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };
-        let (count, uneven) = settled_once(&parts, &taken);
-        let named = self.one_sided(&parts, uneven.iter().map(|(account, _)| *account).collect(), call).await;
-        (count, uneven.into_iter().map(|(_, fault)| fault).chain(named).collect())
+        let (count, imbalances) = reconcile(&parts, &applied_steps);
+        let descriptions = self.describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call).await;
+        (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).collect())
     }
 
     /// What each shard has while none takes a step that another one asks for, and which of the steps that are due were taken.
-    async fn at_one_moment(&self, call: &Call) -> Result<(Parts, Taken), ServeFault> {
-        let moment = crate::node::identity::draw();
-        let soon = call.deadline.min(Instant::now() + MOMENT_PATIENCE);
-        let quick = Call::within(Some(soon.saturating_duration_since(Instant::now())), false);
-        let told = async {
-            self.move_all(moment, PictureMove::StandStill, soon).await?;
-            let parts = self.clearing_parts(&quick).await?;
+    async fn consistent_cut(&self, call: &Call) -> Result<(Parts, AppliedSteps), ServeError> {
+        let cut_id = crate::node::identity::random_id();
+        let cut_deadline = call.deadline.min(Instant::now() + CUT_TIMEOUT);
+        let cut_call = Call::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
+        let result = async {
+            self.step_all_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
+            let parts = self.clearing_parts(&cut_call).await?;
             let cut = |(group, part): &(GroupId, wire::ClearingPart)| {
                 (*group, part.cut.clone().unwrap_or_default())
             };
-            let taken = self.taken(&parts.iter().map(cut).collect::<Cuts>(), &quick).await?;
-            Ok::<_, ServeFault>((parts, taken))
+            let applied_steps = self.applied_steps(&parts.iter().map(cut).collect::<Cuts>(), &cut_call).await?;
+            Ok::<_, ServeError>((parts, applied_steps))
         };
-        let told = told.await;
-        let stood = self.move_all(moment, PictureMove::GoOn, Instant::now() + MOMENT_PATIENCE).await;
-        let (told, _) = (told?, stood?);
-        Ok(told)
+        let result = result.await;
+        let resumed = self.step_all_shards(cut_id, PictureMove::GoOn, Instant::now() + CUT_TIMEOUT).await;
+        let (result, _) = (result?, resumed?);
+        Ok(result)
     }
 
-    async fn verify_when_quiet(&self, call: &Call) -> (u64, Vec<String>) {
-        let mut before = None;
+    async fn verify_when_idle(&self, call: &Call) -> (u64, Vec<String>) {
+        let mut previous = None;
         for round in 1.. {
-            let mut now = match self.clearing_parts(call).await {
-                Ok(now) => now,
-                Err(fault) => {
-                    return (0, vec![format!("money between shards could not be added up: {fault}")]);
+            let mut current = match self.clearing_parts(call).await {
+                Ok(current) => current,
+                Err(error) => {
+                    return (0, vec![format!("money between shards could not be added up: {error}")]);
                 }
             };
             // Time goes on where nothing else does.
-            for (_, part) in &mut now {
+            for (_, part) in &mut current {
                 part.cut = None;
             }
-            let is_quiet = now.iter().all(|(_, part)| part.under_way == 0);
-            if is_quiet && before.as_ref() == Some(&now) {
-                let (count, uneven) = settled_once(&now, &Taken::new());
-                return (count, uneven.into_iter().map(|(_, fault)| fault).collect());
+            let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
+            if is_idle && previous.as_ref() == Some(&current) {
+                let (count, imbalances) = reconcile(&current, &AppliedSteps::new());
+                return (count, imbalances.into_iter().map(|(_, error)| error).collect());
             }
-            before = Some(now);
-            if round >= ROUNDS_MAX || Instant::now() + PAUSE >= call.deadline {
+            previous = Some(current);
+            if round >= ROUNDS_MAX || Instant::now() + RETRY_DELAY >= call.deadline {
                 break;
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
-        let moving = "money kept moving between shards and could not be compared: ask again when fewer payments come in";
-        (0, vec![moving.to_owned()])
+        let message = "money kept moving between shards and could not be compared: ask again when fewer payments come in";
+        (0, vec![message.to_owned()])
     }
 
-    async fn clearing_parts(&self, call: &Call) -> Result<Parts, ServeFault> {
-        let answers = self.ask_all(&ShardQuestion::Clearing, call).await?;
-        let part = |(group, answer): (GroupId, bytes::Bytes)| {
-            Ok((group, ask::read(answer).map_err(ServeFault::Unavailable)?))
+    async fn clearing_parts(&self, call: &Call) -> Result<Parts, ServeError> {
+        let responses = self.query_all(&ShardQuestion::Clearing, call).await?;
+        let part = |(group, response): (GroupId, bytes::Bytes)| {
+            Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         };
-        answers.into_iter().map(part).collect()
+        responses.into_iter().map(part).collect()
     }
 
     /// Names transfers of some clearing accounts that only one side has, as far as the latest ones tell.
-    async fn one_sided(&self, parts: &Parts, accounts: BTreeSet<u128>, call: &Call) -> Vec<String> {
-        let mut named = Vec::new();
+    async fn describe_one_sided(&self, parts: &Parts, accounts: BTreeSet<u128>, call: &Call) -> Vec<String> {
+        let mut descriptions = Vec::new();
         for account in accounts {
             let filter = wire::AccountFilter {
                 account_id: records::halves(account),
@@ -133,24 +133,24 @@ impl Gateway {
                 reversed: true,
                 ..wire::AccountFilter::default()
             };
-            let Ok(answers) = self.ask_all(&ShardQuestion::AccountTransfers(filter), call).await else {
+            let Ok(responses) = self.query_all(&ShardQuestion::AccountTransfers(filter), call).await else {
                 continue;
             };
             let pages =
-                answers.into_iter().filter_map(|(_, answer)| ask::read::<wire::Transfers>(answer).ok());
-            let lone = only_one_has(account, &pages.collect::<Vec<_>>(), parts);
+                responses.into_iter().filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
+            let candidates = find_one_sided(account, &pages.collect::<Vec<_>>(), parts);
             // The sides have their records at different times, so the other one may be older than all that was looked at.
-            let ids = lone.iter().take(EVENTS_MAX).filter_map(|one| records::halves(one.leg)).collect();
-            let asked = ShardQuestion::Transfers(wire::Ids { ids });
-            let Ok(answers) = self.ask_all(&asked, call).await else { continue };
+            let ids = candidates.iter().take(EVENTS_MAX).filter_map(|candidate| records::halves(candidate.leg)).collect();
+            let query = ShardQuestion::Transfers(wire::Ids { ids });
+            let Ok(responses) = self.query_all(&query, call).await else { continue };
             let found =
-                answers.into_iter().filter_map(|(_, answer)| ask::read::<wire::Transfers>(answer).ok());
+                responses.into_iter().filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
             let found: Vec<wire::Transfer> =
                 found.flat_map(|page| page.found).filter_map(|found| found.transfer).collect();
-            named.extend(lone.into_iter().filter(|one| !one.is_in(account, &found)).map(|one| one.words));
+            descriptions.extend(candidates.into_iter().filter(|candidate| !candidate.has_counterpart_in(account, &found)).map(|candidate| candidate.message));
         }
-        named.truncate(NAMED_MAX);
-        named
+        descriptions.truncate(REPORTED_MAX);
+        descriptions
     }
 }
 
@@ -160,12 +160,12 @@ struct OneSidedTransfer {
     leg: u128,
     /// Whether it was credited, and its debit is missing.
     has_arrived: bool,
-    words: String,
+    message: String,
 }
 
 impl OneSidedTransfer {
     /// Whether the other side's record is among these.
-    fn is_in(&self, account: u128, found: &[wire::Transfer]) -> bool {
+    fn has_counterpart_in(&self, account: u128, found: &[wire::Transfer]) -> bool {
         found.iter().any(|record| {
             let other = if self.has_arrived { record.credit_account_id } else { record.debit_account_id };
             records::wide(record.id) == self.leg && records::wide(other) == account
@@ -174,8 +174,8 @@ impl OneSidedTransfer {
 }
 
 /// The transfers of a clearing account that were debited and never credited, or the other way round.
-fn only_one_has(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Vec<OneSidedTransfer> {
-    let (source, target) = pair(account);
+fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Vec<OneSidedTransfer> {
+    let (source, target) = shard_pair(account);
     let (mut sent, mut arrived) = (BTreeMap::new(), BTreeMap::new());
     let mut oldest = 0;
     for page in pages {
@@ -200,42 +200,42 @@ fn only_one_has(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Vec<
         }
     }
     let steps = parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps);
-    let due: BTreeSet<u128> = steps.map(|step| records::wide(step.leg)).collect();
-    let is_known = |leg: &u128, stamp: u64| stamp > oldest && !due.contains(leg);
+    let pending_legs: BTreeSet<u128> = steps.map(|step| records::wide(step.leg)).collect();
+    let is_conclusive = |leg: &u128, timestamp: u64| timestamp > oldest && !pending_legs.contains(leg);
     let credits =
-        arrived.iter().filter(|(leg, record)| !sent.contains_key(leg) && is_known(leg, record.timestamp));
+        arrived.iter().filter(|(leg, record)| !sent.contains_key(leg) && is_conclusive(leg, record.timestamp));
     let credits = credits.map(|(leg, record)| {
-        let words = format!(
+        let message = format!(
             "shard {target} has credited {} to account {} at {}, and shard {source} has no debit for it",
             records::wide(record.amount),
             records::wide(record.credit_account_id),
-            time_of(record.timestamp)
+            format_time(record.timestamp)
         );
-        OneSidedTransfer { leg: *leg, has_arrived: true, words }
+        OneSidedTransfer { leg: *leg, has_arrived: true, message }
     });
     let debits = sent
         .iter()
-        .filter(|(leg, (_, record))| !arrived.contains_key(leg) && is_known(leg, record.timestamp));
+        .filter(|(leg, (_, record))| !arrived.contains_key(leg) && is_conclusive(leg, record.timestamp));
     let debits = debits.map(|(leg, (transfer, record))| {
-        let words = format!(
+        let message = format!(
             "shard {source} has debited transfer {transfer}, {} from account {} at {}, and shard {target} has no credit for it",
             records::wide(record.amount),
             records::wide(record.debit_account_id),
-            time_of(record.timestamp)
+            format_time(record.timestamp)
         );
-        OneSidedTransfer { leg: *leg, has_arrived: false, words }
+        OneSidedTransfer { leg: *leg, has_arrived: false, message }
     });
     credits.chain(debits).collect()
 }
 
-fn time_of(stamp: u64) -> String {
-    let time = jiff::Timestamp::from_nanosecond(i128::from(stamp));
-    time.map_or_else(|_| stamp.to_string(), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
+fn format_time(timestamp: u64) -> String {
+    let time = jiff::Timestamp::from_nanosecond(i128::from(timestamp));
+    time.map_or_else(|_| timestamp.to_string(), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
 }
 
 /// Holds the sides of every clearing account against each other. `taken` has the steps that one side waits to hear of. Says how many
 /// transfers were settled, and what is wrong with which account.
-fn settled_once(parts: &Parts, taken: &Taken) -> (u64, Vec<(u128, String)>) {
+fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, String)>) {
     #[derive(Default)]
     struct Sides {
         debits: u128,
@@ -249,13 +249,13 @@ fn settled_once(parts: &Parts, taken: &Taken) -> (u64, Vec<(u128, String)>) {
         let sides = accounts.entry(records::wide(account.id)).or_default();
         sides.debits = sides.debits.wrapping_add(records::wide(account.debits_posted));
         sides.credits = sides.credits.wrapping_add(records::wide(account.credits_posted));
-        sides.sent.add_told(part.settled, &part.mark);
-        sides.arrived.add_told(part.arrived, &part.arrived_mark);
+        sides.sent.add_reported(part.settled, &part.mark);
+        sides.arrived.add_reported(part.arrived, &part.arrived_mark);
     }
     for step in parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps) {
         let sides = accounts.entry(records::wide(step.account)).or_default();
         let leg = TransferId::new(records::wide(step.leg));
-        match (step.posted, taken.get(&records::wide(step.record))) {
+        match (step.posted, applied_steps.get(&records::wide(step.record))) {
             (None, Some(amount)) => {
                 sides.credits = sides.credits.wrapping_add(*amount);
                 sides.sent.add(leg, Amount::new(*amount));
@@ -268,30 +268,30 @@ fn settled_once(parts: &Parts, taken: &Taken) -> (u64, Vec<(u128, String)>) {
             (None, None) | (Some(_), Some(_)) => {}
         }
     }
-    let (mut count, mut faults) = (0, Vec::new());
+    let (mut count, mut errors) = (0, Vec::new());
     for (id, Sides { debits, credits, sent, arrived }) in &accounts {
-        let (source, target) = pair(*id);
+        let (source, target) = shard_pair(*id);
         let name = format!("clearing account {id} from shard {source} to shard {target}");
         if debits != credits {
-            let words = format!(
+            let message = format!(
                 "{name}: its parts were debited {debits} and credited {credits}, and nothing is under way"
             );
-            faults.push((*id, words));
+            errors.push((*id, message));
         }
         count += sent.count;
         if sent.count != arrived.count {
             let (sent, arrived) = (sent.count, arrived.count);
-            let words = format!(
+            let message = format!(
                 "{name}: {sent} transfers were settled on the source, {arrived} arrived on the target"
             );
-            faults.push((*id, words));
+            errors.push((*id, message));
         } else if sent != arrived {
-            let words =
+            let message =
                 format!("{name}: the {} transfers that were settled are not those that arrived", sent.count);
-            faults.push((*id, words));
+            errors.push((*id, message));
         }
     }
-    (count, faults)
+    (count, errors)
 }
 
 #[cfg(test)]
@@ -301,7 +301,7 @@ mod tests {
     use fen_book::clearing::clearing_account;
 
     #[test]
-    fn sides_that_differ_are_named() {
+    fn mismatched_sides_are_reported() {
         let id = clearing_account(1, 2, LedgerCode::new(156)).unwrap().get();
         let part = |debits: u128, credits: u128, sent: (u64, u8), arrived: (u64, u8)| wire::ClearingPart {
             accounts: vec![wire::ClearingAccount {
@@ -318,24 +318,24 @@ mod tests {
             }],
             ..wire::ClearingPart::default()
         };
-        let of =
-            |source, target| settled_once(&vec![(GroupId(1), source), (GroupId(2), target)], &Taken::new());
+        let check =
+            |source, target| reconcile(&vec![(GroupId(1), source), (GroupId(2), target)], &AppliedSteps::new());
         let (none, sent) = ((0, 0), part(0, 9, (2, 7), (0, 0)));
-        assert_eq!(of(sent.clone(), part(9, 0, none, (2, 7))), (2, Vec::new()));
-        assert!(of(sent.clone(), part(8, 0, none, (2, 7))).1[0].1.contains("debited 8 and credited 9"));
-        assert!(of(sent.clone(), part(9, 0, none, (1, 7))).1[0].1.contains("2 transfers were settled"));
-        assert!(of(sent.clone(), part(9, 0, none, (2, 8))).1[0].1.contains("not those that arrived"));
+        assert_eq!(check(sent.clone(), part(9, 0, none, (2, 7))), (2, Vec::new()));
+        assert!(check(sent.clone(), part(8, 0, none, (2, 7))).1[0].1.contains("debited 8 and credited 9"));
+        assert!(check(sent.clone(), part(9, 0, none, (1, 7))).1[0].1.contains("2 transfers were settled"));
+        assert!(check(sent.clone(), part(9, 0, none, (2, 8))).1[0].1.contains("not those that arrived"));
         let parts = vec![
             (GroupId(1), sent),
             (GroupId(2), part(4, 0, none, (1, 3))),
             (GroupId(3), part(5, 0, none, (1, 4))),
         ];
-        let settled = settled_once(&parts, &Taken::new());
+        let settled = reconcile(&parts, &AppliedSteps::new());
         assert_eq!(settled, (2, Vec::new()), "a payee's shard may be another one by now");
     }
 
     #[test]
-    fn a_credit_without_its_debit_is_named() {
+    fn credit_without_a_debit_is_reported() {
         let account = clearing_account(2, 1, LedgerCode::new(156)).unwrap().get();
         let transfer =
             |id: u128, pending: u128, sides: (u128, u128), flags: TransferFlags| wire::FoundTransfer {
@@ -350,7 +350,7 @@ mod tests {
                     ..wire::Transfer::default()
                 }),
             };
-        let leg = |of: u128| step_id(TransferId::new(of), Step::Leg).get();
+        let leg = |transfer_id: u128| step_id(TransferId::new(transfer_id), Step::Leg).get();
         let source = wire::Transfers {
             found: vec![
                 transfer(5, 0, (1122, account), TransferFlags::PENDING),
@@ -363,11 +363,11 @@ mod tests {
                 transfer(leg(7), 0, (account, 1124), TransferFlags::NONE),
             ],
         };
-        let found = only_one_has(account, &[source, target], &Parts::new());
-        let words = "shard 1 has credited 77 to account 1124 at 2025-12-20T07:53:46Z, and shard 2 has no debit for it";
-        assert_eq!(found.iter().map(|one| &*one.words).collect::<Vec<_>>(), [words]);
+        let found = find_one_sided(account, &[source, target], &Parts::new());
+        let message = "shard 1 has credited 77 to account 1124 at 2025-12-20T07:53:46Z, and shard 2 has no debit for it";
+        assert_eq!(found.iter().map(|candidate| &*candidate.message).collect::<Vec<_>>(), [message]);
         let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_ELSEWHERE).transfer.unwrap();
         let credit = transfer(leg(7), 0, (account, 1124), TransferFlags::NONE).transfer.unwrap();
-        assert!(!found[0].is_in(account, &[credit]) && found[0].is_in(account, &[debit]));
+        assert!(!found[0].has_counterpart_in(account, &[credit]) && found[0].has_counterpart_in(account, &[debit]));
     }
 }

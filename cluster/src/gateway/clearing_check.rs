@@ -6,9 +6,9 @@
 //! has yet to hear of: those are looked up on the other side, as of its own moment.
 
 use super::{Call, Gateway};
-use crate::ask::{self, Ask, ShardQuestion};
-use crate::fault::ServeFault;
-use crate::shard::tally::pair;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::error::ServeError;
+use crate::shard::tally::shard_pair;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::{AccountId, EVENTS_MAX};
@@ -16,49 +16,49 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 
 /// A clearing account whose sides do not agree: what was sent from the one and what arrived on the other.
-pub(super) type Uneven = BTreeMap<u128, (u128, u128)>;
+pub(super) type Imbalances = BTreeMap<u128, (u128, u128)>;
 
 /// The records by which steps were taken on the other side, and their amounts.
-pub(super) type Taken = BTreeMap<u128, u128>;
+pub(super) type AppliedSteps = BTreeMap<u128, u128>;
 
 /// What each shard has, by its number.
 pub(super) type Cuts = Vec<(GroupId, wire::PictureCut)>;
 
 impl Gateway {
     /// The clearing accounts that do not add up; `None` where a shard's leader is of a release that does not tell.
-    pub(super) async fn compare(&self, cuts: &Cuts, call: &Call) -> Result<Option<Uneven>, ServeFault> {
+    pub(super) async fn compare_cuts(&self, cuts: &Cuts, call: &Call) -> Result<Option<Imbalances>, ServeError> {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
             return Ok(None);
         }
-        Ok(Some(uneven(cuts, &self.taken(cuts, call).await?)))
+        Ok(Some(find_imbalances(cuts, &self.applied_steps(cuts, call).await?)))
     }
 
     /// Which steps were taken that the asking side had not heard of.
-    pub(super) async fn taken(&self, cuts: &Cuts, call: &Call) -> Result<Taken, ServeFault> {
+    pub(super) async fn applied_steps(&self, cuts: &Cuts, call: &Call) -> Result<AppliedSteps, ServeError> {
         let steps = || cuts.iter().flat_map(|(_, cut)| &cut.steps);
-        let asked: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
-        let mut taken = Taken::new();
+        let record_ids: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
+        let mut applied_steps = AppliedSteps::new();
         for (group, cut) in cuts {
-            for ids in asked.chunks(EVENTS_MAX) {
-                let question = Ask::Read(ShardQuestion::Transfers(wire::Ids { ids: ids.to_vec() }));
-                let answer = self.office.router.ask(*group, &question, call.deadline).await?;
-                let found: wire::Transfers = ask::read(answer.bytes).map_err(ServeFault::Unavailable)?;
+            for ids in record_ids.chunks(EVENTS_MAX) {
+                let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: ids.to_vec() }));
+                let response = self.context.router.request(*group, &request, call.deadline).await?;
+                let found: wire::Transfers = peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
                 // A payment has one id on both sides; the payee's is what was taken.
                 let is_leg = |record: &wire::Transfer| {
                     is_clearing(AccountId::new(records::wide(record.debit_account_id)))
                 };
                 let records = found.found.into_iter().filter_map(|found| found.transfer).filter(is_leg);
                 for record in records.filter(|record| record.timestamp <= cut.clock) {
-                    taken.insert(records::wide(record.id), records::wide(record.amount));
+                    applied_steps.insert(records::wide(record.id), records::wide(record.amount));
                 }
             }
         }
-        Ok(taken)
+        Ok(applied_steps)
     }
 }
 
-fn uneven(cuts: &Cuts, taken: &Taken) -> Uneven {
-    let mut sides = Uneven::new();
+fn find_imbalances(cuts: &Cuts, applied: &AppliedSteps) -> Imbalances {
+    let mut sides = Imbalances::new();
     let mut add = |account, sent: u128, arrived: u128| {
         let sum = sides.entry(records::wide(account)).or_default();
         *sum = (sum.0.wrapping_add(sent), sum.1.wrapping_add(arrived));
@@ -67,8 +67,8 @@ fn uneven(cuts: &Cuts, taken: &Taken) -> Uneven {
         add(account.id, records::wide(account.credits_posted), records::wide(account.debits_posted));
     }
     for step in cuts.iter().flat_map(|(_, cut)| &cut.steps) {
-        let there = taken.get(&records::wide(step.record)).copied();
-        match (step.posted, there) {
+        let applied_amount = applied.get(&records::wide(step.record)).copied();
+        match (step.posted, applied_amount) {
             // Arrived, and not posted yet by the source.
             (None, Some(amount)) => add(step.account, amount, 0),
             // Posted by the source, and not yet by the target.
@@ -81,14 +81,14 @@ fn uneven(cuts: &Cuts, taken: &Taken) -> Uneven {
 }
 
 /// In words, for people.
-pub(super) fn words(uneven: &Uneven) -> Vec<String> {
-    let word = |(account, (sent, arrived)): (&u128, &(u128, u128))| {
-        let (source, target) = pair(*account);
+pub(super) fn describe_imbalances(imbalances: &Imbalances) -> Vec<String> {
+    let describe = |(account, (sent, arrived)): (&u128, &(u128, u128))| {
+        let (source, target) = shard_pair(*account);
         format!(
             "clearing account {account}: shard {source} has sent {sent} to shard {target}, where {arrived} has arrived"
         )
     };
-    uneven.iter().map(word).collect()
+    imbalances.iter().map(describe).collect()
 }
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
     use fen_book::clearing::clearing_account;
 
     #[test]
-    fn a_step_that_only_one_side_knows_of_is_told_from_one_that_is_due() {
+    fn in_flight_steps_are_not_reported_as_imbalances() {
         let account = records::halves(clearing_account(1, 2, LedgerCode::new(156)).unwrap().get());
         let cut = |sent: u128, arrived: u128, steps: Vec<wire::CutStep>| wire::PictureCut {
             clock: 1,
@@ -116,20 +116,20 @@ mod tests {
             posted: records::halves(posted),
             leg: None,
         };
-        let of = |source, target, taken: &[(u128, u128)]| {
+        let check = |source, target, applied: &[(u128, u128)]| {
             let cuts = vec![(GroupId(1), source), (GroupId(2), target)];
-            words(&uneven(&cuts, &taken.iter().copied().collect()))
+            describe_imbalances(&find_imbalances(&cuts, &applied.iter().copied().collect()))
         };
         let target = || cut(0, 77, Vec::new());
-        assert!(of(cut(77, 0, Vec::new()), target(), &[]).is_empty());
+        assert!(check(cut(77, 0, Vec::new()), target(), &[]).is_empty());
         // The leg is there and the source waits for its word; or it has heard of none yet.
-        assert!(of(cut(70, 0, vec![step(5, 0)]), target(), &[(5, 7)]).is_empty());
-        assert!(of(cut(77, 0, vec![step(5, 0)]), target(), &[]).is_empty());
+        assert!(check(cut(70, 0, vec![step(5, 0)]), target(), &[(5, 7)]).is_empty());
+        assert!(check(cut(77, 0, vec![step(5, 0)]), target(), &[]).is_empty());
         // The end of a reservation is on its way.
-        assert!(of(cut(80, 0, vec![step(6, 3)]), target(), &[]).is_empty());
-        assert!(of(cut(77, 0, vec![step(6, 3)]), target(), &[(6, 3)]).is_empty());
+        assert!(check(cut(80, 0, vec![step(6, 3)]), target(), &[]).is_empty());
+        assert!(check(cut(77, 0, vec![step(6, 3)]), target(), &[(6, 3)]).is_empty());
         // A credit without its debit.
-        let found = of(cut(0, 0, Vec::new()), target(), &[]);
+        let found = check(cut(0, 0, Vec::new()), target(), &[]);
         assert!(found[0].contains("shard 1 has sent 0 to shard 2, where 77 has arrived"), "{found:?}");
     }
 }

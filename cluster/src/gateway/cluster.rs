@@ -1,13 +1,13 @@
 //! The gRPC service `Cluster`: how the cluster stands, and changes of it.
 
-use super::{Call, Gateway, PATIENCE_MAX, status};
-use crate::ask::ShardQuestion;
+use super::{Call, Gateway, TIMEOUT_MAX, status};
+use crate::peer_request::ShardQuestion;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{DirectoryChange, NodeEntry};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::caller::Caller;
 use fen_api::report::EventKind;
-use fen_api::troubles::name;
+use fen_api::problems::name;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_net::NodeId;
@@ -19,16 +19,16 @@ type RpcReply<T> = Result<Response<T>, Status>;
 #[tonic::async_trait]
 impl Cluster for Gateway {
     async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-        Ok(Response::new(self.office.status()))
+        Ok(Response::new(self.context.status()))
     }
 
     async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
-        Ok(Response::new(self.office.health().await))
+        Ok(Response::new(self.context.health().await))
     }
 
     async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
-        let call = Call::of(request.metadata());
-        self.office.found(request.into_inner(), call.deadline).await.map_err(status)?;
+        let call = Call::from_metadata(request.metadata());
+        self.context.bootstrap(request.into_inner(), call.deadline).await.map_err(status)?;
         Ok(Response::new(wire::InitReply {}))
     }
 
@@ -36,59 +36,59 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::TransferLeaderRequest>,
     ) -> RpcReply<wire::TransferLeaderReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let message = request.into_inner();
         let (group, to) = (GroupId(message.group), NodeId(message.to));
-        self.office.transfer_leader(group, to, call.deadline).await.map_err(status)?;
-        self.note_order(&format!("{}: node {} is to lead", name(group.0), to.0));
+        self.context.transfer_leader(group, to, call.deadline).await.map_err(status)?;
+        self.record_operator_action(&format!("{}: node {} is to lead", name(group.0), to.0));
         Ok(Response::new(wire::TransferLeaderReply {}))
     }
 
     async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
-        let (node, entry) = entry(request.into_inner());
+        let call = Call::from_metadata(request.metadata());
+        let (node, entry) = node_entry(request.into_inner());
         self.change(&DirectoryChange::Join { node, entry }, &call).await
     }
 
     async fn replace_node(&self, request: Request<wire::ReplaceNodeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let message = request.into_inner();
-        let (node, entry) = entry(message.node.unwrap_or_default());
+        let (node, entry) = node_entry(message.node.unwrap_or_default());
         self.change(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
     }
 
     async fn remove_node(&self, request: Request<wire::RemoveNodeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let node = request.into_inner().node;
         self.change(&DirectoryChange::Remove { node }, &call).await
     }
 
     async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
-        let (node, entry) = entry(request.into_inner());
+        let call = Call::from_metadata(request.metadata());
+        let (node, entry) = node_entry(request.into_inner());
         self.change(&DirectoryChange::Readdress { node, entry }, &call).await
     }
 
     async fn move_replica(&self, request: Request<wire::MoveReplicaRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
         self.change(&DirectoryChange::Move { group, from, to }, &call).await
     }
 
     async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let wire::AddShardRequest { group, nodes, from } = request.into_inner();
         self.change(&DirectoryChange::AddShard { group, nodes, from }, &call).await
     }
 
     async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
-        let call = Call::of(request.metadata());
-        Ok(Response::new(self.office.plan(call.deadline).await.map_err(status)?))
+        let call = Call::from_metadata(request.metadata());
+        Ok(Response::new(self.context.plan(call.deadline).await.map_err(status)?))
     }
 
     async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
         // Adding up a large book takes its time, whatever the caller's usual patience is.
-        let call = Call::within(Some(PATIENCE_MAX), false);
+        let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
         Ok(Response::new(Self::verify(self, &call).await.map_err(status)?))
     }
 
@@ -96,99 +96,99 @@ impl Cluster for Gateway {
         &self,
         request: Request<wire::VerifyLoansRequest>,
     ) -> RpcReply<wire::VerifyLoansReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let reply = Self::verify_loans(self, request.into_inner(), &call).await;
         Ok(Response::new(reply.map_err(status)?))
     }
 
     async fn archive(&self, request: Request<wire::ArchiveRequest>) -> RpcReply<wire::ArchiveReply> {
         // Copying takes its time; what is not done within the call goes on, and the next call tells of it.
-        let call = Call::within(Some(PATIENCE_MAX), false);
-        let question = ShardQuestion::Archive(request.into_inner());
-        Ok(Response::new(Self::archive(self, &question, &call).await))
+        let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
+        let query = ShardQuestion::Archive(request.into_inner());
+        Ok(Response::new(Self::archive(self, &query, &call).await))
     }
 
     async fn archive_to(&self, request: Request<wire::ArchiveToRequest>) -> RpcReply<wire::ArchiveReply> {
-        let call = Call::within(Some(PATIENCE_MAX), false);
-        let question = ShardQuestion::ArchiveTo(request.into_inner());
-        Ok(Response::new(Self::archive(self, &question, &call).await))
+        let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
+        let query = ShardQuestion::ArchiveTo(request.into_inner());
+        Ok(Response::new(Self::archive(self, &query, &call).await))
     }
 
     async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
-        Ok(Response::new(wire::ReleasesReply { nodes: self.office.releases().await }))
+        Ok(Response::new(wire::ReleasesReply { nodes: self.context.releases().await }))
     }
 
     async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-        self.office.upgrade((to != 0).then_some(to), call.deadline).await.map_err(status)?;
-        self.note_order("the newest version is put in force");
+        self.context.upgrade((to != 0).then_some(to), call.deadline).await.map_err(status)?;
+        self.record_operator_action("the newest version is put in force");
         Ok(Response::new(wire::ChangeReply {}))
     }
 
     async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
         let node = request.into_inner().node;
-        if node != self.office.node.0 {
-            return Err(status(ServeFault::Refused(format!(
+        if node != self.context.node.0 {
+            return Err(status(ServeError::Rejected(format!(
                 "this is {}, not node {node}",
-                self.office.node
+                self.context.node
             ))));
         }
-        if let Some(Err(fault)) = self.office.config_file.get().map(|file| crate::Config::read(file)) {
-            return Err(status(ServeFault::Refused(format!(
+        if let Some(Err(error)) = self.context.config_file.get().map(|file| crate::Config::read(file)) {
+            return Err(status(ServeError::Rejected(format!(
                 "node {node} goes on as it is, for its configuration cannot be read; if only a newer release can, restart it by hand: \
-                 {fault}"
+                 {error}"
             ))));
         }
-        self.note_order(&format!("node {node} starts again"));
-        self.office.restart.notify_one();
+        self.record_operator_action(&format!("node {node} starts again"));
+        self.context.restart.notify_one();
         Ok(Response::new(wire::RestartReply {}))
     }
 
     async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         Self::promote(self, request.into_inner(), &call).await?;
         Ok(Response::new(wire::ChangeReply {}))
     }
 
     async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         Self::fence(self, request.into_inner(), &call).await?;
         Ok(Response::new(wire::ChangeReply {}))
     }
 
     async fn list_lost(&self, request: Request<wire::LostRequest>) -> RpcReply<wire::LostReply> {
-        let call = Call::of(request.metadata());
-        Ok(Response::new(self.lost(request.into_inner(), &call).await.map_err(status)?))
+        let call = Call::from_metadata(request.metadata());
+        Ok(Response::new(self.lost_changes(request.into_inner(), &call).await.map_err(status)?))
     }
 
     async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         Box::pin(Self::access(self, &request.into_inner().json, &call)).await
     }
 
     async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
         // The checkpoints of a large book take their time; asked again, they are nearly there.
-        let call = Call::within(Some(PATIENCE_MAX), false);
+        let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
         Ok(Response::new(Self::begin_backup(self, &call).await.map_err(status)?))
     }
 
     async fn read_backup(&self, request: Request<wire::BackupPieceRequest>) -> RpcReply<wire::BackupPiece> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         Ok(Response::new(Self::read_backup(self, request.into_inner(), &call).await.map_err(status)?))
     }
 
     async fn note_backup(&self, request: Request<wire::BackupTakenRequest>) -> RpcReply<wire::BackupNoted> {
-        self.office.health.note_backup(request.into_inner()).await.map_err(status)?;
+        self.context.health.record_backup(request.into_inner()).await.map_err(status)?;
         Ok(Response::new(wire::BackupNoted {}))
     }
 }
 
-fn entry(node: wire::Node) -> (u64, NodeEntry) {
+fn node_entry(node: wire::Node) -> (u64, NodeEntry) {
     (node.id, NodeEntry { peer_address: node.peer_address, client_address: node.client_address })
 }
 
-fn message(node: u64, entry: &NodeEntry) -> wire::Node {
+fn node_message(node: u64, entry: &NodeEntry) -> wire::Node {
     let NodeEntry { peer_address, client_address } = entry.clone();
     wire::Node { id: node, peer_address, client_address }
 }
@@ -197,35 +197,35 @@ impl Gateway {
     async fn change(&self, change: &DirectoryChange, call: &Call) -> RpcReply<wire::ChangeReply> {
         self.check_change(change, call).await.map_err(status)?;
         self.admit(CommandContent::Change(change), call).await.map_err(status)?;
-        self.office.change(change, call.deadline).await.map_err(status)?;
-        self.note_order(&change.in_words());
+        self.context.change(change, call.deadline).await.map_err(status)?;
+        self.record_operator_action(&change.describe());
         Ok(Response::new(wire::ChangeReply {}))
     }
 
     /// An order of an operator, for the console's events.
-    pub(super) fn note_order(&self, order: &str) {
+    pub(super) fn record_operator_action(&self, action: &str) {
         let caller = Caller::current();
-        let who = caller.as_ref().and_then(|caller| caller.who.as_ref());
-        let text = who.map_or_else(|| order.to_owned(), |who| format!("{order} (by {who})"));
-        self.office.router.recent().note(EventKind::Order, text);
+        let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
+        let text = principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
+        self.context.router.recent().record(EventKind::Order, text);
     }
 
     /// Whether the nodes that are to have a part in it are there.
-    pub(super) async fn check_change(&self, change: &DirectoryChange, call: &Call) -> Result<(), ServeFault> {
-        let (office, deadline) = (&self.office, call.deadline);
+    pub(super) async fn check_change(&self, change: &DirectoryChange, call: &Call) -> Result<(), ServeError> {
+        let (context, deadline) = (&self.context, call.deadline);
         match change {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
-                office.must_answer(&message(*node, entry), deadline).await
+                context.check_reachable(&node_message(*node, entry), deadline).await
             }
-            DirectoryChange::Remove { .. } => office.takes_leave(),
+            DirectoryChange::Remove { .. } => context.check_supports_leaving(),
             DirectoryChange::Readdress { node, entry } => {
-                office.takes_leave()?;
-                office.has_moved(&message(*node, entry), deadline).await
+                context.check_supports_leaving()?;
+                context.check_moved(&node_message(*node, entry), deadline).await
             }
-            DirectoryChange::Move { to, .. } => office.member_must_answer(*to, deadline).await,
+            DirectoryChange::Move { to, .. } => context.check_member_reachable(*to, deadline).await,
             DirectoryChange::AddShard { nodes, .. } => {
                 for node in nodes {
-                    office.member_must_answer(*node, deadline).await?;
+                    context.check_member_reachable(*node, deadline).await?;
                 }
                 Ok(())
             }

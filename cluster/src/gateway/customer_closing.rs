@@ -5,44 +5,44 @@
 
 use super::{Call, Gateway};
 use crate::directory::Directory;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use fen_book::AccountId;
-use fen_book::agreement::command::{AgreementAct, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::customer::CustomerState;
-use fen_json::receivables::ReceivablePaper;
+use fen_json::receivables::ReceivableResponse;
 use fen_json::report::Report;
 
 /// The account of a customer who is to be closed.
-fn closes(order: &AgreementOrder) -> Option<AccountId> {
-    let AgreementAct::SetCustomer(record) = &order.act else { return None };
+fn closed_account(order: &AgreementOrder) -> Option<AccountId> {
+    let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }
 
 impl Gateway {
     /// The places of orders that would close who holds a part of a claim somewhere.
-    pub(super) async fn closes_holders(
+    pub(super) async fn closures_with_receivables(
         &self,
         directory: &Directory,
         orders: &[AgreementOrder],
         call: &Call,
-    ) -> Result<Vec<usize>, ServeFault> {
-        let mut places = Vec::new();
+    ) -> Result<Vec<usize>, ServeError> {
+        let mut indices = Vec::new();
         if directory.shards.len() < 2 {
-            return Ok(places);
+            return Ok(indices);
         }
-        for (place, account) in
-            orders.iter().enumerate().filter_map(|(place, order)| Some((place, closes(order)?)))
+        for (index, account) in
+            orders.iter().enumerate().filter_map(|(index, order)| Some((index, closed_account(order)?)))
         {
-            let claims = self.documents(&Report::AccountReceivables(account), &call.of_leaders()).await?;
+            let receivables = self.documents(&Report::AccountReceivables(account), &call.leaders_only()).await?;
             let name = account.to_string();
             let is_holder = |json: &String| {
-                let claim = serde_json::from_str::<ReceivablePaper>(json);
-                claim.is_ok_and(|claim| claim.holdings.iter().any(|part| part.account_id == name))
+                let receivable = serde_json::from_str::<ReceivableResponse>(json);
+                receivable.is_ok_and(|receivable| receivable.holdings.iter().any(|holding| holding.account_id == name))
             };
-            if claims.iter().flatten().flatten().any(is_holder) {
-                places.push(place);
+            if receivables.iter().flatten().flatten().any(is_holder) {
+                indices.push(index);
             }
         }
-        Ok(places)
+        Ok(indices)
     }
 }

@@ -2,12 +2,12 @@
 //!
 //! It is asked of this node, which has all of it. Who reads some ledgers only sees the customers with an account there.
 
-use super::all_shards::in_a_line;
+use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway};
-use crate::ask::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuestion};
 use crate::clock::ProposalClock as _;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use fen_access::Operation;
 use fen_access::request::AccessReply;
 use fen_api::wire;
@@ -21,13 +21,13 @@ const ACCOUNTS_MAX: u32 = 100;
 
 /// What it is about, without any name.
 fn subject(request: &CustomerRequest) -> String {
-    let several = |customers: &[u64]| in_a_line("customer", customers);
+    let describe_customers = |customers: &[u64]| describe_ids("customer", customers);
     match request {
-        CustomerRequest::Names(customers) => several(customers),
+        CustomerRequest::Names(customers) => describe_customers(customers),
         CustomerRequest::Change(changes) => {
-            several(&changes.iter().map(|(customer, _)| *customer).collect::<Vec<_>>())
+            describe_customers(&changes.iter().map(|(customer, _)| *customer).collect::<Vec<_>>())
         }
-        CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => several(&[*customer]),
+        CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => describe_customers(&[*customer]),
         CustomerRequest::Purposes(_) => "what payments are for".to_owned(),
         CustomerRequest::Explain { payer, .. } => format!("what a payment of customer {payer} is for"),
         // What was typed is somebody's name.
@@ -38,11 +38,11 @@ fn subject(request: &CustomerRequest) -> String {
 
 impl Gateway {
     /// Answers a question about the customer file, or changes it, in the JSON of `fen-customers`.
-    pub(super) async fn customers(&self, asked: Value, call: &Call) -> Result<AccessReply, ServeFault> {
+    pub(super) async fn customers(&self, json: Value, call: &Call) -> Result<AccessReply, ServeError> {
         let request: CustomerRequest =
-            serde_json::from_value(asked).map_err(|error| ServeFault::Refused(error.to_string()))?;
-        if let Some(fault) = request.fault() {
-            return Err(ServeFault::Refused(fault));
+            serde_json::from_value(json).map_err(|error| ServeError::Rejected(error.to_string()))?;
+        if let Some(error) = request.validation_error() {
+            return Err(ServeError::Rejected(error));
         }
         let operation = match &request {
             CustomerRequest::Names(_) | CustomerRequest::Find { .. } | CustomerRequest::Read(_) => {
@@ -54,8 +54,8 @@ impl Gateway {
             CustomerRequest::Explain { .. } => Operation::KeepTexts,
             CustomerRequest::Copy(_) => Operation::BackUp,
         };
-        self.may(operation)?;
-        Self::is_about(|| subject(&request));
+        self.authorize_current(operation)?;
+        Self::set_audit_subject(|| subject(&request));
         let reply = match &request {
             CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
                 self.change_customers(operation, request, call).await?
@@ -65,13 +65,13 @@ impl Gateway {
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_)
             | CustomerRequest::Copy(_) => {
-                let asked = request.clone();
-                let told = self.office.ask_customers(move |store| store.answer(&asked)).await?;
-                self.only_seen(&request, told, call).await?
+                let json = request.clone();
+                let unfiltered = self.context.with_customer_store(move |store| store.query(&json)).await?;
+                self.filter_visible(&request, unfiltered, call).await?
             }
         };
         let reply =
-            serde_json::to_value(&reply).map_err(|error| ServeFault::Unavailable(error.to_string()))?;
+            serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
         Ok(AccessReply::Customers(reply))
     }
 
@@ -80,9 +80,9 @@ impl Gateway {
         operation: Operation,
         request: CustomerRequest,
         call: &Call,
-    ) -> Result<CustomerReply, ServeFault> {
-        if let Some(reach) = self.reach(operation) {
-            let named: Vec<u64> = match &request {
+    ) -> Result<CustomerReply, ServeError> {
+        if let Some(scope) = self.read_scope(operation) {
+            let customer_ids: Vec<u64> = match &request {
                 CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
                 CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
                     vec![*customer]
@@ -93,86 +93,86 @@ impl Gateway {
                 | CustomerRequest::Read(_)
                 | CustomerRequest::Copy(_) => Vec::new(),
             };
-            let asked = named.clone();
-            let known =
-                self.office.ask_customers(move |store| store.sealed(EntryKind::Customer, &asked)).await?;
-            let accounts = self.have_accounts(&named, &reach, call).await?;
+            let lookup_ids = customer_ids.clone();
+            let entries =
+                self.context.with_customer_store(move |store| store.sealed(EntryKind::Customer, &lookup_ids)).await?;
+            let accounts = self.account_visibility(&customer_ids, &scope, call).await?;
             // Who has neither an account nor an entry yet is anybody's new customer.
-            let is_theirs = |customer: &u64| match accounts.get(customer) {
-                Some(is_seen) => *is_seen,
-                None => known.iter().all(|known| known.number != *customer),
+            let is_in_scope = |customer: &u64| match accounts.get(customer) {
+                Some(is_visible) => *is_visible,
+                None => entries.iter().all(|entries| entries.number != *customer),
             };
-            if let Some(hidden) = named.iter().find(|customer| !is_theirs(customer)) {
-                return Err(reach.refusal(&format!("customer {hidden}")));
+            if let Some(hidden) = customer_ids.iter().find(|customer| !is_in_scope(customer)) {
+                return Err(scope.out_of_scope(&format!("customer {hidden}")));
             }
         }
-        let now = self.office.router.clocks().now() / 1_000;
-        let customers = self.office.ask_customers(move |store| store.prepare(&request, now)).await?;
-        Ok(CustomerReply::Done { missing: self.office.spread_customers(customers).await? })
+        let now = self.context.router.clocks().now() / 1_000;
+        let customers = self.context.with_customer_store(move |store| store.prepare(&request, now)).await?;
+        Ok(CustomerReply::Done { missing: self.context.broadcast_customers(customers).await? })
     }
 
     /// Of an answer, what its caller may see.
-    async fn only_seen(
+    async fn filter_visible(
         &self,
         request: &CustomerRequest,
         reply: CustomerReply,
         call: &Call,
-    ) -> Result<CustomerReply, ServeFault> {
-        if self.reach(Operation::ReadNames).is_none() {
+    ) -> Result<CustomerReply, ServeError> {
+        if self.read_scope(Operation::ReadNames).is_none() {
             return Ok(reply);
         }
         Ok(match (request, reply) {
             (CustomerRequest::Names(customers), CustomerReply::Names(names)) => {
-                let seen = self.seen(customers, call).await?;
+                let visible_customers = self.visible_customers(customers, call).await?;
                 let all = customers.iter().zip(names);
                 CustomerReply::Names(
-                    all.map(|(customer, name)| name.filter(|_| seen.contains(customer))).collect(),
+                    all.map(|(customer, name)| name.filter(|_| visible_customers.contains(customer))).collect(),
                 )
             }
             (_, CustomerReply::Found(mut found)) => {
                 let customers: Vec<u64> = found.iter().map(|found| found.customer).collect();
-                let seen = self.seen(&customers, call).await?;
-                found.retain(|found| seen.contains(&found.customer));
+                let visible_customers = self.visible_customers(&customers, call).await?;
+                found.retain(|found| visible_customers.contains(&found.customer));
                 CustomerReply::Found(found)
             }
             (CustomerRequest::Read(customer), CustomerReply::Details(details)) => {
-                let seen = self.seen(&[*customer], call).await?;
-                CustomerReply::Details(details.filter(|_| seen.contains(customer)))
+                let visible_customers = self.visible_customers(&[*customer], call).await?;
+                CustomerReply::Details(details.filter(|_| visible_customers.contains(customer)))
             }
             (_, reply) => reply,
         })
     }
 
     /// Of these customers, those with an account that the caller may see.
-    async fn seen(&self, customers: &[u64], call: &Call) -> Result<HashSet<u64>, ServeFault> {
-        let Some(reach) = &self.reach(Operation::ReadAccounts) else {
+    async fn visible_customers(&self, customers: &[u64], call: &Call) -> Result<HashSet<u64>, ServeError> {
+        let Some(scope) = &self.read_scope(Operation::ReadAccounts) else {
             return Ok(customers.iter().copied().collect());
         };
-        let accounts = self.have_accounts(customers, reach, call).await?;
-        Ok(accounts.into_iter().filter_map(|(customer, is_seen)| is_seen.then_some(customer)).collect())
+        let accounts = self.account_visibility(customers, scope, call).await?;
+        Ok(accounts.into_iter().filter_map(|(customer, is_visible)| is_visible.then_some(customer)).collect())
     }
 
     /// Of these customers, those who have an account, and whether one of theirs is within a scope.
-    async fn have_accounts(
+    async fn account_visibility(
         &self,
         customers: &[u64],
-        reach: &ReadingScope,
+        scope: &ReadingScope,
         call: &Call,
-    ) -> Result<HashMap<u64, bool>, ServeFault> {
-        let looking = customers.iter().map(|customer| async move {
+    ) -> Result<HashMap<u64, bool>, ServeError> {
+        let lookups = customers.iter().map(|customer| async move {
             let search =
                 wire::AccountSearch { customer: Some(*customer), limit: ACCOUNTS_MAX, ..Default::default() };
-            let (question, mut found) = (ShardQuestion::SearchAccounts(search), None);
+            let (query, mut found) = (ShardQuestion::SearchAccounts(search), None);
             // All that a customer has is on one shard.
-            for home in self.homes(u128::from(*customer) << 64)? {
-                let answer = self.look(home, &question, call).await?;
-                let part: wire::AccountsPart = ask::read(answer).map_err(ServeFault::Unavailable)?;
+            for home in self.home_shards(u128::from(*customer) << 64)? {
+                let response = self.read_shard(home, &query, call).await?;
+                let part: wire::AccountsPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                 for account in part.accounts {
-                    found = Some(found.unwrap_or(false) || reach.has(account.ledger, 0));
+                    found = Some(found.unwrap_or(false) || scope.allows(account.ledger, 0));
                 }
             }
-            Ok::<_, ServeFault>(found.map(|is_seen| (*customer, is_seen)))
+            Ok::<_, ServeError>(found.map(|is_visible| (*customer, is_visible)))
         });
-        Ok(try_join_all(looking).await?.into_iter().flatten().collect())
+        Ok(try_join_all(lookups).await?.into_iter().flatten().collect())
     }
 }

@@ -8,10 +8,10 @@
 //! is one page a shard and two more, whatever happens meanwhile. A position that a shard refuses is told before anything else, and a
 //! stream that waits shows signs of life: pages without changes.
 
-use super::{Call, Gateway, not_founded};
-use crate::ask::{self, ShardQuestion};
+use super::{Call, Gateway, not_bootstrapped};
+use crate::peer_request::{self, ShardQuestion};
 use crate::directory::Directory;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use fen_access::Operation;
 use fen_api::wire;
 use fen_ledger::FeedPosition;
@@ -24,13 +24,13 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 /// Pages without changes are told so often at most: they move the position on.
-const SILENCE: Duration = Duration::from_secs(1);
+const EMPTY_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// So long a stream says nothing at most, also where no shard can be asked; so long it waits for each shard's first page.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Before a shard that cannot answer is asked again.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-type ShardFeedPage = Result<wire::FeedPage, ServeFault>;
+type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
 /// Where a reader is, shard by shard.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -38,8 +38,8 @@ struct FeedCursor(BTreeMap<u32, FeedPosition>);
 
 impl fmt::Display for FeedCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (shard, position)) in self.0.iter().enumerate() {
-            let comma = if place > 0 { "," } else { "" };
+        for (index, (shard, position)) in self.0.iter().enumerate() {
+            let comma = if index > 0 { "," } else { "" };
             write!(f, "{comma}{shard}:{position}")?;
         }
         Ok(())
@@ -48,20 +48,20 @@ impl fmt::Display for FeedCursor {
 
 impl FeedCursor {
     fn parse(text: &str) -> Result<Self, String> {
-        let refused = |what: &str| format!("the position is refused: {what}: give the text as it was given");
-        let mut marks = BTreeMap::new();
-        for mark in text.split(',').filter(|mark| !mark.is_empty()) {
-            let (shard, position) = mark.split_once(':').ok_or_else(|| refused("it names no shard"))?;
-            let shard: u32 = shard.parse().map_err(|_| refused("it names no shard"))?;
-            let position = position.parse().map_err(|_| refused("it is not a position of a feed"))?;
-            marks.insert(shard, position);
+        let invalid = |reason: &str| format!("the position is refused: {reason}: give the text as it was given");
+        let mut cursor = BTreeMap::new();
+        for entry in text.split(',').filter(|entry| !entry.is_empty()) {
+            let (shard, position) = entry.split_once(':').ok_or_else(|| invalid("it names no shard"))?;
+            let shard: u32 = shard.parse().map_err(|_| invalid("it names no shard"))?;
+            let position = position.parse().map_err(|_| invalid("it is not a position of a feed"))?;
+            cursor.insert(shard, position);
         }
-        Ok(Self(marks))
+        Ok(Self(cursor))
     }
 
     /// Moves a shard's mark on.
-    fn advance(&mut self, shard: u32, position: &str) -> Result<(), ServeFault> {
-        let position = position.parse().map_err(|_| super::unreadable())?;
+    fn advance(&mut self, shard: u32, position: &str) -> Result<(), ServeError> {
+        let position = position.parse().map_err(|_| super::malformed_response())?;
         self.0.insert(shard, position);
         Ok(())
     }
@@ -76,79 +76,79 @@ impl Gateway {
     /// a fault.
     pub(crate) fn feed(
         &self,
-        asked: &wire::FeedRequest,
-    ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeFault> {
-        let mut asked = asked.clone();
-        Self::is_about(|| {
+        request: &wire::FeedRequest,
+    ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
+        let mut request = request.clone();
+        Self::set_audit_subject(|| {
             format!(
                 "all that happens, ledger {}",
-                asked.ledger.map_or("any".to_owned(), |one| one.to_string())
+                request.ledger.map_or("any".to_owned(), |ledger| ledger.to_string())
             )
         });
-        if let Some(reach) = self.reach(Operation::ReadFeed) {
-            asked.ledger = reach.ledger(asked.ledger)?;
-            reach.all_products(asked.ledger.as_slice())?;
+        if let Some(scope) = self.read_scope(Operation::ReadFeed) {
+            request.ledger = scope.ledger(request.ledger)?;
+            scope.require_all_products(request.ledger.as_slice())?;
         }
-        let marks = FeedCursor::parse(&asked.from).map_err(ServeFault::Refused)?;
-        let changes = self.office.router.directory_changes();
+        let cursor = FeedCursor::parse(&request.from).map_err(ServeError::Rejected)?;
+        let changes = self.context.router.directory_changes();
         let shards = shards(&changes.borrow());
         if shards.is_empty() {
-            return Err(not_founded());
+            return Err(not_bootstrapped());
         }
-        if let Some(unknown) = marks.0.keys().find(|shard| !shards.contains(shard)) {
-            return Err(ServeFault::Refused(format!(
+        if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
+            return Err(ServeError::Rejected(format!(
                 "the position is refused: it names shard {unknown}, and this cluster has none of that number"
             )));
         }
-        let (found, parts) = mpsc::channel(1);
+        let (parts_tx, parts) = mpsc::channel(1);
         for shard in &shards {
-            let from = marks.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
-            let asked = wire::FeedRequest { from, ..asked.clone() };
-            tokio::spawn(self.clone().tell_shard(*shard, asked, found.clone()));
+            let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
+            let request = wire::FeedRequest { from, ..request.clone() };
+            tokio::spawn(self.clone().stream_shard(*shard, request, parts_tx.clone()));
         }
-        let (pages, told) = mpsc::channel(1);
-        tokio::spawn(join(Joined { marks, shards, ended: BTreeSet::new() }, parts, changes, pages));
-        Ok(told)
+        let (pages, pages_rx) = mpsc::channel(1);
+        tokio::spawn(merge(MergedFeed { cursor, shards, ended: BTreeSet::new() }, parts, changes, pages));
+        Ok(pages_rx)
     }
 
     /// Tells a shard's changes, page after page.
-    async fn tell_shard(
+    async fn stream_shard(
         self,
         shard: u32,
-        mut asked: wire::FeedRequest,
+        mut request: wire::FeedRequest,
         pages: mpsc::Sender<(u32, ShardFeedPage)>,
     ) {
-        let mut told_at: Option<Instant> = None;
+        let mut last_sent_at: Option<Instant> = None;
         loop {
-            let call = Call::within(None, false);
-            let question = ShardQuestion::Feed(asked.clone());
+            let call = Call::with_timeout(None, false);
+            let query = ShardQuestion::Feed(request.clone());
             let page = tokio::select! {
-                page = self.look(GroupId(shard), &question, &call) => page,
+                page = self.read_shard(GroupId(shard), &query, &call) => page,
                 () = pages.closed() => return,
             };
-            let page = page.and_then(|page| ask::read(page).map_err(ServeFault::Unavailable));
+            let page = page.and_then(|page| peer_request::decode_message(page).map_err(ServeError::Unavailable));
             let page: wire::FeedPage = match page {
                 Ok(page) => page,
-                Err(ServeFault::Busy) => {
-                    tokio::time::sleep(PAUSE).await;
+                Err(ServeError::Busy) => {
+                    tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
                 // Who follows has patience: a leader will be found.
-                Err(ServeFault::Unavailable(_) | ServeFault::NotLeader(_)) if asked.follow => {
-                    tokio::time::sleep(PAUSE).await;
+                Err(ServeError::Unavailable(_) | ServeError::NotLeader(_)) if request.follow => {
+                    tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
-                Err(fault) => {
+                Err(error) => {
                     // The reader may have gone.
-                    let _gone = pages.send((shard, Err(fault))).await;
+                    let _send_result = pages.send((shard, Err(error))).await;
                     return;
                 }
             };
-            asked.from.clone_from(&page.position);
-            let is_last = page.is_end && !asked.follow;
-            let says_something = !page.changes.is_empty() || !page.gaps.is_empty();
-            if says_something || is_last || told_at.is_none_or(|at| at.elapsed() >= SILENCE) {
-                told_at = Some(Instant::now());
+            request.from.clone_from(&page.position);
+            let is_last = page.is_end && !request.follow;
+            let has_content = !page.changes.is_empty() || !page.gaps.is_empty();
+            if has_content || is_last || last_sent_at.is_none_or(|at| at.elapsed() >= EMPTY_PAGE_INTERVAL) {
+                last_sent_at = Some(Instant::now());
                 if pages.send((shard, Ok(page))).await.is_err() {
                     return;
                 }
@@ -161,22 +161,22 @@ impl Gateway {
 }
 
 /// What a joined stream knows.
-struct Joined {
-    marks: FeedCursor,
+struct MergedFeed {
+    cursor: FeedCursor,
     shards: BTreeSet<u32>,
     /// Those of which all was told with their last page.
     ended: BTreeSet<u32>,
 }
 
-impl Joined {
+impl MergedFeed {
     /// A shard's page with the positions of all.
     fn page(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
         for change in &mut page.changes {
-            self.marks.advance(shard, &change.position)?;
-            change.position = self.marks.to_string();
+            self.cursor.advance(shard, &change.position)?;
+            change.position = self.cursor.to_string();
         }
-        self.marks.advance(shard, &page.position)?;
-        page.position = self.marks.to_string();
+        self.cursor.advance(shard, &page.position)?;
+        page.position = self.cursor.to_string();
         if page.is_end {
             self.ended.insert(shard);
         } else {
@@ -187,58 +187,58 @@ impl Joined {
     }
 
     /// A page that says no more than that somebody is there.
-    fn sign_of_life(&self) -> wire::FeedPage {
-        wire::FeedPage { position: self.marks.to_string(), ..wire::FeedPage::default() }
+    fn keep_alive(&self) -> wire::FeedPage {
+        wire::FeedPage { position: self.cursor.to_string(), ..wire::FeedPage::default() }
     }
 
     /// The first page of each shard, or why one refuses.
     async fn first_pages(&mut self, parts: &mut mpsc::Receiver<(u32, ShardFeedPage)>) -> Vec<ShardFeedPage> {
-        let until = Instant::now() + SIGN_OF_LIFE;
-        let (mut silent, mut told) = (self.shards.clone(), Vec::new());
-        while !silent.is_empty() && told.len() < 2 * self.shards.len() {
-            let Ok(Some((shard, page))) = tokio::time::timeout_at(until, parts.recv()).await else { break };
-            silent.remove(&shard);
+        let deadline = Instant::now() + KEEP_ALIVE_INTERVAL;
+        let (mut awaited, mut pages) = (self.shards.clone(), Vec::new());
+        while !awaited.is_empty() && pages.len() < 2 * self.shards.len() {
+            let Ok(Some((shard, page))) = tokio::time::timeout_at(deadline, parts.recv()).await else { break };
+            awaited.remove(&shard);
             match page.and_then(|page| self.page(shard, page)) {
-                Err(fault) => return vec![Err(fault)],
-                page => told.push(page),
+                Err(error) => return vec![Err(error)],
+                page => pages.push(page),
             }
         }
-        told
+        pages
     }
 }
 
-async fn join(
-    mut joined: Joined,
+async fn merge(
+    mut merged: MergedFeed,
     mut parts: mpsc::Receiver<(u32, ShardFeedPage)>,
     mut changes: watch::Receiver<Arc<Directory>>,
     pages: mpsc::Sender<ShardFeedPage>,
 ) {
-    for page in joined.first_pages(&mut parts).await {
-        let is_over = page.is_err();
-        if pages.send(page).await.is_err() || is_over {
+    for page in merged.first_pages(&mut parts).await {
+        let is_error = page.is_err();
+        if pages.send(page).await.is_err() || is_error {
             return;
         }
     }
     loop {
-        let told = tokio::select! {
+        let merged_page = tokio::select! {
             part = parts.recv() => match part {
                 None => return,
-                Some((shard, page)) => page.and_then(|page| joined.page(shard, page)),
+                Some((shard, page)) => page.and_then(|page| merged.page(shard, page)),
             },
             changed = changes.changed() => {
-                let is_same = changed.is_ok() && shards(&changes.borrow()) == joined.shards;
+                let is_same = changed.is_ok() && shards(&changes.borrow()) == merged.shards;
                 if is_same {
                     continue;
                 }
-                Err(ServeFault::Unavailable(
+                Err(ServeError::Unavailable(
                     "the cluster has another shard now: go on from the last position".to_owned(),
                 ))
             }
-            () = tokio::time::sleep(SIGN_OF_LIFE) => Ok(joined.sign_of_life()),
+            () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive()),
             () = pages.closed() => return,
         };
-        let is_over = told.is_err();
-        if pages.send(told).await.is_err() || is_over {
+        let is_error = merged_page.is_err();
+        if pages.send(merged_page).await.is_err() || is_error {
             return;
         }
     }
@@ -259,9 +259,9 @@ mod tests {
     }
 
     #[test]
-    fn each_change_bears_the_position_behind_it() {
-        let marks = FeedCursor::parse("1:1.1.10").unwrap();
-        let mut joined = Joined { marks, shards: [1, 2].into(), ended: BTreeSet::new() };
+    fn each_change_carries_the_position_after_it() {
+        let cursor = FeedCursor::parse("1:1.1.10").unwrap();
+        let mut merged = MergedFeed { cursor, shards: [1, 2].into(), ended: BTreeSet::new() };
         let change =
             |position: &str| wire::Change { position: position.to_owned(), ..wire::Change::default() };
         let page = |changes: &[&str], position: &str| wire::FeedPage {
@@ -270,11 +270,11 @@ mod tests {
             is_end: true,
             ..wire::FeedPage::default()
         };
-        let told = joined.page(2, page(&["1.0.5", "2.0.6"], "3.0.7")).unwrap();
-        assert_eq!(told.changes[0].position, "1:1.1.10,2:1.0.5");
-        assert_eq!((told.position.as_str(), told.is_end), ("1:1.1.10,2:3.0.7", false));
-        let told = joined.page(1, page(&[], "2.1.11")).unwrap();
-        assert_eq!((told.position.as_str(), told.is_end), ("1:2.1.11,2:3.0.7", true));
-        assert!(joined.page(1, page(&["?"], "2.1.11")).is_err());
+        let merged_page = merged.page(2, page(&["1.0.5", "2.0.6"], "3.0.7")).unwrap();
+        assert_eq!(merged_page.changes[0].position, "1:1.1.10,2:1.0.5");
+        assert_eq!((merged_page.position.as_str(), merged_page.is_end), ("1:1.1.10,2:3.0.7", false));
+        let merged_page = merged.page(1, page(&[], "2.1.11")).unwrap();
+        assert_eq!((merged_page.position.as_str(), merged_page.is_end), ("1:2.1.11,2:3.0.7", true));
+        assert!(merged.page(1, page(&["?"], "2.1.11")).is_err());
     }
 }

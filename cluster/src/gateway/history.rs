@@ -6,9 +6,9 @@
 //! **Invariants.** Pages laid end to end tell every record once. Each shard's part of an export is that of one moment:
 //! the one at which its first page was asked for.
 
-use super::{Call, Gateway, status, unreadable};
-use crate::ask::{self, ShardQuestion};
-use crate::fault::ServeFault;
+use super::{Call, Gateway, status, malformed_response};
+use crate::peer_request::{self, ShardQuestion};
+use crate::error::ServeError;
 use crate::gateway::all_shards::sum;
 use crate::node::access::forbidden;
 use fen_access::Operation;
@@ -26,89 +26,89 @@ use std::fmt::Write as _;
 use tonic::{Request, Response, Status};
 
 /// The most that one search tells; and so much where nobody says.
-const FOUND_MAX: u32 = fen_ledger::search::FOUND_MAX;
+const RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
 
-fn cursor_refused(what: &str) -> ServeFault {
-    ServeFault::Refused(format!("the cursor is refused: {what}: give the text of `next` as it was given"))
+fn invalid_cursor(reason: &str) -> ServeError {
+    ServeError::Rejected(format!("the cursor is refused: {reason}: give the text of `next` as it was given"))
 }
 
 /// What a search is for, in the audit stream: what it names of whom, first.
-fn search_of_transfers(asked: &wire::TransferSearch) -> String {
+fn describe_transfer_search(request: &wire::TransferSearch) -> String {
     let accounts = [
-        ("account", asked.account_id),
-        ("paid by account", asked.debit_account_id),
-        ("paid to account", asked.credit_account_id),
+        ("account", request.account_id),
+        ("paid by account", request.debit_account_id),
+        ("paid to account", request.credit_account_id),
     ];
-    let named =
-        accounts.iter().filter_map(|(what, id)| Some(format!("{what} {}", records::wide(Some((*id)?)))));
-    let named: Vec<String> = named.collect();
-    if named.is_empty() {
+    let labels =
+        accounts.iter().filter_map(|(label, id)| Some(format!("{label} {}", records::wide(Some((*id)?)))));
+    let labels: Vec<String> = labels.collect();
+    if labels.is_empty() {
         "a search of all transfers".to_owned()
     } else {
-        format!("transfers of {}", named.join(", "))
+        format!("transfers of {}", labels.join(", "))
     }
 }
 
-fn search_of_accounts(asked: &wire::AccountSearch) -> String {
-    asked.customer.map_or("a search of all accounts".to_owned(), |customer| format!("customer {customer}"))
+fn describe_account_search(request: &wire::AccountSearch) -> String {
+    request.customer.map_or("a search of all accounts".to_owned(), |customer| format!("customer {customer}"))
 }
 
 /// The last record told: its stamp and its shard.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
-struct Last {
-    stamp: u64,
+struct SearchCursor {
+    timestamp: u64,
     shard: u32,
 }
 
-impl Last {
-    fn parse(text: &str) -> Result<Option<Self>, ServeFault> {
+impl SearchCursor {
+    fn parse(text: &str) -> Result<Option<Self>, ServeError> {
         if text.is_empty() {
             return Ok(None);
         }
-        let read = |(stamp, shard): (&str, &str)| {
-            Some(Self { stamp: stamp.parse().ok()?, shard: shard.parse().ok()? })
+        let from_parts = |(timestamp, shard): (&str, &str)| {
+            Some(Self { timestamp: timestamp.parse().ok()?, shard: shard.parse().ok()? })
         };
-        let last = text.split_once('.').and_then(read).filter(|last| last.stamp > 0);
-        last.map(Some).ok_or_else(|| cursor_refused("it names no record of a search"))
+        let last = text.split_once('.').and_then(from_parts).filter(|last| last.timestamp > 0);
+        last.map(Some).ok_or_else(|| invalid_cursor("it names no record of a search"))
     }
 
     /// Behind which stamp a shard's own page begins.
-    fn of_shard(last: Option<Self>, shard: u32, newest_first: bool) -> String {
-        let Some(Self { stamp, shard: told }) = last else { return String::new() };
-        let stamp = match (newest_first, shard.cmp(&told)) {
+    fn start_for_shard(last: Option<Self>, shard: u32, newest_first: bool) -> String {
+        let Some(Self { timestamp, shard: last_shard }) = last else { return String::new() };
+        let timestamp = match (newest_first, shard.cmp(&last_shard)) {
             // What it stamped alike comes behind what was told.
-            (false, Ordering::Greater) => stamp - 1,
-            (true, Ordering::Less) => stamp.saturating_add(1),
-            (false, Ordering::Less | Ordering::Equal) | (true, Ordering::Greater | Ordering::Equal) => stamp,
+            (false, Ordering::Greater) => timestamp - 1,
+            (true, Ordering::Less) => timestamp.saturating_add(1),
+            (false, Ordering::Less | Ordering::Equal) | (true, Ordering::Greater | Ordering::Equal) => timestamp,
         };
-        stamp.to_string()
+        timestamp.to_string()
     }
 }
 
 /// Found records in their order, and the cursor of the next page.
-fn page<T>(mut found: Vec<(Last, T)>, newest_first: bool, limit: u32) -> (Vec<T>, String) {
+fn page<T>(mut found: Vec<(SearchCursor, T)>, newest_first: bool, limit: u32) -> (Vec<T>, String) {
     let limit =
-        usize::try_from(if limit == 0 { FOUND_MAX } else { limit.min(FOUND_MAX) }).unwrap_or(usize::MAX);
-    found.sort_by_key(|(place, _)| *place);
+        usize::try_from(if limit == 0 { RESULTS_MAX } else { limit.min(RESULTS_MAX) }).unwrap_or(usize::MAX);
+    found.sort_by_key(|(position, _)| *position);
     if newest_first {
         found.reverse();
     }
     let is_full = found.len() >= limit;
     found.truncate(limit);
-    let last = found.last().filter(|_| is_full).map(|(place, _)| *place);
-    let next = last.map_or_else(String::new, |last| format!("{}.{}", last.stamp, last.shard));
+    let last = found.last().filter(|_| is_full).map(|(position, _)| *position);
+    let next = last.map_or_else(String::new, |last| format!("{}.{}", last.timestamp, last.shard));
     (found.into_iter().map(|(_, record)| record).collect(), next)
 }
 
 /// Where an export goes on, and where each shard's part ends.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct ExportMark {
+struct ExportCursor {
     shard: u32,
     record: u64,
     ends: BTreeMap<u32, u64>,
 }
 
-impl ExportMark {
+impl ExportCursor {
     fn parse(text: &str) -> Option<Self> {
         let pair = |text: &str| {
             let (shard, record) = text.split_once('.')?;
@@ -122,8 +122,8 @@ impl ExportMark {
 
     fn text(&self) -> String {
         let mut out = format!("{}.{}/", self.shard, self.record);
-        for (place, (shard, end)) in self.ends.iter().enumerate() {
-            let comma = if place > 0 { "," } else { "" };
+        for (index, (shard, end)) in self.ends.iter().enumerate() {
+            let comma = if index > 0 { "," } else { "" };
             write!(out, "{comma}{shard}.{end}").expect("writing to a string cannot fail");
         }
         out
@@ -132,131 +132,131 @@ impl ExportMark {
 
 impl Gateway {
     /// A question to each shard that differs by shard.
-    async fn ask_each(
+    async fn query_each_shard(
         &self,
-        question: impl Fn(u32) -> ShardQuestion,
+        query: impl Fn(u32) -> ShardQuestion,
         call: &Call,
-    ) -> Result<Vec<(u32, bytes::Bytes)>, ServeFault> {
-        let directory = self.office().router.directory();
-        if !directory.is_founded() {
-            return Err(super::not_founded());
+    ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
+        let directory = self.context().router.directory();
+        if !directory.is_initialised() {
+            return Err(super::not_bootstrapped());
         }
-        let asking = directory.shards.iter().map(|shard| {
-            let question = question(shard.group);
-            async move { Ok((shard.group, self.look(GroupId(shard.group), &question, call).await?)) }
+        let queries = directory.shards.iter().map(|shard| {
+            let query = query(shard.group);
+            async move { Ok((shard.group, self.read_shard(GroupId(shard.group), &query, call).await?)) }
         });
-        join_all(asking).await.into_iter().collect()
+        join_all(queries).await.into_iter().collect()
     }
 
-    fn known_shard(&self, shard: u32) -> Result<GroupId, ServeFault> {
+    fn known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
-        match self.office().router.directory().shard(group) {
+        match self.context().router.directory().shard(group) {
             Some(_) => Ok(group),
-            None => Err(ServeFault::Refused(format!("shard: there is no shard {shard}"))),
+            None => Err(ServeError::Rejected(format!("shard: there is no shard {shard}"))),
         }
     }
 
     pub(crate) async fn search_transfers(
         &self,
-        mut asked: wire::TransferSearch,
+        mut request: wire::TransferSearch,
         call: &Call,
-    ) -> Result<wire::FoundTransfers, ServeFault> {
-        Self::is_about(|| search_of_transfers(&asked));
-        let reach = self.reach(Operation::Search);
-        if let Some(reach) = &reach {
-            asked.ledger = reach.range(asked.ledger)?;
+    ) -> Result<wire::FoundTransfers, ServeError> {
+        Self::set_audit_subject(|| describe_transfer_search(&request));
+        let scope = self.read_scope(Operation::Search);
+        if let Some(scope) = &scope {
+            request.ledger = scope.range(request.ledger)?;
         }
-        let last = Last::parse(&asked.after)?;
-        let of_shard = |shard| {
-            let after = Last::of_shard(last, shard, asked.newest_first);
-            ShardQuestion::SearchTransfers(wire::TransferSearch { after, ..asked.clone() })
+        let last = SearchCursor::parse(&request.after)?;
+        let query_for_shard = |shard| {
+            let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
+            ShardQuestion::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
-        let (mut found, mut faults) = (Vec::new(), Vec::new());
-        for (shard, answer) in self.ask_each(of_shard, call).await? {
-            let part: wire::FoundTransfers = ask::read(answer).map_err(ServeFault::Unavailable)?;
-            faults.extend(part.faults.iter().map(|fault| format!("shard {shard}: {fault}")));
-            let placed = |transfer: wire::Transfer| (Last { stamp: transfer.timestamp, shard }, transfer);
-            found.extend(part.transfers.into_iter().map(placed));
+        let (mut found, mut errors) = (Vec::new(), Vec::new());
+        for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
+            let part: wire::FoundTransfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
+            let with_position = |transfer: wire::Transfer| (SearchCursor { timestamp: transfer.timestamp, shard }, transfer);
+            found.extend(part.transfers.into_iter().map(with_position));
         }
-        let (mut transfers, next) = page(found, asked.newest_first, asked.limit);
-        if let Some(reach) = &reach {
-            transfers.retain(|transfer| reach.has_transfer(transfer));
+        let (mut transfers, next) = page(found, request.newest_first, request.limit);
+        if let Some(scope) = &scope {
+            transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
-        Ok(wire::FoundTransfers { transfers, next, faults })
+        Ok(wire::FoundTransfers { transfers, next, faults: errors })
     }
 
     pub(crate) async fn search_accounts(
         &self,
-        mut asked: wire::AccountSearch,
+        mut request: wire::AccountSearch,
         call: &Call,
-    ) -> Result<wire::FoundAccounts, ServeFault> {
-        Self::is_about(|| search_of_accounts(&asked));
-        let reach = self.reach(Operation::Search);
-        if let Some(reach) = &reach {
-            asked.ledger = reach.range(asked.ledger)?;
+    ) -> Result<wire::FoundAccounts, ServeError> {
+        Self::set_audit_subject(|| describe_account_search(&request));
+        let scope = self.read_scope(Operation::Search);
+        if let Some(scope) = &scope {
+            request.ledger = scope.range(request.ledger)?;
         }
-        let last = Last::parse(&asked.after)?;
-        let (search, _period) = search::account_search(&asked).map_err(ServeFault::Refused)?;
-        let of_shard = |shard| {
-            let after = Last::of_shard(last, shard, asked.newest_first);
-            ShardQuestion::SearchAccounts(wire::AccountSearch { after, ..asked.clone() })
+        let last = SearchCursor::parse(&request.after)?;
+        let (search, _period) = search::account_search(&request).map_err(ServeError::Rejected)?;
+        let query_for_shard = |shard| {
+            let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
+            ShardQuestion::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
         };
         let mut found = Vec::new();
-        let mut own: BTreeMap<u128, Vec<(Last, wire::Account, bool)>> = BTreeMap::new();
-        for (shard, answer) in self.ask_each(of_shard, call).await? {
-            let part: wire::AccountsPart = ask::read(answer).map_err(ServeFault::Unavailable)?;
-            let placed = |account: wire::Account| (Last { stamp: account.timestamp, shard }, account);
-            found.extend(part.accounts.into_iter().map(placed));
+        let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
+        for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
+            let part: wire::AccountsPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let with_position = |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
+            found.extend(part.accounts.into_iter().map(with_position));
             for part in part.own {
-                let account = part.account.ok_or_else(unreadable)?;
-                let place = Last { stamp: account.timestamp, shard };
-                own.entry(records::wide(account.id)).or_default().push((place, account, part.is_within));
+                let account = part.account.ok_or_else(malformed_response)?;
+                let position = SearchCursor { timestamp: account.timestamp, shard };
+                bank_accounts.entry(records::wide(account.id)).or_default().push((position, account, part.is_within));
             }
         }
-        for mut parts in own.into_values() {
-            parts.sort_by_key(|(place, _, _)| *place);
-            let Some((place, first, is_within)) = parts.first().copied() else { continue };
-            let whole = parts[1..].iter().try_fold(first, |whole, (_, part, _)| sum(&whole, part))?;
-            let account = records::account(&whole).map_err(|_| unreadable())?;
-            let is_behind =
-                last.is_none_or(|last| if asked.newest_first { place < last } else { place > last });
-            if is_within && is_behind && search.finds_balances(&account) {
-                found.push((place, whole));
+        for mut parts in bank_accounts.into_values() {
+            parts.sort_by_key(|(position, _, _)| *position);
+            let Some((position, first, is_within)) = parts.first().copied() else { continue };
+            let total = parts[1..].iter().try_fold(first, |total, (_, part, _)| sum(&total, part))?;
+            let account = records::account(&total).map_err(|_| malformed_response())?;
+            let is_after_cursor =
+                last.is_none_or(|last| if request.newest_first { position < last } else { position > last });
+            if is_within && is_after_cursor && search.finds_balances(&account) {
+                found.push((position, total));
             }
         }
-        let (mut accounts, next) = page(found, asked.newest_first, asked.limit);
-        if let Some(reach) = &reach {
-            accounts.retain(|account| reach.has(account.ledger, 0));
+        let (mut accounts, next) = page(found, request.newest_first, request.limit);
+        if let Some(scope) = &scope {
+            accounts.retain(|account| scope.allows(account.ledger, 0));
         }
         Ok(wire::FoundAccounts { accounts, next })
     }
 
     pub(crate) async fn turnover(
         &self,
-        mut asked: wire::TurnoverRequest,
+        mut request: wire::TurnoverRequest,
         call: &Call,
-    ) -> Result<Turnovers, ServeFault> {
-        if let Some(reach) = self.reach(Operation::ReadSums) {
-            asked.ledger = reach.ledger(asked.ledger)?;
+    ) -> Result<Turnovers, ServeError> {
+        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+            request.ledger = scope.ledger(request.ledger)?;
         }
-        if let Some(account) = asked.account_id.map(|id| records::wide(Some(id))) {
-            Self::is_about(|| format!("account {account}"));
+        if let Some(account) = request.account_id.map(|id| records::wide(Some(id))) {
+            Self::set_audit_subject(|| format!("account {account}"));
             // What a customer pays is no sum of the bank's.
             if home(AccountId::new(account)) != Home::Everywhere {
-                self.may(Operation::ReadTransfers)?;
+                self.authorize_current(Operation::ReadTransfers)?;
             }
         }
-        let question = ShardQuestion::Turnover(asked);
-        let homes = match asked.account_id {
-            Some(id) => self.homes(records::wide(Some(id)))?,
-            None => self.homes(u128::MAX)?,
+        let query = ShardQuestion::Turnover(request);
+        let groups = match request.account_id {
+            Some(id) => self.home_shards(records::wide(Some(id)))?,
+            None => self.home_shards(u128::MAX)?,
         };
-        let asking = homes.iter().map(|home| self.look(*home, &question, call));
+        let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
         let mut lines: BTreeMap<_, Turnover> = BTreeMap::new();
-        let mut whole = Turnovers::default();
-        for (home, answer) in homes.iter().zip(join_all(asking).await) {
-            let part = ask::read(answer?).map_err(ServeFault::Unavailable)?;
-            let part = search::turnovers(&part).ok_or_else(unreadable)?;
+        let mut total = Turnovers::default();
+        for (group, response) in groups.iter().zip(join_all(queries).await) {
+            let part = peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
+            let part = search::turnovers(&part).ok_or_else(malformed_response)?;
             for line in part.lines {
                 let sum = lines.entry((line.date, line.ledger, line.code)).or_insert(Turnover {
                     date: line.date,
@@ -269,72 +269,72 @@ impl Gateway {
                 sum.reserved_count += line.reserved_count;
                 sum.reserved.include(line.reserved);
             }
-            whole.faults.extend(part.faults.iter().map(|fault| format!("shard {}: {fault}", home.0).into()));
+            total.faults.extend(part.faults.iter().map(|error| format!("shard {}: {error}", group.0).into()));
         }
-        whole.lines = lines.into_values().collect();
-        Ok(whole)
+        total.lines = lines.into_values().collect();
+        Ok(total)
     }
 
     pub(crate) async fn export(
         &self,
-        mut asked: wire::ExportRequest,
+        mut request: wire::ExportRequest,
         call: &Call,
-    ) -> Result<wire::ExportPage, ServeFault> {
-        Self::is_about(|| format!("an export of ledgers {:?}", asked.ledgers));
-        if let Some(reach) = self.reach(Operation::Export) {
-            for ledger in &asked.ledgers {
-                reach.ledger(Some(*ledger))?;
+    ) -> Result<wire::ExportPage, ServeError> {
+        Self::set_audit_subject(|| format!("an export of ledgers {:?}", request.ledgers));
+        if let Some(scope) = self.read_scope(Operation::Export) {
+            for ledger in &request.ledgers {
+                scope.ledger(Some(*ledger))?;
             }
-            if asked.ledgers.is_empty() {
-                asked.ledgers.extend(reach.ledger(None)?);
+            if request.ledgers.is_empty() {
+                request.ledgers.extend(scope.ledger(None)?);
             }
-            reach.all_products(&asked.ledgers)?;
+            scope.require_all_products(&request.ledgers)?;
         }
         let part = |from_record, below_record| {
-            let asked = Some(wire::ExportRequest { after: String::new(), ..asked.clone() });
-            ShardQuestion::Export(wire::ExportPartRequest { asked, from_record, below_record })
+            let request = Some(wire::ExportRequest { after: String::new(), ..request.clone() });
+            ShardQuestion::Export(wire::ExportPartRequest { asked: request, from_record, below_record })
         };
-        let mut mark = if asked.after.is_empty() {
+        let mut cursor = if request.after.is_empty() {
             // From behind the last record nothing is told but where that is.
             let mut ends = BTreeMap::new();
-            for (shard, answer) in self.ask_each(|_| part(u64::MAX, None), call).await? {
-                let told: wire::ExportPart = ask::read(answer).map_err(ServeFault::Unavailable)?;
-                ends.insert(shard, told.below_record);
+            for (shard, response) in self.query_each_shard(|_| part(u64::MAX, None), call).await? {
+                let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                ends.insert(shard, exported.below_record);
             }
-            let shard = ends.keys().next().copied().ok_or_else(super::not_founded)?;
-            ExportMark { shard, record: 0, ends }
+            let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped)?;
+            ExportCursor { shard, record: 0, ends }
         } else {
-            ExportMark::parse(&asked.after)
-                .ok_or_else(|| cursor_refused("it names no record of an export"))?
+            ExportCursor::parse(&request.after)
+                .ok_or_else(|| invalid_cursor("it names no record of an export"))?
         };
-        let below = mark.ends.get(&mark.shard).copied();
-        let home = self.known_shard(mark.shard)?;
-        let answer = self.look(home, &part(mark.record, below), call).await?;
-        let told: wire::ExportPart = ask::read(answer).map_err(ServeFault::Unavailable)?;
-        if below.is_some_and(|below| told.below_record < below) {
-            return Err(cursor_refused("it is of another cluster's history, which is longer"));
+        let below = cursor.ends.get(&cursor.shard).copied();
+        let group = self.known_shard(cursor.shard)?;
+        let response = self.read_shard(group, &part(cursor.record, below), call).await?;
+        let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        if below.is_some_and(|below| exported.below_record < below) {
+            return Err(invalid_cursor("it is of another cluster's history, which is longer"));
         }
-        let following = mark.ends.range(mark.shard + 1..).next().map(|(shard, _)| *shard);
-        let next = match (told.next_record, following) {
+        let following = cursor.ends.range(cursor.shard + 1..).next().map(|(shard, _)| *shard);
+        let next = match (exported.next_record, following) {
             (Some(record), _) => {
-                mark.record = record;
-                mark.text()
+                cursor.record = record;
+                cursor.text()
             }
             (None, Some(shard)) => {
-                (mark.shard, mark.record) = (shard, 0);
-                mark.text()
+                (cursor.shard, cursor.record) = (shard, 0);
+                cursor.text()
             }
             (None, None) => String::new(),
         };
-        let faults = told.faults.iter().map(|fault| format!("shard {}: {fault}", home.0)).collect();
-        Ok(wire::ExportPage { lines: told.lines, next, faults })
+        let errors = exported.faults.iter().map(|error| format!("shard {}: {error}", group.0)).collect();
+        Ok(wire::ExportPage { lines: exported.lines, next, faults: errors })
     }
 
     /// Which shard of which cluster: the same on all members, and after any of them was replaced.
     fn identity(&self, shard: u32) -> u64 {
         let mut hasher = Sha256::new();
         hasher.update(b"fen shard 1");
-        hasher.update(self.office().cluster_id());
+        hasher.update(self.context().cluster_id());
         hasher.update(shard.to_le_bytes());
         let hash: [u8; 32] = hasher.finalize().into();
         u64::from_be_bytes([hash[0], hash[1], hash[2], hash[3], hash[4], hash[5], hash[6], hash[7]])
@@ -342,20 +342,20 @@ impl Gateway {
 
     pub(crate) async fn heads(
         &self,
-        asked: wire::HeadsRequest,
+        request: wire::HeadsRequest,
         call: &Call,
-    ) -> Result<wire::Heads, ServeFault> {
-        let question = ShardQuestion::Head(asked);
-        let homes = match asked.shard {
-            0 => self.homes(u128::MAX)?,
+    ) -> Result<wire::Heads, ServeError> {
+        let query = ShardQuestion::Head(request);
+        let groups = match request.shard {
+            0 => self.home_shards(u128::MAX)?,
             shard => vec![self.known_shard(shard)?],
         };
-        let asking = homes.iter().map(|home| self.look(*home, &question, call));
-        let (mut heads, reach) = (Vec::new(), self.reach(Operation::ReadHeads));
-        for answer in join_all(asking).await {
-            let mut head: wire::Head = ask::read(answer?).map_err(ServeFault::Unavailable)?;
+        let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
+        let (mut heads, scope) = (Vec::new(), self.read_scope(Operation::ReadHeads));
+        for response in join_all(queries).await {
+            let mut head: wire::Head = peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
             // A root says nothing of anybody; what a currency comes to is told to who may read it.
-            head.ledgers.retain(|totals| reach.as_ref().is_none_or(|reach| reach.has(totals.ledger, 0)));
+            head.ledgers.retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows(totals.ledger, 0)));
             heads.push(wire::Head { identity: self.identity(head.shard), ..head });
         }
         Ok(wire::Heads { heads })
@@ -363,66 +363,66 @@ impl Gateway {
 
     pub(crate) async fn prove_inclusion(
         &self,
-        asked: wire::InclusionRequest,
+        request: wire::InclusionRequest,
         call: &Call,
-    ) -> Result<wire::InclusionReply, ServeFault> {
-        let home = self.known_shard(asked.shard)?;
-        let ids = wire::Ids { ids: asked.transfer_id.into_iter().collect() };
-        Self::is_about(|| super::all_shards::named("transfer", &ids));
-        if self.reach(Operation::Prove).is_some()
+    ) -> Result<wire::InclusionReply, ServeError> {
+        let group = self.known_shard(request.shard)?;
+        let ids = wire::Ids { ids: request.transfer_id.into_iter().collect() };
+        Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &ids));
+        if self.read_scope(Operation::Prove).is_some()
             && self.lookup_transfers(ids, call).await?.found.iter().all(|found| found.transfer.is_none())
         {
             return Ok(wire::InclusionReply::default());
         }
-        if asked.with_caller && self.reach(Operation::Prove).is_some() {
+        if request.with_caller && self.read_scope(Operation::Prove).is_some() {
             return Err(forbidden(
                 "who asked is proved with all records in between: it takes a role that reads all ledgers and products",
             ));
         }
-        ask::read(self.look(home, &ShardQuestion::Inclusion(asked), call).await?)
-            .map_err(ServeFault::Unavailable)
+        peer_request::decode_message(self.read_shard(group, &ShardQuestion::Inclusion(request), call).await?)
+            .map_err(ServeError::Unavailable)
     }
 
     pub(crate) async fn prove_consistency(
         &self,
-        asked: wire::ConsistencyRequest,
+        request: wire::ConsistencyRequest,
         call: &Call,
-    ) -> Result<wire::ConsistencyReply, ServeFault> {
-        let home = self.known_shard(asked.shard)?;
-        ask::read(self.look(home, &ShardQuestion::Consistency(asked), call).await?)
-            .map_err(ServeFault::Unavailable)
+    ) -> Result<wire::ConsistencyReply, ServeError> {
+        let group = self.known_shard(request.shard)?;
+        peer_request::decode_message(self.read_shard(group, &ShardQuestion::Consistency(request), call).await?)
+            .map_err(ServeError::Unavailable)
     }
 
     /// Every member of every shard moves its own old segments.
-    pub(super) async fn archive(&self, question: &ShardQuestion, call: &Call) -> wire::ArchiveReply {
-        let directory = self.office().router.directory();
-        let members = directory.shards.iter().flat_map(|shard| {
+    pub(super) async fn archive(&self, query: &ShardQuestion, call: &Call) -> wire::ArchiveReply {
+        let directory = self.context().router.directory();
+        let replicas = directory.shards.iter().flat_map(|shard| {
             shard.holders.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
         });
-        let asking = members.map(|(group, node)| async move {
-            let answer = self.office().router.ask_member(node, group, question, call.deadline).await;
-            let told = answer.and_then(|answer| {
-                ask::read::<wire::MemberArchived>(answer).map_err(ServeFault::Unavailable)
+        let queries = replicas.map(|(group, node)| async move {
+            let response = self.context().router.query_replica(node, group, query, call.deadline).await;
+            let archived = response.and_then(|response| {
+                peer_request::decode_message::<wire::MemberArchived>(response).map_err(ServeError::Unavailable)
             });
-            let fault = |fault: ServeFault| wire::MemberArchived {
-                fault: fault.to_string(),
+            let error = |error: ServeError| wire::MemberArchived {
+                fault: error.to_string(),
                 ..wire::MemberArchived::default()
             };
-            wire::MemberArchived { group: group.0, node: node.0, ..told.unwrap_or_else(fault) }
+            wire::MemberArchived { group: group.0, node: node.0, ..archived.unwrap_or_else(error) }
         });
-        wire::ArchiveReply { members: join_all(asking).await }
+        wire::ArchiveReply { members: join_all(queries).await }
     }
 }
 
 service! {
     History {
-        search_transfers(TransferSearch) -> FoundTransfers: |gateway, asked, call| gateway.search_transfers(asked, call);
-        search_accounts(AccountSearch) -> FoundAccounts: |gateway, asked, call| gateway.search_accounts(asked, call);
-        get_turnover(TurnoverRequest) -> Turnovers: |gateway, asked, call| gateway.turnover(asked, call), as search::turnovers_message;
-        export(ExportRequest) -> ExportPage: |gateway, asked, call| gateway.export(asked, call);
-        get_heads(HeadsRequest) -> Heads: |gateway, asked, call| gateway.heads(asked, call);
-        prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, asked, call| gateway.prove_inclusion(asked, call);
-        prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, asked, call| gateway.prove_consistency(asked, call);
+        search_transfers(TransferSearch) -> FoundTransfers: |gateway, asked: request, call| gateway.search_transfers(request, call);
+        search_accounts(AccountSearch) -> FoundAccounts: |gateway, asked: request, call| gateway.search_accounts(request, call);
+        get_turnover(TurnoverRequest) -> Turnovers: |gateway, asked: request, call| gateway.turnover(request, call), as search::turnovers_message;
+        export(ExportRequest) -> ExportPage: |gateway, asked: request, call| gateway.export(request, call);
+        get_heads(HeadsRequest) -> Heads: |gateway, asked: request, call| gateway.heads(request, call);
+        prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, asked: request, call| gateway.prove_inclusion(request, call);
+        prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, asked: request, call| gateway.prove_consistency(request, call);
     }
 }
 
@@ -431,22 +431,22 @@ mod tests {
     use super::*;
 
     /// Pages of records with these stamps, as shards and gateway make them together.
-    fn told(shards: &[Vec<u64>], newest_first: bool, limit: u32) -> Vec<(u64, u32)> {
+    fn collect_pages(shards: &[Vec<u64>], newest_first: bool, limit: u32) -> Vec<(u64, u32)> {
         let (mut all, mut after) = (Vec::new(), String::new());
         loop {
-            let last = Last::parse(&after).unwrap();
+            let last = SearchCursor::parse(&after).unwrap();
             let mut found = Vec::new();
-            for (shard, stamps) in (1..).zip(shards) {
-                let behind: u64 = Last::of_shard(last, shard, newest_first).parse().unwrap_or(0);
-                let mut stamps: Vec<u64> = stamps.clone();
-                stamps.sort_unstable();
+            for (shard, timestamps) in (1..).zip(shards) {
+                let start_after: u64 = SearchCursor::start_for_shard(last, shard, newest_first).parse().unwrap_or(0);
+                let mut timestamps: Vec<u64> = timestamps.clone();
+                timestamps.sort_unstable();
                 if newest_first {
-                    stamps.reverse();
+                    timestamps.reverse();
                 }
-                let is_told =
-                    |stamp: &u64| behind == 0 || if newest_first { *stamp < behind } else { *stamp > behind };
-                let page = stamps.into_iter().filter(is_told).take(usize::try_from(limit).unwrap());
-                found.extend(page.map(|stamp| (Last { stamp, shard }, (stamp, shard))));
+                let is_included =
+                    |timestamp: &u64| start_after == 0 || if newest_first { *timestamp < start_after } else { *timestamp > start_after };
+                let page = timestamps.into_iter().filter(is_included).take(usize::try_from(limit).unwrap());
+                found.extend(page.map(|timestamp| (SearchCursor { timestamp, shard }, (timestamp, shard))));
             }
             let (page, next) = page(found, newest_first, limit);
             all.extend(page);
@@ -458,27 +458,27 @@ mod tests {
     }
 
     #[test]
-    fn pages_tell_every_record_once_although_shards_stamp_alike() {
+    fn pages_return_every_record_once_despite_equal_timestamps() {
         let shards = [vec![1, 5, 6, 9], vec![5, 6, 7], vec![], vec![1, 5, 9, 10]];
         let mut expected: Vec<(u64, u32)> =
-            (1..).zip(&shards).flat_map(|(shard, stamps)| stamps.iter().map(move |s| (*s, shard))).collect();
+            (1..).zip(&shards).flat_map(|(shard, timestamps)| timestamps.iter().map(move |s| (*s, shard))).collect();
         expected.sort_unstable();
         for limit in 1..13 {
-            assert_eq!(told(&shards, false, limit), expected);
-            let back: Vec<_> = expected.iter().rev().copied().collect();
-            assert_eq!(told(&shards, true, limit), back);
+            assert_eq!(collect_pages(&shards, false, limit), expected);
+            let reversed: Vec<_> = expected.iter().rev().copied().collect();
+            assert_eq!(collect_pages(&shards, true, limit), reversed);
         }
         for text in ["5", "x.1", "5.x", "0.1"] {
-            assert!(Last::parse(text).unwrap_err().to_string().contains("refused"), "{text}");
+            assert!(SearchCursor::parse(text).unwrap_err().to_string().contains("refused"), "{text}");
         }
     }
 
     #[test]
-    fn an_exports_cursor_names_every_end() {
+    fn export_cursor_lists_every_shard_end() {
         let text = "2.7/1.500,2.900";
-        assert_eq!(ExportMark::parse(text).unwrap().text(), text);
+        assert_eq!(ExportCursor::parse(text).unwrap().text(), text);
         for text in ["2.7", "3.7/1.500,2.900", "2/1.5", "2.7/", "2.7/1.5,x"] {
-            assert!(ExportMark::parse(text).is_none(), "{text}");
+            assert!(ExportCursor::parse(text).is_none(), "{text}");
         }
     }
 }

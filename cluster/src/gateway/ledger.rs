@@ -1,6 +1,6 @@
 //! The gRPC service `Ledger`: messages in, messages out; what they mean is decided elsewhere.
 
-use super::{Call, ExecuteError, Gateway, status, unreadable};
+use super::{Call, ExecuteError, Gateway, status, malformed_response};
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -13,67 +13,67 @@ use zerocopy::IntoBytes;
 
 type RpcReply<T> = Result<Response<T>, Status>;
 
-fn results(packed: &[u8]) -> Result<Vec<PackedResult>, Status> {
-    records::unpack_results(packed).ok_or_else(|| status(unreadable()))
+fn results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
+    records::unpack_results(bytes).ok_or_else(|| status(malformed_response()))
 }
 
 /// Messages as packed records; a mistake names the message's place.
-fn packed<M, R: IntoBytes + zerocopy::Immutable>(
+fn buffer<M, R: IntoBytes + zerocopy::Immutable>(
     messages: &[M],
     name: &str,
     record: impl Fn(&M) -> Result<R, String>,
 ) -> Result<Bytes, Status> {
-    let mut packed = BytesMut::with_capacity(std::mem::size_of_val(messages));
-    for (place, message) in messages.iter().enumerate() {
+    let mut buffer = BytesMut::with_capacity(std::mem::size_of_val(messages));
+    for (index, message) in messages.iter().enumerate() {
         let record = record(message)
-            .map_err(|reason| Status::invalid_argument(format!("{name}[{place}].{reason}")))?;
-        packed.put_slice(record.as_bytes());
+            .map_err(|reason| Status::invalid_argument(format!("{name}[{index}].{reason}")))?;
+        buffer.put_slice(record.as_bytes());
     }
-    Ok(packed.freeze())
+    Ok(buffer.freeze())
 }
 
 service! {
     Ledger {
-        lookup_accounts(Ids) -> Accounts: |gateway, asked, call| gateway.lookup_accounts(&asked, call);
-        lookup_transfers(Ids) -> Transfers: |gateway, asked, call| gateway.lookup_transfers(asked, call);
-        lookup_positions(Ids) -> Positions: |gateway, asked, call| gateway.lookup_positions(&asked, call);
-        get_account_transfers(AccountFilter) -> Transfers: |gateway, asked, call| gateway.account_transfers(asked, call);
-        get_account_balances(AccountFilter) -> BalanceLines: |gateway, asked, call| gateway.balances(asked, call);
-        query_accounts(QueryFilter) -> Accounts: |gateway, asked, call| gateway.query_accounts(asked, call);
-        query_transfers(QueryFilter) -> Transfers: |gateway, asked, call| gateway.query_transfers(asked, call);
-        lookup_loans(Ids) -> LoanDocuments: |gateway, asked, call| gateway.lookup_loans(asked, call);
-        loans_of(Ids) -> Ids: |gateway, asked, call| gateway.loans_of(&asked, call);
-        get_trial_balance(TrialBalanceRequest) -> TrialBalance: |gateway, _asked, call| gateway.trial_balance(call);
-        get_statement(StatementRequest) -> Statement: |gateway, asked, call| gateway.statement(asked, call);
-        get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, asked, call| gateway.general_ledger(asked, call);
-        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _asked, call| gateway.portfolio(call), as reports::portfolio_message;
-        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _asked, call| gateway.day_end_status(call), as reports::day_end_message;
+        lookup_accounts(Ids) -> Accounts: |gateway, asked: query, call| gateway.lookup_accounts(&query, call);
+        lookup_transfers(Ids) -> Transfers: |gateway, asked: query, call| gateway.lookup_transfers(query, call);
+        lookup_positions(Ids) -> Positions: |gateway, asked: query, call| gateway.lookup_positions(&query, call);
+        get_account_transfers(AccountFilter) -> Transfers: |gateway, asked: query, call| gateway.account_transfers(query, call);
+        get_account_balances(AccountFilter) -> BalanceLines: |gateway, asked: query, call| gateway.balances(query, call);
+        query_accounts(QueryFilter) -> Accounts: |gateway, asked: query, call| gateway.query_accounts(query, call);
+        query_transfers(QueryFilter) -> Transfers: |gateway, asked: query, call| gateway.query_transfers(query, call);
+        lookup_loans(Ids) -> LoanDocuments: |gateway, asked: query, call| gateway.lookup_loans(query, call);
+        loans_of(Ids) -> Ids: |gateway, asked: query, call| gateway.loans_of(&query, call);
+        get_trial_balance(TrialBalanceRequest) -> TrialBalance: |gateway, _query, call| gateway.trial_balance(call);
+        get_statement(StatementRequest) -> Statement: |gateway, asked: query, call| gateway.statement(query, call);
+        get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, asked: query, call| gateway.general_ledger(query, call);
+        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.portfolio(call), as reports::portfolio_message;
+        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.day_end_status(call), as reports::day_end_message;
     }
 
     async fn create_accounts(
         &self,
         request: Request<wire::CreateAccountsRequest>,
     ) -> RpcReply<wire::Results> {
-        let call = Call::of(request.metadata());
-        let records = packed(&request.into_inner().accounts, "accounts", records::account)?;
-        let (answer, leader) =
+        let call = Call::from_metadata(request.metadata());
+        let records = buffer(&request.into_inner().accounts, "accounts", records::account)?;
+        let (reply_bytes, leader) =
             self.submit_records(kind::CREATE_ACCOUNTS, records, &call).await.map_err(status)?;
-        Ok(self.response(records::account_results(&results(&answer)?), leader))
+        Ok(self.response(records::account_results(&results(&reply_bytes)?), leader))
     }
 
     async fn create_transfers(
         &self,
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Results> {
-        let call = Call::of(request.metadata());
-        let records = packed(&request.into_inner().transfers, "transfers", records::transfer)?;
-        let (answer, leader) =
+        let call = Call::from_metadata(request.metadata());
+        let records = buffer(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let (reply_bytes, leader) =
             self.submit_records(kind::CREATE_TRANSFERS, records, &call).await.map_err(status)?;
-        Ok(self.response(records::transfer_results(&results(&answer)?), leader))
+        Ok(self.response(records::transfer_results(&results(&reply_bytes)?), leader))
     }
 
     async fn submit(&self, request: Request<wire::PackedBatch>) -> RpcReply<wire::PackedResults> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let batch = request.into_inner();
         let kind_number = match batch.kind() {
             wire::RecordKind::Accounts => kind::CREATE_ACCOUNTS,
@@ -91,55 +91,55 @@ service! {
         &self,
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Receipts> {
-        let call = Call::of(request.metadata());
-        let records = packed(&request.into_inner().transfers, "transfers", records::transfer)?;
-        let receipts = self.receipts(records, &call).await.map_err(status)?;
+        let call = Call::from_metadata(request.metadata());
+        let records = buffer(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let receipts = self.submit_with_receipts(records, &call).await.map_err(status)?;
         Ok(Response::new(receipts))
     }
 
     async fn open_accounts(&self, request: Request<wire::OpenAccountsRequest>) -> RpcReply<wire::Openings> {
-        let call = Call::of(request.metadata());
-        let records = packed(&request.into_inner().openings, "openings", records::opening)?;
-        let openings = self.openings(records, &call).await.map_err(status)?;
+        let call = Call::from_metadata(request.metadata());
+        let records = buffer(&request.into_inner().openings, "openings", records::opening)?;
+        let openings = self.submit_openings(records, &call).await.map_err(status)?;
         Ok(Response::new(openings))
     }
 
     async fn set_limits(&self, request: Request<wire::SetLimitsRequest>) -> RpcReply<wire::Results> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let change = |change: &wire::LimitChange| Ok(records::limit_change(change));
-        let records = packed(&request.into_inner().changes, "changes", change)?;
-        let results = self.limits(records, &call).await.map_err(status)?;
+        let records = buffer(&request.into_inner().changes, "changes", change)?;
+        let results = self.submit_limits(records, &call).await.map_err(status)?;
         Ok(Response::new(results))
     }
 
     async fn end_chains(&self, request: Request<wire::EndChainsRequest>) -> RpcReply<wire::ChainResults> {
-        let call = Call::of(request.metadata());
-        let records = packed(&request.into_inner().ends, "ends", records::chain_end)?;
-        let results = self.chain_ends(records, &call).await.map_err(status)?;
+        let call = Call::from_metadata(request.metadata());
+        let records = buffer(&request.into_inner().ends, "ends", records::chain_end)?;
+        let results = self.submit_chain_ends(records, &call).await.map_err(status)?;
         Ok(Response::new(results))
     }
 
     async fn get_position(&self, request: Request<wire::PositionRequest>) -> RpcReply<wire::Position> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let ids = wire::Ids { ids: vec![request.into_inner().account_id.unwrap_or_default()] };
         let positions = Self::lookup_positions(self, &ids, &call).await.map_err(status)?;
         Ok(Self::read_response(positions.found.into_iter().next().unwrap_or_default(), &call))
     }
 
     async fn loans(&self, request: Request<wire::LoanBatch>) -> RpcReply<wire::LoanReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         let reply = Self::loans(self, &request.into_inner().command, &call).await.map_err(status)?;
-        Ok(self.changed(reply, &call))
+        Ok(self.write_response(reply, &call))
     }
 
     async fn execute(&self, request: Request<wire::Command>) -> RpcReply<wire::CommandReply> {
-        let call = Call::of(request.metadata());
+        let call = Call::from_metadata(request.metadata());
         match Self::execute(self, &request.into_inner().json, &call).await {
-            Ok(json) => Ok(self.changed(wire::CommandReply { json }, &call)),
-            Err(ExecuteError::Wrong(wrong)) => {
-                Err(Status::invalid_argument(format!("{}: {}", wrong.field, wrong.reason)))
+            Ok(json) => Ok(self.write_response(wire::CommandReply { json }, &call)),
+            Err(ExecuteError::Invalid(invalid)) => {
+                Err(Status::invalid_argument(format!("{}: {}", invalid.field, invalid.reason)))
             }
-            Err(ExecuteError::Fault(fault)) => Err(status(fault)),
+            Err(ExecuteError::Serve(error)) => Err(status(error)),
         }
     }
 
@@ -147,20 +147,20 @@ service! {
         &self,
         request: Request<wire::LoanStatementRequest>,
     ) -> RpcReply<wire::LoanStatement> {
-        let call = Call::of(request.metadata());
-        let asked = request.into_inner();
-        let told = self.loan_statement(asked, &call).await.map_err(status)?;
-        let none = || Status::not_found(format!("there is no loan {}", records::wide(asked.loan_id)));
-        Ok(Self::read_response(told.ok_or_else(none)?, &call))
+        let call = Call::from_metadata(request.metadata());
+        let query = request.into_inner();
+        let statement = self.loan_statement(query, &call).await.map_err(status)?;
+        let not_found = || Status::not_found(format!("there is no loan {}", records::wide(query.loan_id)));
+        Ok(Self::read_response(statement.ok_or_else(not_found)?, &call))
     }
 
     type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
-        let told = Self::feed(self, &request.into_inner()).map_err(status)?;
-        let pages = stream::unfold(told, |mut told| async {
-            let page = told.recv().await?.map_err(status);
-            Some((page, told))
+        let statement = Self::feed(self, &request.into_inner()).map_err(status)?;
+        let pages = stream::unfold(statement, |mut statement| async {
+            let page = statement.recv().await?.map_err(status);
+            Some((page, statement))
         });
         Ok(Response::new(Box::pin(pages)))
     }

@@ -1,11 +1,11 @@
 //! The loan side over all shards: orders go where their loan is, products and closed days go through the directory,
 //! so that a shard that is added later gets them too.
 
-use super::{Call, Gateway, not_founded, unreadable};
-use crate::ask::{self, ShardQuestion};
+use super::{Call, Gateway, not_bootstrapped, malformed_response};
+use crate::peer_request::{self, ShardQuestion};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::opened_loan;
@@ -17,12 +17,12 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::home::{self, Home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
-use fen_book::loan::order::{LoanAct, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Behaviour, BusinessDate};
-use fen_json::product_reply::ToldProduct;
+use fen_json::product_reply::ProductResponse;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,22 +33,22 @@ const CLOSED_ALREADY: LoanStatus = LoanStatus::DayAlreadyClosed;
 
 impl Gateway {
     /// One loan command, as its packed bytes say.
-    pub(super) async fn loans(&self, command: &[u8], call: &Call) -> Result<wire::LoanReply, ServeFault> {
+    pub(super) async fn loans(&self, command: &[u8], call: &Call) -> Result<wire::LoanReply, ServeError> {
         if AgreementCommand::is_one(command) {
             let results = self.agreements(command, call).await?;
             return Ok(wire::LoanReply { results, day_end: None });
         }
-        match LoanCommand::decode(command).map_err(ServeFault::Refused)? {
+        match LoanCommand::decode(command).map_err(ServeError::Rejected)? {
             LoanCommand::PutProduct(product) => {
                 let result = self.put_product(&product, call).await?;
                 Ok(wire::LoanReply { results: vec![result], day_end: None })
             }
             LoanCommand::Orders(orders) => {
-                let results = self.loan_orders(orders, call).await?;
+                let results = self.submit_loan_commands(orders, call).await?;
                 Ok(wire::LoanReply { results, day_end: None })
             }
             LoanCommand::DayEnd { through, loans_max } => {
-                self.may(Operation::CloseDay)?;
+                self.authorize_current(Operation::CloseDay)?;
                 let day_end = self.day_end_step(through, loans_max, call).await?;
                 Ok(wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
             }
@@ -60,8 +60,8 @@ impl Gateway {
         &self,
         product: &Product,
         call: &Call,
-    ) -> Result<wire::Result, ServeFault> {
-        let told = |name: &str| wire::Result {
+    ) -> Result<wire::Result, ServeError> {
+        let result_of = |name: &str| wire::Result {
             timestamp: 0,
             status: u32::from(name != ProductStatus::Created.name()),
             name: name.to_owned(),
@@ -72,71 +72,71 @@ impl Gateway {
             ledger: product.ledger.get(),
             command: HEXLOWER.encode(&command),
         };
-        let directory = self.directory_that_knows(product.needs(), call).await?;
+        let directory = self.directory_supporting(product.needs(), call).await?;
         let is_known = directory.product(product.id) == Some(&entry);
-        if let Some(status) = refusal(&directory, product) {
-            return Ok(told(status.name()));
+        if let Some(status) = product_rejection(&directory, product) {
+            return Ok(result_of(status.name()));
         }
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
-        if directory.product(product.id).is_none() && self.has_one_of(accounts, call).await? {
-            return Ok(told(ProductStatus::ControlAccountExists.name()));
+        if directory.product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
+            return Ok(result_of(ProductStatus::ControlAccountExists.name()));
         }
         // Nobody is asked to release what could not be, or is in force.
-        self.shelve(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
+        self.register_product(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
         let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
-        Ok(told(status.name()))
+        Ok(result_of(status.name()))
     }
 
     /// Products in the versions in force; `None` for an unknown one.
-    pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ToldProduct>> {
-        let directory = self.office.router.directory();
+    pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
+        let directory = self.context.router.directory();
         let look_up = |id: &ProductId| {
             let name = id.to_string();
             let mut versions = directory.products.iter().filter(|entry| entry.id == name);
             let version = u32::try_from(versions.clone().count()).ok()?;
-            product_of(versions.next_back()?).map(|product| ToldProduct { product, version })
+            product_of(versions.next_back()?).map(|product| ProductResponse { product, version })
         };
         ids.iter().map(look_up).collect()
     }
 
     /// The directory, once it goes by rules that know such terms. A node that has started lately, or has just joined, may not have heard yet
     /// that they are in force: then the directory's leader is asked.
-    pub(super) async fn directory_that_knows(
+    pub(super) async fn directory_supporting(
         &self,
         needs: Behaviour,
         call: &Call,
-    ) -> Result<Arc<Directory>, ServeFault> {
-        let router = &self.office.router;
-        let known = router.directory();
+    ) -> Result<Arc<Directory>, ServeError> {
+        let router = &self.context.router;
+        let cached = router.directory();
         // All nodes know the first rules, also one that has heard of no directory.
-        if needs.get() <= known.behaviour.max(Behaviour::FIRST.get()) {
-            return Ok(known);
+        if needs.get() <= cached.behaviour.max(Behaviour::FIRST.get()) {
+            return Ok(cached);
         }
-        let directory = router.directory_now(call.deadline).await?;
-        if !directory.is_founded() {
-            return Err(not_founded());
+        let directory = router.latest_directory(call.deadline).await?;
+        if !directory.is_initialised() {
+            return Err(not_bootstrapped());
         }
-        known_by_all(&directory, needs)?;
+        require_behaviour(&directory, needs)?;
         Ok(directory)
     }
 
     /// Whether the cluster goes by such rules. A node that has just joined may have to ask, as above.
-    pub(super) async fn goes_by(&self, rules: Behaviour, call: &Call) -> Result<bool, ServeFault> {
-        let router = &self.office.router;
-        Ok(router.directory().behaviour >= rules.get()
-            || router.directory_now(call.deadline).await?.behaviour >= rules.get())
+    pub(super) async fn is_behaviour_active(&self, behaviour: Behaviour, call: &Call) -> Result<bool, ServeError> {
+        let router = &self.context.router;
+        Ok(router.directory().behaviour >= behaviour.get()
+            || router.latest_directory(call.deadline).await?.behaviour >= behaviour.get())
     }
 
     /// Loan events, each to the shard that has the loan, or is to have it.
-    pub(super) async fn loan_orders(
+    pub(super) async fn submit_loan_commands(
         &self,
         orders: Vec<LoanOrder>,
         call: &Call,
-    ) -> Result<Vec<wire::Result>, ServeFault> {
+    ) -> Result<Vec<wire::Result>, ServeError> {
         let content = CommandContent::Orders(&orders);
-        self.do_admitted(content, call, || async {
-            let homes = self.shards_for(&orders, call).await?;
-            let orders = homes.into_iter().zip(orders.iter().cloned()).collect();
+        self.authorize_and_run(content, call, || async {
+            let shards = self.shards_for(&orders, call).await?;
+            let orders = shards.into_iter().zip(orders.iter().cloned()).collect();
             self.submit_orders(orders, kind::LOANS, |orders| LoanCommand::Orders(orders).encode(), call).await
         })
         .await
@@ -147,28 +147,28 @@ impl Gateway {
         &self,
         orders: &[LoanOrder],
         call: &Call,
-    ) -> Result<Vec<GroupId>, ServeFault> {
-        let needs = |order: &LoanOrder| match &order.act {
-            LoanAct::OpenLine(opening) | LoanAct::Disburse(opening) => opening.terms.needs(),
-            LoanAct::Repay { .. }
-            | LoanAct::Prepay { .. }
-            | LoanAct::Charge { .. }
-            | LoanAct::Waive { .. }
-            | LoanAct::Reverse { .. }
-            | LoanAct::Chargeback { .. }
-            | LoanAct::Refund { .. }
-            | LoanAct::Reschedule(_)
-            | LoanAct::ChargeOff
-            | LoanAct::WriteOff
-            | LoanAct::Recover { .. }
-            | LoanAct::Sell { .. } => Behaviour::FIRST,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let required = |order: &LoanOrder| match &order.act {
+            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => opening.terms.needs(),
+            LoanAction::Repay { .. }
+            | LoanAction::Prepay { .. }
+            | LoanAction::Charge { .. }
+            | LoanAction::Waive { .. }
+            | LoanAction::Reverse { .. }
+            | LoanAction::Chargeback { .. }
+            | LoanAction::Refund { .. }
+            | LoanAction::Reschedule(_)
+            | LoanAction::ChargeOff
+            | LoanAction::WriteOff
+            | LoanAction::Recover { .. }
+            | LoanAction::Sell { .. } => Behaviour::FIRST,
         };
-        let needs = orders.iter().map(needs).max().unwrap_or_default();
-        let directory = self.directory_that_knows(needs, call).await?;
+        let required = orders.iter().map(required).max().unwrap_or_default();
+        let directory = self.directory_supporting(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
         self.open_first_day(&directory, first, call).await?;
         match &directory.shards[..] {
-            [] => Err(not_founded()),
+            [] => Err(not_bootstrapped()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),
             _several => self.shards_of(&directory, orders, call).await,
         }
@@ -180,14 +180,14 @@ impl Gateway {
         directory: &Directory,
         first: Option<BusinessDate>,
         call: &Call,
-    ) -> Result<(), ServeFault> {
+    ) -> Result<(), ServeError> {
         let (Some(first), None, true) = (first, directory.closed_through, directory.shards.len() > 1) else {
             return Ok(());
         };
-        let Some(eve) = first.get().checked_sub(1) else { return Ok(()) };
+        let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
         // Nobody has to be allowed to close days for that.
-        let opening = Box::pin(self.day_end(BusinessDate::new(eve), call));
-        Arc::new(Caller::cluster()).does(opening).await.map(|_| ())
+        let opening = Box::pin(self.day_end(BusinessDate::new(previous_day), call));
+        Arc::new(Caller::cluster()).scope(opening).await.map(|_| ())
     }
 
     /// Where each order goes: to the loan, if there is one; else to the borrower, or where an earlier order opens the loan; a waiver or a reversal to
@@ -197,38 +197,38 @@ impl Gateway {
         directory: &Directory,
         orders: &[LoanOrder],
         call: &Call,
-    ) -> Result<Vec<GroupId>, ServeFault> {
-        let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_founded)?;
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
         let ids = |ids: BTreeSet<u128>| wire::Ids {
             ids: ids.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect(),
         };
-        let of_leaders = call.of_leaders();
+        let leader_call = call.leaders_only();
         let loan_or_event = |order: &LoanOrder| match order.loan_id {
             0 => order.act.event(),
             loan => Some(loan),
         };
-        let asked: BTreeSet<u128> = orders.iter().filter_map(loan_or_event).collect();
-        let mut homes: BTreeMap<u128, GroupId> = BTreeMap::new();
-        for (group, here) in
-            self.ask_all_for::<wire::Ids>(&ShardQuestion::LoansHere(ids(asked)), &of_leaders).await?
+        let lookup_ids: BTreeSet<u128> = orders.iter().filter_map(loan_or_event).collect();
+        let mut shard_by_id: BTreeMap<u128, GroupId> = BTreeMap::new();
+        for (group, found) in
+            self.query_all_as::<wire::Ids>(&ShardQuestion::LoansHere(ids(lookup_ids)), &leader_call).await?
         {
-            homes.extend(here.ids.into_iter().map(|id| (records::wide(Some(id)), group)));
+            shard_by_id.extend(found.ids.into_iter().map(|id| (records::wide(Some(id)), group)));
         }
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
-        let home = |order: &LoanOrder| {
-            let of_loan = loan_or_event(order).and_then(|id| homes.get(&id).copied());
-            let of_borrower = || match home::home(order.act.account().unwrap_or(AccountId::ZERO)) {
+        let route = |order: &LoanOrder| {
+            let loan_shard = loan_or_event(order).and_then(|id| shard_by_id.get(&id).copied());
+            let borrower_shard = || match home::home(order.act.account().unwrap_or(AccountId::ZERO)) {
                 Home::Slot(slot) => directory.shard_of(slot),
                 Home::Everywhere | Home::Inherited => None,
             };
-            let of_opening = || opened.get(&order.loan_id).copied();
-            let group = of_loan.or_else(of_borrower).or_else(of_opening).unwrap_or(first);
+            let opening_shard = || opened.get(&order.loan_id).copied();
+            let group = loan_shard.or_else(borrower_shard).or_else(opening_shard).unwrap_or(first);
             if let Some(id) = opened_loan(order) {
                 opened.entry(id).or_insert(group);
             }
             group
         };
-        Ok(orders.iter().map(home).collect())
+        Ok(orders.iter().map(route).collect())
     }
 
     /// A chunk of the way to the end of a day, on every shard that is not there yet.
@@ -237,14 +237,14 @@ impl Gateway {
         through: BusinessDate,
         loans_max: u32,
         call: &Call,
-    ) -> Result<wire::DayEnd, ServeFault> {
-        let mut directory = self.office.router.directory();
-        if !directory.is_founded() {
-            return Err(not_founded());
+    ) -> Result<wire::DayEnd, ServeError> {
+        let mut directory = self.context.router.directory();
+        if !directory.is_initialised() {
+            return Err(not_bootstrapped());
         }
         let is_new = directory.closed_through.is_none_or(|closed| closed < through.get());
         if is_new {
-            self.office
+            self.context
                 .router
                 .change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
                 .await?;
@@ -253,30 +253,30 @@ impl Gateway {
         let mut steps: Vec<wire::DayEnd> = Vec::new();
         // Shards are never joined: one that this node had not heard of stands behind those that were asked.
         while steps.len() < directory.shards.len() {
-            let asking = directory.shards[steps.len()..].iter().map(|shard| {
+            let requests = directory.shards[steps.len()..].iter().map(|shard| {
                 let body = body.clone();
                 async move {
-                    let (answer, _leader) =
+                    let (response, _leader) =
                         self.submit_to(GroupId(shard.group), kind::LOANS, body, call).await?;
-                    let reply: wire::LoanReply = ask::read(answer).map_err(ServeFault::Unavailable)?;
-                    reply.day_end.ok_or_else(unreadable)
+                    let reply: wire::LoanReply = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                    reply.day_end.ok_or_else(malformed_response)
                 }
             });
-            let told: Result<Vec<wire::DayEnd>, ServeFault> = join_all(asking).await.into_iter().collect();
-            steps.extend(told?);
-            directory = self.office.router.directory_now(call.deadline).await?;
+            let outcome: Result<Vec<wire::DayEnd>, ServeError> = join_all(requests).await.into_iter().collect();
+            steps.extend(outcome?);
+            directory = self.context.router.latest_directory(call.deadline).await?;
         }
         if steps.iter().all(|step| step.is_done) {
             self.pay_for_receivables(call).await?;
         }
-        let is_created = |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|told| told.status == 0);
+        let is_created = |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
         // A shard that was there before the others is no reason to say that the day was closed already.
-        let told = steps.iter().find(is_created).or(steps.first()).ok_or_else(unreadable)?;
-        let mut result = told.result.clone();
-        if let Some(told) = result.as_mut().filter(|told| is_new && told.name == CLOSED_ALREADY.name()) {
+        let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
+        let mut result = outcome.result.clone();
+        if let Some(outcome) = result.as_mut().filter(|outcome| is_new && outcome.name == CLOSED_ALREADY.name()) {
             // The day is closed by this very call: others may have helped.
-            told.status = u32::from(LoanStatus::Created.number());
-            LoanStatus::Created.name().clone_into(&mut told.name);
+            outcome.status = u32::from(LoanStatus::Created.number());
+            LoanStatus::Created.name().clone_into(&mut outcome.name);
         }
         Ok(wire::DayEnd {
             result,
@@ -291,7 +291,7 @@ impl Gateway {
         &self,
         through: BusinessDate,
         call: &Call,
-    ) -> Result<wire::DayEnd, ServeFault> {
+    ) -> Result<wire::DayEnd, ServeError> {
         let mut first: Option<wire::Result> = None;
         let mut loans = 0;
         loop {
@@ -309,11 +309,11 @@ impl Gateway {
 }
 
 /// Refuses what an older member could not read: it would stop there.
-fn known_by_all(directory: &Directory, needs: Behaviour) -> Result<(), ServeFault> {
+fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), ServeError> {
     if needs.get() <= directory.behaviour {
         return Ok(());
     }
-    Err(ServeFault::Refused(format!(
+    Err(ServeError::Rejected(format!(
         "this states terms that are known from behaviour {needs} on, and the cluster goes by {}: `fen cluster upgrade` first",
         directory.behaviour
     )))
@@ -321,10 +321,10 @@ fn known_by_all(directory: &Directory, needs: Behaviour) -> Result<(), ServeFaul
 
 /// What every shard would refuse about a product, in the book's order. The directory must not keep it: the products
 /// behind it would wait for it for ever.
-fn refusal(directory: &Directory, product: &Product) -> Option<ProductStatus> {
+fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
     use fen_book::loan::control::product_bits;
-    let known = directory.product(product.id);
-    let changes_ledger = known.is_some_and(|known| known.ledger != product.ledger.get());
+    let existing = directory.product(product.id);
+    let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
     let contradiction = product.first_contradiction();
     if changes_ledger && contradiction.is_none_or(|status| status > ProductStatus::LedgerMustNotChange) {
         return Some(ProductStatus::LedgerMustNotChange);
@@ -332,15 +332,15 @@ fn refusal(directory: &Directory, product: &Product) -> Option<ProductStatus> {
     if contradiction.is_some() {
         return contradiction;
     }
-    let own = product.id.to_string();
-    if directory.products.iter().any(|entry| entry.id == own && moves_a_funder(entry, product)) {
+    let product_id = product.id.to_string();
+    if directory.products.iter().any(|entry| entry.id == product_id && moves_a_funder(entry, product)) {
         return Some(ProductStatus::FundersMustKeepTheirPlace);
     }
-    let has_its_accounts = |other: &ProductEntry| {
+    let collides = |other: &ProductEntry| {
         let id = other.id.parse::<u128>().ok();
         id.is_some_and(|id| id != product.id && product_bits(id) == product_bits(product.id))
     };
-    directory.products.iter().any(has_its_accounts).then_some(ProductStatus::IdCollides)
+    directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)
 }
 
 /// The product that an entry of the directory holds.
@@ -361,29 +361,29 @@ fn moves_a_funder(earlier: &ProductEntry, product: &Product) -> bool {
 mod tests {
     use super::*;
     use fen_book::LedgerCode;
-    use fen_book::loan::product::{Funder, StatedTerms};
+    use fen_book::loan::product::{Funder, SpecifiedTerms};
     use fen_terms::Percent;
 
     fn product(ledger: u32, funders: &[u128], periods: u16) -> Product {
         let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
-        let terms = StatedTerms { periods: Some(periods), ..StatedTerms::default() };
+        let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
         let funders = funders.iter().map(funder).collect();
         Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
     }
 
     #[test]
-    fn what_a_shelf_refuses_does_not_get_into_the_directory() {
+    fn invalid_products_are_rejected_before_the_directory() {
         let mut directory = Directory::default();
         let first = product(156, &[1, 2], 5);
         let command = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
         directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, command });
-        assert_eq!(refusal(&directory, &first), None);
-        assert_eq!(refusal(&directory, &product(156, &[1, 2, 3], 5)), None);
-        let moved = refusal(&directory, &product(156, &[2, 1], 5));
+        assert_eq!(product_rejection(&directory, &first), None);
+        assert_eq!(product_rejection(&directory, &product(156, &[1, 2, 3], 5)), None);
+        let moved = product_rejection(&directory, &product(156, &[2, 1], 5));
         assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
         // In the book's order: the currency before other contradictions, but behind what has no currency at all.
-        assert_eq!(refusal(&directory, &product(978, &[1], 0)), Some(ProductStatus::LedgerMustNotChange));
-        assert_eq!(refusal(&directory, &product(0, &[1], 0)), Some(ProductStatus::LedgerMustNotBeZero));
-        assert_eq!(refusal(&directory, &product(156, &[2], 0)), Some(ProductStatus::PeriodsOutOfRange));
+        assert_eq!(product_rejection(&directory, &product(978, &[1], 0)), Some(ProductStatus::LedgerMustNotChange));
+        assert_eq!(product_rejection(&directory, &product(0, &[1], 0)), Some(ProductStatus::LedgerMustNotBeZero));
+        assert_eq!(product_rejection(&directory, &product(156, &[2], 0)), Some(ProductStatus::PeriodsOutOfRange));
     }
 }

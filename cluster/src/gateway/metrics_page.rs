@@ -17,32 +17,32 @@ use tokio::time::Instant;
 static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
 /// Seconds, from a quick write to a stalled disk.
-const SECONDS: [f64; 12] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2.0];
+const LATENCY_BUCKETS_SECONDS: [f64; 12] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2.0];
 
 /// A shard that is busy for longer has no figures this time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Between two foldings of samples.
-const UPKEEP_EVERY: Duration = Duration::from_secs(5);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Begins to count; once for the process.
-pub(crate) fn begin() {
+pub(crate) fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new()
-            .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), &SECONDS)
+            .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), &LATENCY_BUCKETS_SECONDS)
             .ok()?;
         let handle = builder.install_recorder().ok()?;
         describe();
         // Samples are folded into their histograms, also where nobody ever asks for figures.
         let upkeep = handle.clone();
-        let folding = std::thread::Builder::new().name("fen-figures".to_owned());
-        let folding = folding.spawn(move || {
+        let upkeep_thread = std::thread::Builder::new().name("fen-figures".to_owned());
+        let upkeep_thread = upkeep_thread.spawn(move || {
             loop {
-                std::thread::sleep(UPKEEP_EVERY);
+                std::thread::sleep(UPKEEP_INTERVAL);
                 upkeep.run_upkeep();
             }
         });
-        if let Err(error) = folding {
+        if let Err(error) = upkeep_thread {
             tracing::warn!(%error, "figures are folded only when somebody asks for them");
         }
         Some(handle)
@@ -66,25 +66,25 @@ fn describe() {
     );
     // Alerts ask how far these have risen: of one that is not shown before its first time, Prometheus sees no rise.
     metrics::counter!("fen_archive_gaps_total").increment(0);
-    for door in ["peers", "clients"] {
+    for listener in ["peers", "clients"] {
         for reason in ["stranger", "refused", "garbled", "too_large"] {
-            metrics::counter!("fen_connections_refused_total", "door" => door, "reason" => reason)
+            metrics::counter!("fen_connections_refused_total", "door" => listener, "reason" => reason)
                 .increment(0);
         }
     }
 }
 
 /// Counts a call that was answered, by what it was and how it ended.
-pub(crate) fn count_call(call: String, begun: Instant, outcome: &'static str) {
+pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) {
     if payment_latency::is_payment(&call) {
-        payment_latency::count(begun.elapsed());
+        payment_latency::record(started.elapsed());
     }
-    metrics::histogram!("fen_call_seconds", "call" => call.clone()).record(begun.elapsed().as_secs_f64());
+    metrics::histogram!("fen_call_seconds", "call" => call.clone()).record(started.elapsed().as_secs_f64());
     metrics::counter!("fen_calls_total", "call" => call, "outcome" => outcome).increment(1);
 }
 
 /// Counts a client's connection that was refused or broken off.
-pub(crate) fn count_refused(reason: &'static str) {
+pub(crate) fn count_rejected(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "clients", "reason" => reason).increment(1);
 }
 
@@ -108,12 +108,12 @@ impl Gauges {
     }
 
     /// The node's only value.
-    pub(super) fn one(&mut self, name: &str, help: &str, value: impl Display) {
+    pub(super) fn put_single(&mut self, name: &str, help: &str, value: impl Display) {
         self.put(name, help, [(String::new(), value)]);
     }
 
     /// The same with a label.
-    pub(super) fn one_of(&mut self, name: &str, help: &str, labels: String, value: impl Display) {
+    pub(super) fn put_labelled(&mut self, name: &str, help: &str, labels: String, value: impl Display) {
         self.put(name, help, [(labels, value)]);
     }
 }
@@ -130,59 +130,59 @@ fn group(group: u32) -> String {
 /// Milliseconds in seconds, as all times are shown.
 pub(super) fn seconds(milliseconds: impl TryInto<i64>) -> String {
     let milliseconds = milliseconds.try_into().unwrap_or(i64::MAX);
-    let (sign, all) = (if milliseconds < 0 { "-" } else { "" }, milliseconds.unsigned_abs());
-    format!("{sign}{}.{:03}", all / 1_000, all % 1_000)
+    let (sign, magnitude) = (if milliseconds < 0 { "-" } else { "" }, milliseconds.unsigned_abs());
+    format!("{sign}{}.{:03}", magnitude / 1_000, magnitude % 1_000)
 }
 
 /// Everything for Prometheus, in its text form.
-pub(crate) async fn text(office: &NodeContext) -> String {
-    let text = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
-    let mut gauges = Gauges { node: office.node.0, text };
-    of_groups(office, &mut gauges);
-    of_shards(office, &mut gauges);
-    of_health(office, &mut gauges).await;
-    super::sites::figures(office, &mut gauges);
+pub(crate) async fn rendered(context: &NodeContext) -> String {
+    let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
+    let mut gauges = Gauges { node: context.node.0, text: rendered };
+    write_group_gauges(context, &mut gauges);
+    write_shard_gauges(context, &mut gauges);
+    write_health_gauges(context, &mut gauges).await;
+    super::sites::add_metrics(context, &mut gauges);
     let is_blocking =
-        office.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
-    gauges.one(
+        context.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
+    gauges.put_single(
         "fen_split_blocks_customers",
         "1 while a shard split blocks the customers that move",
         u8::from(is_blocking),
     );
-    of_crossings(office, &mut gauges).await;
+    write_cross_shard_gauges(context, &mut gauges).await;
     gauges.text
 }
 
 /// How the node's members of groups stand.
-fn of_groups(office: &NodeContext, gauges: &mut Gauges) {
-    let wire::StatusReply { node, groups, .. } = office.status();
-    let mut each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
+fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
+    let wire::StatusReply { node, groups, .. } = context.status();
+    let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
         gauges.put(name, help, groups.iter().map(|status| (group(status.group), value(status))));
     };
-    each("fen_group_leads", "1 where this node leads the group", &|group| u64::from(group.leader == node));
-    each("fen_group_has_leader", "1 where this node knows a leader of the group", &|group| {
+    put_each("fen_group_leads", "1 where this node leads the group", &|group| u64::from(group.leader == node));
+    put_each("fen_group_has_leader", "1 where this node knows a leader of the group", &|group| {
         u64::from(group.leader != 0)
     });
-    each("fen_group_term", "The group's term: it rises with every election", &|group| group.term);
-    each("fen_group_last_index", "The last entry in this node's log", &|group| group.last_index);
-    each("fen_group_applied_index", "The last entry that this node has applied", &|group| {
+    put_each("fen_group_term", "The group's term: it rises with every election", &|group| group.term);
+    put_each("fen_group_last_index", "The last entry in this node's log", &|group| group.last_index);
+    put_each("fen_group_applied_index", "The last entry that this node has applied", &|group| {
         group.applied_index
     });
-    each(
+    put_each(
         "fen_group_purged_index",
         "The last entry that this node's log has freed: a member that lacks it gets a snapshot",
         &|group| group.purged_index,
     );
-    each("fen_group_voters", "How many nodes vote", &|group| group.voters.len() as u64);
+    put_each("fen_group_voters", "How many nodes vote", &|group| group.voters.len() as u64);
     // Only its leader knows who is there. A group of one was never meant to outlive its node.
-    let led = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
-    let spare = led.map(|status| {
-        let is_away = |voter: u64| {
-            office.router.fault_of(NodeId(voter)).is_some() || office.router.clocks().is_silent(voter)
+    let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
+    let spare = led_groups.map(|status| {
+        let is_unreachable = |voter: u64| {
+            context.router.last_error(NodeId(voter)).is_some() || context.router.clocks().is_unresponsive(voter)
         };
-        let is_there = |voter: &&u64| **voter == node || !is_away(**voter);
-        let there = status.voters.iter().filter(is_there).count();
-        (group(status.group), there.saturating_sub(status.voters.len() / 2 + 1))
+        let is_reachable = |voter: &&u64| **voter == node || !is_unreachable(**voter);
+        let reachable = status.voters.iter().filter(is_reachable).count();
+        (group(status.group), reachable.saturating_sub(status.voters.len() / 2 + 1))
     });
     gauges.put(
         "fen_group_spare_voters",
@@ -191,42 +191,42 @@ fn of_groups(office: &NodeContext, gauges: &mut Gauges) {
     );
     let lags = groups.iter().flat_map(|status| {
         // What a member lacks that has not answered a new leader yet is not known.
-        let heard = status.lags.iter().filter(|lag| !lag.is_unheard);
-        heard.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
+        let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
+        known_lags.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
     });
     gauges.put("fen_member_lag_entries", "On the leader: what a member still lacks", lags);
 }
 
 /// What waits for shards, and what they have passed over.
-fn of_shards(office: &NodeContext, gauges: &mut Gauges) {
-    let directory = office.router.directory();
+fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
+    let directory = context.router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
     gauges.put(
         "fen_commands_passed_over",
         "Commands of the shard's log that failed an assertion on a majority of its members, and are passed over",
-        shards.map(|shard| (group(shard), directory.passed_over_in(shard).len())),
+        shards.map(|shard| (group(shard), directory.skipped_in(shard).len())),
     );
-    let proposers = office.router.proposers();
-    let mut each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {
+    let proposers = context.router.proposers();
+    let mut put_each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {
         let values = proposers.iter().map(|proposer| (group(proposer.group().id().0), value(proposer)));
         gauges.put(name, help, values);
     };
-    each("fen_shard_waiting_bytes", "Room that waiting commands take, of 64 MiB", &|proposer| {
+    put_each("fen_shard_waiting_bytes", "Room that waiting commands take, of 64 MiB", &|proposer| {
         proposer.waiting_kib() << 10
     });
-    each(
+    put_each(
         "fen_shard_waiting_kib",
         "As fen_shard_waiting_bytes, in KiB; for dashboards of the first release",
         &|proposer| proposer.waiting_kib(),
     );
-    each("fen_shard_waiting_commands", "Commands that wait for an entry batch, of 1024", &|proposer| {
+    put_each("fen_shard_waiting_commands", "Commands that wait for an entry batch, of 1024", &|proposer| {
         proposer.waiting_commands()
     });
 }
 
 /// Whether groups can commit, and how the node's machine is.
-async fn of_health(office: &NodeContext, gauges: &mut Gauges) {
-    let health = office.health().await;
+async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
+    let health = context.health().await;
     gauges.put(
         "fen_group_can_commit",
         "1 where the group has just committed something that this node asked for",
@@ -239,15 +239,15 @@ async fn of_health(office: &NodeContext, gauges: &mut Gauges) {
         shards.map(|health| (group(health.group), seconds(health.time_ahead_ms))),
     );
     if health.disk_bytes > 0 {
-        gauges.one("fen_disk_free_bytes", "Free on the disk with the node's data", health.disk_free_bytes);
-        gauges.one("fen_disk_bytes", "The size of that disk", health.disk_bytes);
+        gauges.put_single("fen_disk_free_bytes", "Free on the disk with the node's data", health.disk_free_bytes);
+        gauges.put_single("fen_disk_bytes", "The size of that disk", health.disk_bytes);
     }
-    gauges.one(
+    gauges.put_single(
         "fen_clock_ahead_seconds",
         "How far the node's clock is ahead of most others', below nought behind",
         seconds(health.clock_ahead_ms),
     );
-    let clocks = office.router.clocks().offsets_ms().into_iter();
+    let clocks = context.router.clocks().offsets_ms().into_iter();
     gauges.put(
         "fen_clock_offset_seconds",
         "How far a peer's clock is ahead of this node's",
@@ -256,13 +256,13 @@ async fn of_health(office: &NodeContext, gauges: &mut Gauges) {
     gauges.put(
         "fen_member_stopped",
         "1 where this node's member of the group has stopped, for its log or its books are not as the others'",
-        office.stopped().into_iter().map(|(stopped, _)| (group(stopped), 1)),
+        context.stopped().into_iter().map(|(stopped, _)| (group(stopped), 1)),
     );
-    let refused: BTreeSet<u64> = office.router.refused().into_iter().map(|(peer, _)| peer).collect();
+    let rejected: BTreeSet<u64> = context.router.rejected_peers().into_iter().map(|(peer, _)| peer).collect();
     gauges.put(
         "fen_peer_refused",
         "1 for a node that this one refuses: its disk is older than it was, another one, or it was replaced",
-        refused.into_iter().map(|peer| (label("peer", peer), 1)),
+        rejected.into_iter().map(|peer| (label("peer", peer), 1)),
     );
     gauges.put(
         "fen_archive_behind_seconds",
@@ -270,40 +270,40 @@ async fn of_health(office: &NodeContext, gauges: &mut Gauges) {
         health.archives.iter().map(|archive| (group(archive.group), seconds(archive.behind_ms))),
     );
     if let Some(days) = health.certificate_days {
-        gauges.one("fen_certificate_days", "Until the node's certificate ends", days);
+        gauges.put_single("fen_certificate_days", "Until the node's certificate ends", days);
     }
     if let Some(at_ms) = health.backup_at_ms {
-        gauges.one(
+        gauges.put_single(
             "fen_backup_timestamp_seconds",
             "When the last backup was taken, as far as the node was told",
             at_ms / 1_000,
         );
-        gauges.one(
+        gauges.put_single(
             "fen_backup_checked",
             "1 where that backup was held against itself and found right",
             u8::from(health.backup_is_checked),
         );
     }
-    gauges.one("fen_memory_bytes", "What the node's process holds in memory", health.memory_bytes);
+    gauges.put_single("fen_memory_bytes", "What the node's process holds in memory", health.memory_bytes);
     let release = label("release", env!("CARGO_PKG_VERSION"));
-    gauges.one_of("fen_build_info", "The release that the node runs; always 1", release, 1);
+    gauges.put_labelled("fen_build_info", "The release that the node runs; always 1", release, 1);
 }
 
 /// What is on its way from the shards that this node leads: how many transfers, and how much money.
-async fn of_crossings(office: &NodeContext, gauges: &mut Gauges) {
+async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let (mut counts, mut sums) = (Vec::new(), Vec::new());
-    for proposer in office.router.proposers() {
+    for proposer in context.router.proposers() {
         let status = proposer.group().status();
-        if !status.leads {
+        if !status.is_leader {
             continue;
         }
-        let of_shard = proposer.group().peek(|machine| {
-            let crossings = machine.books().crossings();
-            (crossings.len(), crossings.in_flight())
+        let shard_totals = proposer.group().read_local(|machine| {
+            let transfers = machine.books().cross_shard_transfers();
+            (transfers.len(), transfers.in_flight())
         });
         // A shard that has stopped has no figures; its other ones say so.
-        let of_shard = tokio::time::timeout(PATIENCE, of_shard);
-        let Ok(Ok((open, in_flight))) = of_shard.await else { continue };
+        let shard_totals = tokio::time::timeout(SCRAPE_TIMEOUT, shard_totals);
+        let Ok(Ok((open, in_flight))) = shard_totals.await else { continue };
         let shard = group(proposer.group().id().0);
         sums.extend(
             in_flight.into_iter().map(|(ledger, sum)| (shard.clone() + &label("ledger", ledger), sum)),

@@ -11,11 +11,11 @@
 
 use super::Gateway;
 use crate::directory::{Directory, ProductEntry};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::access::forbidden;
 use crate::shard::caller::Caller;
-use fen_access::check::{Powers, Reach, Touched};
-use fen_access::{Mode, Operation, Principal, Refusal};
+use fen_access::check::{EffectivePermissions, Coverage, EventAttributes};
+use fen_access::{Mode, Operation, Principal, Rejection};
 use fen_api::{records, wire};
 use fen_book::AccountId;
 use fen_book::loan::control::product_bits;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 /// A caller who does not read everything.
 pub(super) struct ReadingScope {
     directory: Arc<Directory>,
-    who: Principal,
+    principal: Principal,
     operation: Operation,
     /// Of the control accounts of loan products, those that they may see; `None` is all.
     products: Option<BTreeSet<u64>>,
@@ -39,7 +39,7 @@ fn product_of_account(account: Option<wire::Uint128>) -> Option<u64> {
 }
 
 /// The currency and the product of a loan, by its document.
-pub(super) fn of_document(directory: &Directory, document: &str) -> (u32, u128) {
+pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> (u32, u128) {
     let document: serde_json::Value = serde_json::from_str(document).unwrap_or_default();
     let product = document["product_id"].as_str().and_then(|id| id.parse().ok()).unwrap_or(0);
     (directory.product(product).map_or(0, |product| product.ledger), product)
@@ -47,122 +47,122 @@ pub(super) fn of_document(directory: &Directory, document: &str) -> (u32, u128) 
 
 impl Gateway {
     /// How far the caller reads; `None` where it is everywhere.
-    pub(super) fn reach(&self, operation: Operation) -> Option<ReadingScope> {
-        let who = Caller::current()?.who.clone()?;
-        let directory = self.office.router.directory();
-        let powers = directory.access.holders().get(&who)?;
-        let (permission, is_closed) = (operation.permission(), directory.access.mode() == Mode::Closed);
-        let is_limited = is_closed && powers.may(permission) && !powers.may_everywhere(permission);
+    pub(super) fn read_scope(&self, operation: Operation) -> Option<ReadingScope> {
+        let principal = Caller::current()?.principal.clone()?;
+        let directory = self.context.router.directory();
+        let permissions = directory.access.holders().get(&principal)?;
+        let (permission, is_enforced) = (operation.permission(), directory.access.mode() == Mode::Closed);
+        let is_limited = is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {
             return None;
         }
-        let mut scope = ReadingScope { directory, who, operation, products: None };
+        let mut scope = ReadingScope { directory, principal, operation, products: None };
         let all =
             scope.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
-        let hidden = |(ledger, product): &(u32, u128)| scope.has(*ledger, 0) && !scope.has(*ledger, *product);
+        let hidden = |(ledger, product): &(u32, u128)| scope.allows(*ledger, 0) && !scope.allows(*ledger, *product);
         if all.clone().any(|product| hidden(&product)) {
-            let seen = all.filter(|(ledger, product)| scope.has(*ledger, *product));
-            scope.products = Some(seen.map(|(_, product)| product_bits(product)).collect());
+            let visible = all.filter(|(ledger, product)| scope.allows(*ledger, *product));
+            scope.products = Some(visible.map(|(_, product)| product_bits(product)).collect());
         }
         Some(scope)
     }
 
     /// Whether the audit stream knows what a question is about, or has no line for it.
-    pub(super) fn says_what_about() -> bool {
-        Caller::current().is_none_or(|caller| caller.who.is_none() || caller.has_subject())
+    pub(super) fn has_audit_subject() -> bool {
+        Caller::current().is_none_or(|caller| caller.principal.is_none() || caller.has_subject())
     }
 
     /// Says in the audit stream what a question is about, unless something has said so.
-    pub(super) fn is_about(about: impl FnOnce() -> String) {
-        if let Some(caller) = Caller::current().filter(|caller| caller.who.is_some()) {
-            caller.note_subject(about);
+    pub(super) fn set_audit_subject(subject: impl FnOnce() -> String) {
+        if let Some(caller) = Caller::current().filter(|caller| caller.principal.is_some()) {
+            caller.record_subject(subject);
         }
     }
 }
 
 impl ReadingScope {
-    fn powers(&self) -> Option<&Powers> {
-        self.directory.access.holders().get(&self.who)
+    fn permissions(&self) -> Option<&EffectivePermissions> {
+        self.directory.access.holders().get(&self.principal)
     }
 
     /// Whether something of this ledger and product may be read; zero is none.
-    pub(super) fn has(&self, ledger: u32, product: u128) -> bool {
-        let touched = Touched { ledger, product, ..Touched::default() };
-        let far = self.powers().map(|powers| powers.covers(self.operation.permission(), &touched));
-        matches!(far, Some(Reach::Covered | Reach::Above(_)))
+    pub(super) fn allows(&self, ledger: u32, product: u128) -> bool {
+        let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
+        let coverage = self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
+        matches!(coverage, Some(Coverage::Covered | Coverage::AboveLimit(_)))
     }
 
     /// Whether a payment file may be read. One of several currencies, which has no ledger, is for who reads all.
-    pub(super) fn has_file(&self, ledger: u32) -> bool {
-        let is_all = |powers: &Powers| powers.ledgers(self.operation.permission()).is_none();
-        if ledger == 0 { self.powers().is_some_and(is_all) } else { self.has(ledger, 0) }
+    pub(super) fn allows_file(&self, ledger: u32) -> bool {
+        let covers_all_ledgers = |permissions: &EffectivePermissions| permissions.ledgers(self.operation.permission()).is_none();
+        if ledger == 0 { self.permissions().is_some_and(covers_all_ledgers) } else { self.allows(ledger, 0) }
     }
 
     /// Whether a transfer may be read: of its ledger, and of a loan only where the loan's product may be.
-    pub(super) fn has_transfer(&self, transfer: &wire::Transfer) -> bool {
-        let is_seen = |account| {
+    pub(super) fn allows_transfer(&self, transfer: &wire::Transfer) -> bool {
+        let is_visible = |account| {
             let product = self.products.as_ref().zip(product_of_account(account));
-            product.is_none_or(|(seen, product)| seen.contains(&product))
+            product.is_none_or(|(visible, product)| visible.contains(&product))
         };
-        self.has(transfer.ledger, 0)
-            && is_seen(transfer.debit_account_id)
-            && is_seen(transfer.credit_account_id)
+        self.allows(transfer.ledger, 0)
+            && is_visible(transfer.debit_account_id)
+            && is_visible(transfer.credit_account_id)
     }
 
     /// Whether they may see what all loans of these ledgers do; of none that is named, those of all.
-    pub(super) fn all_products(&self, ledgers: &[u32]) -> Result<(), ServeFault> {
-        let is_asked = |ledger: u32| ledgers.is_empty() || ledgers.contains(&ledger);
+    pub(super) fn require_all_products(&self, ledgers: &[u32]) -> Result<(), ServeError> {
+        let is_requested = |ledger: u32| ledgers.is_empty() || ledgers.contains(&ledger);
         let is_hidden = |entry: &ProductEntry| {
             let product = entry.id.parse().unwrap_or(0);
-            is_asked(entry.ledger) && self.has(entry.ledger, 0) && !self.has(entry.ledger, product)
+            is_requested(entry.ledger) && self.allows(entry.ledger, 0) && !self.allows(entry.ledger, product)
         };
         if self.products.is_some() && self.directory.products.iter().any(is_hidden) {
-            return Err(self.refusal("all products, of which this tells"));
+            return Err(self.out_of_scope("all products, of which this tells"));
         }
         Ok(())
     }
 
     /// Says to what the caller's grants do not reach.
-    pub(super) fn refusal(&self, what: &str) -> ServeFault {
-        let (who, operation, what) = (self.who.clone(), self.operation, what.to_owned());
-        forbidden(Refusal::OutOfScope { who, operation, what })
+    pub(super) fn out_of_scope(&self, target: &str) -> ServeError {
+        let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
+        forbidden(Rejection::OutOfScope { principal, operation, subject: target })
     }
 
     /// The ledger that a question over all customers is about.
-    pub(super) fn ledger(&self, asked: Option<u32>) -> Result<Option<u32>, ServeFault> {
-        let out_of = |what: String| {
-            forbidden(Refusal::OutOfScope { who: self.who.clone(), operation: self.operation, what })
+    pub(super) fn ledger(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
+        let scope_error = |target: String| {
+            forbidden(Rejection::OutOfScope { principal: self.principal.clone(), operation: self.operation, subject: target })
         };
-        let within = self.powers().and_then(|powers| powers.ledgers(self.operation.permission()));
-        match (asked.filter(|ledger| *ledger != 0), within.as_deref()) {
-            (Some(ledger), _) if self.has(ledger, 0) => Ok(Some(ledger)),
-            (Some(ledger), _) => Err(out_of(format!("ledger {ledger}"))),
+        let granted_ledgers = self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
+            (Some(ledger), _) if self.allows(ledger, 0) => Ok(Some(ledger)),
+            (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
             (None, None) => Ok(None),
             (None, Some([only])) => Ok(Some(*only)),
-            (None, Some(several)) => Err(out_of(format!("all ledgers, only {several:?}: name one of them"))),
+            (None, Some(several)) => Err(scope_error(format!("all ledgers, only {several:?}: name one of them"))),
         }
     }
 
     /// The same for a search in a range of ledgers. Who reads several and names none searches all, and is shown what is theirs.
-    pub(super) fn range(&self, asked: Option<wire::Range>) -> Result<Option<wire::Range>, ServeFault> {
+    pub(super) fn range(&self, requested: Option<wire::Range>) -> Result<Option<wire::Range>, ServeError> {
         let one =
-            asked.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
-        let within = self.powers().and_then(|powers| powers.ledgers(self.operation.permission()));
-        if one.is_none() && within.is_some_and(|ledgers| ledgers.len() > 1) {
-            return Ok(asked);
+            requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
+        let granted_ledgers = self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        if one.is_none() && granted_ledgers.is_some_and(|ledgers| ledgers.len() > 1) {
+            return Ok(requested);
         }
         let only = |ledger| wire::Range { min: u64::from(ledger), max: u64::from(ledger) };
-        Ok(self.ledger(one)?.map_or(asked, |ledger| Some(only(ledger))))
+        Ok(self.ledger(one)?.map_or(requested, |ledger| Some(only(ledger))))
     }
 
     /// Whether a loan may be read, by its document.
-    pub(super) fn has_loan(&self, document: &str) -> bool {
-        let (ledger, product) = of_document(&self.directory, document);
-        product != 0 && self.has(ledger, product)
+    pub(super) fn allows_loan(&self, document: &str) -> bool {
+        let (ledger, product) = loan_ledger_and_product(&self.directory, document);
+        product != 0 && self.allows(ledger, product)
     }
 
     /// Whether a product's sums may be read.
-    pub(super) fn has_product(&self, product: Option<wire::Uint128>, ledger: u32) -> bool {
-        self.has(ledger, records::wide(product))
+    pub(super) fn allows_product(&self, product: Option<wire::Uint128>, ledger: u32) -> bool {
+        self.allows(ledger, records::wide(product))
     }
 }

@@ -1,17 +1,17 @@
 //! Statements and reports over all shards: each makes its part, and the parts are joined.
 
-use super::all_shards::{in_a_line, sum};
-use super::joint_statement::{self, ShardCursors, ShardRow};
+use super::all_shards::{describe_ids, sum};
+use super::merged_statement::{self, ShardCursors, ShardPage};
 use super::reading_scope::ReadingScope;
-use super::{Call, Gateway, unreadable};
-use crate::ask::{self, ShardQuestion};
-use crate::directory::command_content::of_report;
-use crate::fault::ServeFault;
+use super::{Call, Gateway, malformed_response};
+use crate::peer_request::{self, ShardQuestion};
+use crate::directory::command_content::report_operation;
+use crate::error::ServeError;
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
-use fen_json::agreement_reply::AgreedPaper;
-use fen_json::answers::Minor;
+use fen_json::agreement_reply::AgreementsResponse;
+use fen_json::responses::Minor;
 use fen_json::reply::Document;
 use fen_json::report::{Report, ReportSubject};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalance};
@@ -24,20 +24,20 @@ use std::collections::BTreeMap;
 
 /// What a document is of.
 #[derive(Default, Deserialize)]
-struct Of {
+struct DocumentOwner {
     ledger: Option<u32>,
     account_id: Option<String>,
 }
 
-impl Of {
+impl DocumentOwner {
     fn account(&self) -> Option<u128> {
         self.account_id.as_ref()?.parse().ok()
     }
 }
 
 /// What a report is of, for the audit stream.
-fn in_words(report: &Report) -> String {
-    let what = match report.subject() {
+fn audit_subject(report: &Report) -> String {
+    let kind = match report.subject() {
         ReportSubject::Account => "account",
         ReportSubject::Receivable => "receivable",
         ReportSubject::Loan if report.home().is_some() => "loans of account",
@@ -46,25 +46,25 @@ fn in_words(report: &Report) -> String {
         ReportSubject::Model => return "all models".to_owned(),
         ReportSubject::Product => return "all products".to_owned(),
     };
-    in_a_line(what, &report.ids())
+    describe_ids(kind, &report.ids())
 }
 
 /// A customer is one person in all currencies, and his limits are of one: who does not read that, hears of none, nor what he has paid in it.
-fn hide_limits(reach: &ReadingScope, json: &mut String) {
-    let Ok(mut agreed) = serde_json::from_str::<AgreedPaper>(json) else { return };
-    let Some(customer) = agreed.customer.as_mut().filter(|customer| !reach.has(customer.ledger, 0)) else {
+fn hide_limits(scope: &ReadingScope, json: &mut String) {
+    let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
+    let Some(customer) = agreements.customer.as_mut().filter(|customer| !scope.allows(customer.ledger, 0)) else {
         return;
     };
     customer.ledger = 0;
     (customer.day_max, customer.year_max, customer.balance_max, customer.owed_max) = Default::default();
     (customer.paid_today, customer.paid_this_year) = (Minor(0), Minor(0));
-    if let Ok(told) = serde_json::to_string(&agreed) {
-        *json = told;
+    if let Ok(redacted) = serde_json::to_string(&agreements) {
+        *json = redacted;
     }
 }
 
-fn read<M: Message + Default>(answer: Bytes) -> Result<M, ServeFault> {
-    ask::read(answer).map_err(ServeFault::Unavailable)
+fn read<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
+    peer_request::decode_message(response).map_err(ServeError::Unavailable)
 }
 
 impl Gateway {
@@ -73,24 +73,24 @@ impl Gateway {
         &self,
         report: &Report,
         call: &Call,
-    ) -> Result<Vec<Option<Document>>, ServeFault> {
-        Self::is_about(|| in_words(report));
-        let mut parts = self.documents(report, call).await?;
-        match self.reach(of_report(report)) {
+    ) -> Result<Vec<Option<Document>>, ServeError> {
+        Self::set_audit_subject(|| audit_subject(report));
+        let mut fetch_shard_pages = self.documents(report, call).await?;
+        match self.read_scope(report_operation(report)) {
             None => {}
-            Some(reach) if report.subject() == ReportSubject::Loan => {
-                for document in parts.iter_mut().flatten() {
-                    drop(document.take_if(|json| !reach.has_loan(json)));
+            Some(scope) if report.subject() == ReportSubject::Loan => {
+                for document in fetch_shard_pages.iter_mut().flatten() {
+                    drop(document.take_if(|json| !scope.allows_loan(json)));
                 }
             }
-            Some(reach) => {
-                self.leave_out(&reach, &mut parts, call).await?;
+            Some(scope) => {
+                self.filter_by_scope(&scope, &mut fetch_shard_pages, call).await?;
                 if matches!(report, Report::Rules(_)) {
-                    parts.iter_mut().flatten().flatten().for_each(|json| hide_limits(&reach, json));
+                    fetch_shard_pages.iter_mut().flatten().flatten().for_each(|json| hide_limits(&scope, json));
                 }
             }
         }
-        report.join(parts).map_err(|_| unreadable())
+        report.join(fetch_shard_pages).map_err(|_| malformed_response())
     }
 
     /// What each shard finds that can have an answer: the line travels on as a client writes it.
@@ -98,44 +98,44 @@ impl Gateway {
         &self,
         report: &Report,
         call: &Call,
-    ) -> Result<Vec<Vec<Option<String>>>, ServeFault> {
-        let question = if let Report::Loans(ids) = report {
+    ) -> Result<Vec<Vec<Option<String>>>, ServeError> {
+        let query = if let Report::Loans(ids) = report {
             // Nodes of the first releases know it by this name.
             ShardQuestion::Loans(super::execute::ids(ids.iter().copied()))
         } else {
             ShardQuestion::Report(wire::Command { json: report.line() })
         };
-        let answers: Vec<Bytes> = if let Some(account) = report.home() {
-            let homes = self.homes(account.get())?;
-            let asking = homes.iter().map(|home| self.look(*home, &question, call));
-            join_all(asking).await.into_iter().collect::<Result<_, _>>()?
+        let responses: Vec<Bytes> = if let Some(account) = report.home() {
+            let shards = self.home_shards(account.get())?;
+            let requests = shards.iter().map(|shard| self.read_shard(*shard, &query, call));
+            join_all(requests).await.into_iter().collect::<Result<_, _>>()?
         } else {
-            self.ask_all(&question, call).await?.into_iter().map(|(_group, answer)| answer).collect()
+            self.query_all(&query, call).await?.into_iter().map(|(_group, response)| response).collect()
         };
-        let part = |answer| {
-            let part: wire::LoanDocuments = read(answer)?;
+        let part = |response| {
+            let part: wire::LoanDocuments = read(response)?;
             Ok(part.found.into_iter().map(|found| found.json).collect())
         };
-        answers.into_iter().map(part).collect()
+        responses.into_iter().map(part).collect()
     }
 
     /// Leaves out what the caller's grants do not reach: by the ledger that a document names, or else that of its account.
-    async fn leave_out(
+    async fn filter_by_scope(
         &self,
-        reach: &ReadingScope,
-        parts: &mut [Vec<Option<String>>],
+        scope: &ReadingScope,
+        fetch_shard_pages: &mut [Vec<Option<String>>],
         call: &Call,
-    ) -> Result<(), ServeFault> {
-        let of = |json: &str| serde_json::from_str::<Of>(json).unwrap_or_default();
-        let accounts = parts.iter().flatten().flatten().filter_map(|json| of(json).account());
+    ) -> Result<(), ServeError> {
+        let owner = |json: &str| serde_json::from_str::<DocumentOwner>(json).unwrap_or_default();
+        let accounts = fetch_shard_pages.iter().flatten().flatten().filter_map(|json| owner(json).account());
         let ledgers = self.ledgers(accounts.collect(), call).await?;
-        for document in parts.iter_mut().flatten() {
-            let is_out = |json: &mut String| {
-                let of = of(json);
-                let ledger = of.ledger.or_else(|| ledgers.get(&of.account()?).copied());
-                !ledger.is_some_and(|ledger| reach.has(ledger, 0))
+        for document in fetch_shard_pages.iter_mut().flatten() {
+            let is_out_of_scope = |json: &mut String| {
+                let owner = owner(json);
+                let ledger = owner.ledger.or_else(|| ledgers.get(&owner.account()?).copied());
+                !ledger.is_some_and(|ledger| scope.allows(ledger, 0))
             };
-            drop(document.take_if(is_out));
+            drop(document.take_if(is_out_of_scope));
         }
         Ok(())
     }
@@ -143,89 +143,89 @@ impl Gateway {
     /// A page of a statement: of a customer's account from its shard, of one of the bank's own from all of them.
     pub(crate) async fn statement(
         &self,
-        asked: wire::StatementRequest,
+        request: wire::StatementRequest,
         call: &Call,
-    ) -> Result<wire::Statement, ServeFault> {
-        let account = records::wide(asked.account_id);
-        Self::is_about(|| format!("account {account}"));
-        if !self.reaches_account(account, call).await? {
+    ) -> Result<wire::Statement, ServeError> {
+        let account = records::wide(request.account_id);
+        Self::set_audit_subject(|| format!("account {account}"));
+        if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::Statement::default());
         }
-        match &self.homes(account)?[..] {
-            [home] => read(self.look(*home, &ShardQuestion::Statement(asked), call).await?),
-            homes => self.statement_of_parts(homes, asked, call).await,
+        match &self.home_shards(account)?[..] {
+            [shard] => read(self.read_shard(*shard, &ShardQuestion::Statement(request), call).await?),
+            shards => self.merged_statement(shards, request, call).await,
         }
     }
 
-    async fn statement_of_parts(
+    async fn merged_statement(
         &self,
-        homes: &[GroupId],
-        asked: wire::StatementRequest,
+        shards: &[GroupId],
+        request: wire::StatementRequest,
         call: &Call,
-    ) -> Result<wire::Statement, ServeFault> {
-        let limit = if asked.limit == 0 { LINES_MAX } else { asked.limit.min(LINES_MAX) };
+    ) -> Result<wire::Statement, ServeError> {
+        let limit = if request.limit == 0 { LINES_MAX } else { request.limit.min(LINES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let (mut asked, valued_on) = joint_statement::by_booking(asked);
-        let (mut lines, mut faults) = (Vec::new(), Vec::new());
+        let (mut request, valued_on) = merged_statement::by_booking_date(request);
+        let (mut lines, mut errors) = (Vec::new(), Vec::new());
         loop {
-            let parts = self.parts(homes, &asked, call).await?;
-            let page = joint_statement::joined(parts, &asked, valued_on.as_ref(), limit - lines.len());
-            let mut page = page.map_err(ServeFault::Refused)?;
+            let fetch_shard_pages = self.fetch_shard_pages(shards, &request, call).await?;
+            let page = merged_statement::merge_page(fetch_shard_pages, &request, valued_on.as_ref(), limit - lines.len());
+            let mut page = page.map_err(ServeError::Rejected)?;
             lines.append(&mut page.lines);
-            page.faults.retain(|fault| !faults.contains(fault));
-            faults.append(&mut page.faults);
+            page.faults.retain(|error| !errors.contains(error));
+            errors.append(&mut page.faults);
             if page.next.is_empty() || lines.len() >= limit || valued_on.is_none() {
-                return Ok(wire::Statement { lines, faults, ..page });
+                return Ok(wire::Statement { lines, faults: errors, ..page });
             }
-            asked.after = page.next;
+            request.after = page.next;
         }
     }
 
     /// Each shard's part of a page.
-    async fn parts(
+    async fn fetch_shard_pages(
         &self,
-        homes: &[GroupId],
-        asked: &wire::StatementRequest,
+        shards: &[GroupId],
+        request: &wire::StatementRequest,
         call: &Call,
-    ) -> Result<Vec<ShardRow>, ServeFault> {
-        let marks = &ShardCursors::parse(&asked.after).map_err(ServeFault::Refused)?;
-        let asking = homes.iter().map(|home| async move {
-            let after = marks.of(home.0);
-            let question =
-                wire::StatementRequest { after: after.clone().unwrap_or_default(), ..asked.clone() };
+    ) -> Result<Vec<ShardPage>, ServeError> {
+        let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::Rejected)?;
+        let requests = shards.iter().map(|shard| async move {
+            let after = cursors.of(shard.0);
+            let query =
+                wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
             let page: wire::Statement =
-                read(self.look(*home, &ShardQuestion::Statement(question), call).await?)?;
+                read(self.read_shard(*shard, &ShardQuestion::Statement(query), call).await?)?;
             // What the part had where its page begins: at the end of what was told before.
-            let before = match marks.before(home.0, asked) {
+            let before = match cursors.prior_balances_request(shard.0, request) {
                 None => page.opening,
-                Some(question) => {
-                    let told: wire::Statement =
-                        read(self.look(*home, &ShardQuestion::Statement(question), call).await?)?;
-                    told.closing
+                Some(query) => {
+                    let previous_page: wire::Statement =
+                        read(self.read_shard(*shard, &ShardQuestion::Statement(query), call).await?)?;
+                    previous_page.closing
                 }
             };
-            Ok(ShardRow::new(home.0, after, before, page))
+            Ok(ShardPage::new(shard.0, after, before, page))
         });
-        join_all(asking).await.into_iter().collect()
+        join_all(requests).await.into_iter().collect()
     }
 
     /// A loan's postings, from the shard that has it; nothing where none has.
     pub(crate) async fn loan_statement(
         &self,
-        asked: wire::LoanStatementRequest,
+        request: wire::LoanStatementRequest,
         call: &Call,
-    ) -> Result<Option<wire::LoanStatement>, ServeFault> {
-        Self::is_about(|| format!("loan {}", records::wide(asked.loan_id)));
-        let ids = wire::Ids { ids: asked.loan_id.into_iter().collect() };
-        if self.reach(Operation::ReadLoans).is_some() {
+    ) -> Result<Option<wire::LoanStatement>, ServeError> {
+        Self::set_audit_subject(|| format!("loan {}", records::wide(request.loan_id)));
+        let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
+        if self.read_scope(Operation::ReadLoans).is_some() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
             if found.iter().all(|found| found.json.is_none()) {
                 return Ok(None);
             }
         }
-        for (group, here) in self.ask_all_for::<wire::Ids>(&ShardQuestion::LoansHere(ids), call).await? {
-            if !here.ids.is_empty() {
-                return read(self.look(group, &ShardQuestion::LoanStatement(asked), call).await?).map(Some);
+        for (group, located) in self.query_all_as::<wire::Ids>(&ShardQuestion::LoansHere(ids), call).await? {
+            if !located.ids.is_empty() {
+                return read(self.read_shard(group, &ShardQuestion::LoanStatement(request), call).await?).map(Some);
             }
         }
         Ok(None)
@@ -234,61 +234,61 @@ impl Gateway {
     /// The sums of accounts. The bank's own are netted over all shards before they are summed.
     pub(crate) async fn general_ledger(
         &self,
-        asked: wire::GeneralLedgerRequest,
+        request: wire::GeneralLedgerRequest,
         call: &Call,
-    ) -> Result<wire::GeneralLedger, ServeFault> {
+    ) -> Result<wire::GeneralLedger, ServeError> {
         let mut balance = TrialBalance::default();
-        let mut own: BTreeMap<u128, wire::Account> = BTreeMap::new();
+        let mut bank_accounts: BTreeMap<u128, wire::Account> = BTreeMap::new();
         for (_group, part) in
-            self.ask_all_for::<wire::GeneralLedgerPart>(&ShardQuestion::GeneralLedger(asked), call).await?
+            self.query_all_as::<wire::GeneralLedgerPart>(&ShardQuestion::GeneralLedger(request), call).await?
         {
             for line in &part.lines {
-                balance.include(&reports::line(line).ok_or_else(unreadable)?);
+                balance.include(&reports::line(line).ok_or_else(malformed_response)?);
             }
             for account in part.own {
                 let id = records::wide(account.id);
-                let whole = own.get(&id).map_or(Ok(account), |other| sum(other, &account))?;
-                own.insert(id, whole);
+                let total = bank_accounts.get(&id).map_or(Ok(account), |other| sum(other, &account))?;
+                bank_accounts.insert(id, total);
             }
         }
-        for account in own.values() {
-            balance.add(&records::account(account).map_err(|_| unreadable())?);
+        for account in bank_accounts.values() {
+            balance.add(&records::account(account).map_err(|_| malformed_response())?);
         }
         let mut lines = balance.into_lines();
-        if let Some(reach) = self.reach(Operation::ReadSums) {
-            lines.retain(|line| reach.has(line.ledger, 0));
+        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+            lines.retain(|line| scope.allows(line.ledger, 0));
         }
         Ok(wire::GeneralLedger { lines: lines.iter().map(reports::line_message).collect() })
     }
 
     /// The loan book of all shards.
-    pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeFault> {
-        let mut whole: Option<Portfolio> = None;
-        let reach = self.reach(Operation::ReadSums);
-        for (_group, mut part) in self.ask_all_for::<wire::Portfolio>(&ShardQuestion::Portfolio, call).await?
+    pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeError> {
+        let mut total: Option<Portfolio> = None;
+        let scope = self.read_scope(Operation::ReadSums);
+        for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuestion::Portfolio, call).await?
         {
-            if let Some(reach) = &reach {
-                part.products.retain(|product| reach.has_product(product.product_id, product.ledger));
+            if let Some(scope) = &scope {
+                part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));
             }
-            let part = reports::portfolio(&part).ok_or_else(unreadable)?;
-            match &mut whole {
-                None => whole = Some(part),
+            let part = reports::portfolio(&part).ok_or_else(malformed_response)?;
+            match &mut total {
+                None => total = Some(part),
                 Some(sum) => reports::include_portfolio(sum, part),
             }
         }
-        whole.ok_or_else(unreadable)
+        total.ok_or_else(malformed_response)
     }
 
     /// How far day-end is on all shards.
-    pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeFault> {
-        let mut whole: Option<DayEndStatus> = None;
-        for (_group, answer) in self.ask_all(&ShardQuestion::DayEndStatus, call).await? {
-            let part = reports::day_end(&read(answer)?);
-            match &mut whole {
-                None => whole = Some(part),
+    pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
+        let mut total: Option<DayEndStatus> = None;
+        for (_group, response) in self.query_all(&ShardQuestion::DayEndStatus, call).await? {
+            let part = reports::day_end(&read(response)?);
+            match &mut total {
+                None => total = Some(part),
                 Some(sum) => reports::include_day_end(sum, &part),
             }
         }
-        whole.ok_or_else(unreadable)
+        total.ok_or_else(malformed_response)
     }
 }

@@ -7,14 +7,14 @@
 //! answer a read, which then bears `Fen-Age-Ms`. `Fen-Numbers: text` writes whole numbers that can pass 2^53 as strings.
 
 mod body;
-mod description;
+mod openapi;
 mod history;
 mod records;
 mod reports;
 pub(super) mod routes;
 
-use crate::config::REQUEST_MB;
-use crate::fault::ServeFault;
+use crate::config::REQUEST_MB_MAX;
+use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway, RETRY_MS};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
@@ -23,59 +23,59 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
-use body::Whole;
+use body::FullBody;
 use fen_api::{AGE_KEY, READ_KEY};
-use fen_json::report::{Report, ReportRoute, RequestForm};
-use fen_json::{Json, Path as Place, Wrong, numbers_as_text, parse, write_text};
+use fen_json::report::{Report, ReportRoute, ReportParameters};
+use fen_json::{Json, Path as Place, FieldError, quote_large_numbers, parse, write_text};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use reports::ReportQuery;
 use routes::Parameter;
 use std::time::Duration;
 
-const BODY_BYTES_MAX: usize = REQUEST_MB << 20;
+const BODY_BYTES_MAX: usize = REQUEST_MB_MAX << 20;
 /// Says how long the caller waits, in milliseconds.
 const TIMEOUT_KEY: &str = "fen-timeout-ms";
 /// Asks for whole numbers that can pass 2^53 as strings.
 const NUMBERS_KEY: &str = "fen-numbers";
 /// Entries of an account that are shown where the caller says nothing.
-const LINES: &str = "100";
+const DEFAULT_LIMIT: &str = "100";
 
 /// All paths.
 pub(crate) fn routes(gateway: Gateway) -> Router {
     let reports = Report::ROUTES.iter().fold(Router::new(), |router, route| {
-        let asked = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
-        router.route(route.path, get(asked))
+        let handler = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
+        router.route(route.path, get(handler))
     });
     reports
         .route("/v1/commands", post(command))
-        .route("/v1/accounts", events("create_accounts"))
-        .route("/v1/accounts/{id}", looked_up("lookup_positions"))
-        .route("/v1/accounts/{id}/transfers", account_lines("get_account_transfers"))
-        .route("/v1/accounts/{id}/balances", account_lines("get_account_balances"))
-        .route("/v1/accounts/{id}/statement", page(routes::STATEMENT, reports::account_statement))
-        .route("/v1/transfers", events("create_transfers"))
-        .route("/v1/transfers/{id}", looked_up("lookup_transfers"))
+        .route("/v1/accounts", command_route("create_accounts"))
+        .route("/v1/accounts/{id}", lookup_route("lookup_positions"))
+        .route("/v1/accounts/{id}/transfers", account_entries_route("get_account_transfers"))
+        .route("/v1/accounts/{id}/balances", account_entries_route("get_account_balances"))
+        .route("/v1/accounts/{id}/statement", json_route(routes::STATEMENT, reports::account_statement))
+        .route("/v1/transfers", command_route("create_transfers"))
+        .route("/v1/transfers/{id}", lookup_route("lookup_transfers"))
         .route("/v1/records/accounts", post(records::accounts))
         .route("/v1/records/transfers", post(records::transfers))
         .route("/v1/records/statuses", get(records::statuses))
-        .route("/v1/products", events("put_product"))
+        .route("/v1/products", command_route("put_product"))
         .route("/v1/loans/{what}", post(loan_event))
-        .route("/v1/loans/{what}/statement", page(routes::LOAN_STATEMENT, reports::loan_statement))
-        .route("/v1/day-ends", page(&[], reports::day_end_status).merge(events("day_end")))
+        .route("/v1/loans/{what}/statement", json_route(routes::LOAN_STATEMENT, reports::loan_statement))
+        .route("/v1/day-ends", json_route(&[], reports::day_end_status).merge(command_route("day_end")))
         .route("/v1/feed", get(reports::feed))
-        .route("/v1/general-ledger", page(routes::GENERAL_LEDGER, reports::general_ledger))
-        .route("/v1/portfolio", page(&[], reports::portfolio))
-        .route("/v1/search/transfers", page(routes::SEARCH_TRANSFERS, history::transfers))
-        .route("/v1/search/accounts", page(routes::SEARCH_ACCOUNTS, history::accounts))
-        .route("/v1/turnover", page(routes::TURNOVER, history::turnover))
+        .route("/v1/general-ledger", json_route(routes::GENERAL_LEDGER, reports::general_ledger))
+        .route("/v1/portfolio", json_route(&[], reports::portfolio))
+        .route("/v1/search/transfers", json_route(routes::SEARCH_TRANSFERS, history::transfers))
+        .route("/v1/search/accounts", json_route(routes::SEARCH_ACCOUNTS, history::accounts))
+        .route("/v1/turnover", json_route(routes::TURNOVER, history::turnover))
         .route("/v1/export/transfers", get(history::export_transfers))
         .route("/v1/export/accounts", get(history::export_accounts))
-        .route("/v1/proof/heads", page(routes::HEADS, history::heads))
-        .route("/v1/proof/inclusion", page(routes::INCLUSION, history::inclusion))
-        .route("/v1/proof/consistency", page(routes::CONSISTENCY, history::consistency))
-        .route("/v1/trial-balance", page(&[], reports::trial_balance))
-        .route("/v1/openapi.json", get(description::answer))
+        .route("/v1/proof/heads", json_route(routes::HEADS, history::heads))
+        .route("/v1/proof/inclusion", json_route(routes::INCLUSION, history::inclusion))
+        .route("/v1/proof/consistency", json_route(routes::CONSISTENCY, history::consistency))
+        .route("/v1/trial-balance", json_route(&[], reports::trial_balance))
+        .route("/v1/openapi.json", get(openapi::serve_description))
         .layer(from_fn(exact_numbers))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
@@ -91,30 +91,30 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
         Some(b"text") => {}
         Some(_) => return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "known is `text`"),
     }
-    let (mut head, body) = next.run(request).await.into_parts();
-    match head.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
+    let (mut parts, body) = next.run(request).await.into_parts();
+    match parts.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
         Some(b"application/json") => {}
         // A feed has no end. It comes in whole lines.
         Some(b"application/x-ndjson") => {
             let lines = body.into_data_stream();
-            let lines = lines.map_ok(|lines| Bytes::from(numbers_as_text(&String::from_utf8_lossy(&lines))));
-            return Response::from_parts(head, Body::from_stream(lines));
+            let lines = lines.map_ok(|lines| Bytes::from(quote_large_numbers(&String::from_utf8_lossy(&lines))));
+            return Response::from_parts(parts, Body::from_stream(lines));
         }
-        _ => return Response::from_parts(head, body),
+        _ => return Response::from_parts(parts, body),
     }
-    let whole = to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
-    let Some(answer) = whole else {
+    let body_text = to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
+    let Some(text) = body_text else {
         return error(StatusCode::SERVICE_UNAVAILABLE, "", "the answer broke off: ask again");
     };
-    head.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(head, Body::from(numbers_as_text(&answer)))
+    parts.headers.remove(header::CONTENT_LENGTH);
+    Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
 }
 
 /// How long the caller waits, and who may answer.
-fn call(headers: &HeaderMap) -> Call {
+fn call_from_headers(headers: &HeaderMap) -> Call {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
-    let patience = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
-    Call::within(patience, text(READ_KEY) == Some("member"))
+    let timeout = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
+    Call::with_timeout(timeout, text(READ_KEY) == Some("member"))
 }
 
 fn json(status: StatusCode, body: String) -> Response {
@@ -132,7 +132,7 @@ pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
 }
 
 /// Where there is no page. Calls in gRPC have words of their own for it.
-pub(crate) async fn unknown(headers: HeaderMap) -> Response {
+pub(crate) async fn not_found(headers: HeaderMap) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
         return tonic::Status::unimplemented("there is no such call").into_http();
@@ -142,23 +142,23 @@ pub(crate) async fn unknown(headers: HeaderMap) -> Response {
 
 /// Beside an answer that says "ask again": the node has too much to do. Programs hear the same of one without a leader; figures tell them apart.
 #[derive(Clone, Copy)]
-pub(super) struct TurnedAway;
+pub(super) struct Overloaded;
 
-fn trouble(trouble: &ExecuteError) -> Response {
-    match trouble {
-        ExecuteError::Wrong(wrong) => error(StatusCode::BAD_REQUEST, &wrong.field, &wrong.reason),
-        ExecuteError::Fault(ServeFault::Refused(reason)) => error(StatusCode::BAD_REQUEST, "", reason),
-        ExecuteError::Fault(ServeFault::Forbidden(reason)) => error(StatusCode::FORBIDDEN, "", reason),
-        ExecuteError::Fault(ServeFault::NoRoom(reason)) => {
+fn error_response(error_response: &ExecuteError) -> Response {
+    match error_response {
+        ExecuteError::Invalid(invalid) => error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason),
+        ExecuteError::Serve(ServeError::Rejected(reason)) => error(StatusCode::BAD_REQUEST, "", reason),
+        ExecuteError::Serve(ServeError::Forbidden(reason)) => error(StatusCode::FORBIDDEN, "", reason),
+        ExecuteError::Serve(ServeError::DiskFull(reason)) => {
             error(StatusCode::INSUFFICIENT_STORAGE, "", reason)
         }
-        ExecuteError::Fault(fault) => {
+        ExecuteError::Serve(fault) => {
             let mut response = error(StatusCode::SERVICE_UNAVAILABLE, "", &fault.to_string());
             // Whole seconds are all that the header knows; the other one says it more exactly.
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
             response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(RETRY_MS));
-            if *fault == ServeFault::Busy {
-                response.extensions_mut().insert(TurnedAway);
+            if *fault == ServeError::Busy {
+                response.extensions_mut().insert(Overloaded);
             }
             response
         }
@@ -166,17 +166,17 @@ fn trouble(trouble: &ExecuteError) -> Response {
 }
 
 /// Carries a command out and answers its reply, as `shown` makes it of the line.
-async fn carry_out(
+async fn execute_command(
     gateway: &Gateway,
     headers: &HeaderMap,
     command: &str,
-    shown: impl FnOnce(String) -> Response,
+    render: impl FnOnce(String) -> Response,
 ) -> Response {
-    let call = call(headers);
+    let call = call_from_headers(headers);
     match gateway.execute(command, &call).await {
-        Err(reason) => trouble(&reason),
+        Err(reason) => error_response(&reason),
         Ok(reply) => {
-            let mut response = shown(reply);
+            let mut response = render(reply);
             if let Some(age) = call.age_ms() {
                 response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
             }
@@ -185,13 +185,13 @@ async fn carry_out(
     }
 }
 
-fn whole(reply: String) -> Response {
+fn ok_json(reply: String) -> Response {
     json(StatusCode::OK, reply)
 }
 
 /// The only result of a reply; 404 where there is none.
-fn only(reply: &str) -> Response {
-    let results = reply.find("\"results\":[").and_then(|at| reply.get(at + 11..reply.len().checked_sub(2)?));
+fn single_result(reply: &str) -> Response {
+    let results = reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
         Some(result) if result != "null" => json(StatusCode::OK, result.to_owned()),
         _nothing => error(StatusCode::NOT_FOUND, "id", "there is none with this id"),
@@ -199,35 +199,35 @@ fn only(reply: &str) -> Response {
 }
 
 /// The command that a body is, under its op; or what is wrong with it.
-fn under(op: &str, body: &[u8]) -> Result<String, Wrong> {
+fn command_with_op(op: &str, body: &[u8]) -> Result<String, FieldError> {
     let text = std::str::from_utf8(body)
-        .map_err(|error| Place::Line.wrong(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
+        .map_err(|error| Place::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
     // Read once for itself, so that a column in what is wrong is the body's own.
-    parse(text).map_err(|malformed| Place::Line.wrong(malformed.to_string()))?;
+    parse(text).map_err(|malformed| Place::Root.error(malformed.to_string()))?;
     let Some(fields) = text.trim_start().strip_prefix('{') else {
-        return Err(Place::Line.wrong("must be an object"));
+        return Err(Place::Root.error("must be an object"));
     };
     let comma = if fields.trim_start().starts_with('}') { "" } else { "," };
     Ok(format!("{{\"op\":\"{op}\"{comma}{fields}"))
 }
 
 async fn post_as(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
-    match under(op, body) {
-        Ok(command) => carry_out(gateway, headers, &command, whole).await,
-        Err(wrong) => trouble(&ExecuteError::Wrong(wrong)),
+    match command_with_op(op, body) {
+        Ok(command) => execute_command(gateway, headers, &command, ok_json).await,
+        Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
     }
 }
 
-async fn command(State(gateway): State<Gateway>, headers: HeaderMap, Whole(body): Whole) -> Response {
+async fn command(State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody) -> Response {
     match std::str::from_utf8(&body) {
-        Ok(command) => carry_out(&gateway, &headers, command, whole).await,
+        Ok(command) => execute_command(&gateway, &headers, command, ok_json).await,
         Err(_) => error(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
     }
 }
 
 /// A page that takes what follows `op` in a command of `fen exec`.
-fn events(op: &'static str) -> MethodRouter<Gateway> {
-    post(async move |State(gateway): State<Gateway>, headers: HeaderMap, Whole(body): Whole| {
+fn command_route(op: &'static str) -> MethodRouter<Gateway> {
+    post(async move |State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody| {
         post_as(op, &gateway, &headers, &body).await
     })
 }
@@ -243,22 +243,22 @@ struct PageRequest<'a> {
 }
 
 /// Nothing where there is none with the id.
-type PageAnswer<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
+type PageResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
 /// A page that answers JSON, with what may follow its question mark.
-fn page(known: &'static [Parameter], answer: fn(PageRequest<'_>) -> PageAnswer<'_>) -> MethodRouter<Gateway> {
+fn json_route(parameters: &'static [Parameter], handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
                     path: RawPathParams,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            let call = &call(&headers);
+            let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
-            let told = match ReportQuery::of(query.as_deref(), known) {
-                Ok(query) => answer(PageRequest { gateway: &gateway, call, id, query: &query }).await,
-                Err(wrong) => Err(wrong),
+            let result = match ReportQuery::of(query.as_deref(), parameters) {
+                Ok(query) => handler(PageRequest { gateway: &gateway, call, id, query: &query }).await,
+                Err(invalid) => Err(invalid),
             };
-            reports::answer(told, call)
+            reports::json_response(result, call)
         },
     )
 }
@@ -267,36 +267,36 @@ async fn loan_event(
     State(gateway): State<Gateway>,
     Path(op): Path<String>,
     headers: HeaderMap,
-    Whole(body): Whole,
+    FullBody(body): FullBody,
 ) -> Response {
     if !fen_json::loans::LOAN_OPS.contains(&op.as_str()) {
-        let known = fen_json::loans::LOAN_OPS.join(", ");
-        return error(StatusCode::NOT_FOUND, "op", &format!("no event of a loan; known are {known}"));
+        let known_ops = fen_json::loans::LOAN_OPS.join(", ");
+        return error(StatusCode::NOT_FOUND, "op", &format!("no event of a loan; known are {known_ops}"));
     }
     post_as(&op, &gateway, &headers, &body).await
 }
 
 /// A look-up of one id. The id goes into the command as a string, so that its mistakes are named as there.
-async fn one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) -> Response {
+async fn lookup_one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) -> Response {
     let mut command = format!("{{\"op\":\"{op}\",\"ids\":[");
     write_text(&mut command, id);
     command.push_str("]}");
     // The mistake is in the path, not in the command that is made of it.
-    if let Err(wrong) = fen_json::id(&Json::Text(id.into()), &Place::Line.field("id")) {
-        return trouble(&ExecuteError::Wrong(wrong));
+    if let Err(invalid) = fen_json::id(&Json::Text(id.into()), &Place::Root.field("id")) {
+        return error_response(&ExecuteError::Invalid(invalid));
     }
-    carry_out(gateway, headers, &command, |reply| only(&reply)).await
+    execute_command(gateway, headers, &command, |reply| single_result(&reply)).await
 }
 
-fn looked_up(op: &'static str) -> MethodRouter<Gateway> {
+fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
                     Path(id): Path<String>,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
             match ReportQuery::of(query.as_deref(), &[]) {
-                Ok(_nothing) => one(op, &gateway, &headers, &id).await,
-                Err(wrong) => trouble(&wrong),
+                Ok(_nothing) => lookup_one(op, &gateway, &headers, &id).await,
+                Err(invalid) => error_response(&invalid),
             }
         },
     )
@@ -310,63 +310,63 @@ async fn report(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    if let Err(wrong) = ReportQuery::of(query.as_deref(), &[]) {
-        return trouble(&wrong);
+    if let Err(invalid) = ReportQuery::of(query.as_deref(), &[]) {
+        return error_response(&invalid);
     }
-    let named = path.iter().next().map(|(_, id)| id).unwrap_or_default();
+    let path_id = path.iter().next().map(|(_, id)| id).unwrap_or_default();
     match route.form {
-        RequestForm::Ids => one(route.op, &gateway, &headers, named).await,
-        RequestForm::Nothing => {
-            carry_out(&gateway, &headers, &format!("{{\"op\":\"{}\"}}", route.op), whole).await
+        ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
+        ReportParameters::Nothing => {
+            execute_command(&gateway, &headers, &format!("{{\"op\":\"{}\"}}", route.op), ok_json).await
         }
-        RequestForm::Account => match fen_json::id(&Json::Text(named.into()), &Place::Line.field("id")) {
-            Err(wrong) => trouble(&ExecuteError::Wrong(wrong)),
+        ReportParameters::Account => match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
+            Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
             Ok(account) => {
                 let command = format!("{{\"op\":\"{}\",\"account_id\":\"{account}\"}}", route.op);
-                carry_out(&gateway, &headers, &command, whole).await
+                execute_command(&gateway, &headers, &command, ok_json).await
             }
         },
     }
 }
 
 /// What a filter finds of an account. Its mistakes are named as the path and the query have them.
-fn account_lines(op: &'static str) -> MethodRouter<Gateway> {
+fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
                     Path(id): Path<String>,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            if let Err(wrong) = fen_json::id(&Json::Text(id.as_str().into()), &Place::Line.field("id")) {
-                return trouble(&ExecuteError::Wrong(wrong));
+            if let Err(invalid) = fen_json::id(&Json::Text(id.as_str().into()), &Place::Root.field("id")) {
+                return error_response(&ExecuteError::Invalid(invalid));
             }
-            let (call, query) = (call(&headers), query.unwrap_or_default());
+            let (call, query) = (call_from_headers(&headers), query.unwrap_or_default());
             let pairs = reports::pairs(&query);
             let limit = pairs.iter().find(|(name, _)| *name == "limit").map(|(_, value)| &**value);
-            if let Err(wrong) = reports::limit(limit) {
-                return trouble(&wrong);
+            if let Err(invalid) = reports::parse_limit(limit) {
+                return error_response(&invalid);
             }
-            let told = gateway.execute(&filtered(op, &id, &query), &call).await;
-            let told = told.map(Some).map_err(|reason| match reason {
-                ExecuteError::Wrong(Wrong { field, reason }) => {
+            let result = gateway.execute(&filter_command(op, &id, &query), &call).await;
+            let result = result.map(Some).map_err(|reason| match reason {
+                ExecuteError::Invalid(FieldError { field, reason }) => {
                     let field = field.strip_prefix("filter.").map_or_else(|| field.clone(), str::to_owned);
-                    ExecuteError::Wrong(Wrong { field, reason })
+                    ExecuteError::Invalid(FieldError { field, reason })
                 }
-                fault @ ExecuteError::Fault(_) => fault,
+                error @ ExecuteError::Serve(_) => error,
             });
-            reports::answer(told, &call)
+            reports::json_response(result, &call)
         },
     )
 }
 
 /// A filter of `fen exec` from a query: `limit=20&reversed=true`. What is not said is both sides, and 100 entries.
-fn filtered(op: &str, id: &str, query: &str) -> String {
+fn filter_command(op: &str, id: &str, query: &str) -> String {
     let mut command = format!("{{\"op\":\"{op}\",\"filter\":{{\"account_id\":");
     write_text(&mut command, id);
     let pairs = reports::pairs(query);
-    let absent = [("limit", LINES), ("debits", "true"), ("credits", "true")]
+    let defaults = [("limit", DEFAULT_LIMIT), ("debits", "true"), ("credits", "true")]
         .into_iter()
         .filter(|(name, _)| pairs.iter().all(|(given, _)| given != name));
-    for (name, value) in pairs.iter().map(|(name, value)| (*name, &**value)).chain(absent) {
+    for (name, value) in pairs.iter().map(|(name, value)| (*name, &**value)).chain(defaults) {
         command.push(',');
         write_text(&mut command, name);
         command.push(':');
@@ -398,24 +398,24 @@ mod tests {
     }
 
     #[test]
-    fn a_body_becomes_a_command_and_its_mistakes_keep_their_places() {
-        assert_eq!(under("repay", b"{}").unwrap(), "{\"op\":\"repay\"}");
-        assert_eq!(under("repay", b" {\"id\": 1}").unwrap(), "{\"op\":\"repay\",\"id\": 1}");
-        assert!(under("repay", b"[]").unwrap_err().reason.contains("object"));
-        assert!(under("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
-        assert!(under("repay", b"\xff").is_err());
+    fn body_converts_to_a_command_and_errors_keep_their_columns() {
+        assert_eq!(command_with_op("repay", b"{}").unwrap(), "{\"op\":\"repay\"}");
+        assert_eq!(command_with_op("repay", b" {\"id\": 1}").unwrap(), "{\"op\":\"repay\",\"id\": 1}");
+        assert!(command_with_op("repay", b"[]").unwrap_err().reason.contains("object"));
+        assert!(command_with_op("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
+        assert!(command_with_op("repay", b"\xff").is_err());
         assert_eq!(
-            filtered("x", "7", "limit=5&reversed=true"),
+            filter_command("x", "7", "limit=5&reversed=true"),
             "{\"op\":\"x\",\"filter\":{\"account_id\":\"7\",\"limit\":\"5\",\"reversed\":true,\"debits\":true,\
              \"credits\":true}}"
         );
-        assert!(fen_json::parse(&filtered("x", "\"", "a=\"&b")).is_ok(), "whatever is asked, it is JSON");
+        assert!(fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(), "whatever is asked, it is JSON");
     }
 
     #[test]
-    fn who_is_turned_away_by_a_busy_node_is_counted_as_such() {
-        let outcome = |fault| crate::gateway::door::outcome(&trouble(&ExecuteError::Fault(fault)));
-        assert_eq!(outcome(ServeFault::Busy), "busy");
-        assert_eq!(outcome(ServeFault::Unavailable("nobody leads".to_owned())), "unavailable");
+    fn overload_rejections_are_counted_as_busy() {
+        let outcome = |error| crate::gateway::listener::outcome(&error_response(&ExecuteError::Serve(error)));
+        assert_eq!(outcome(ServeError::Busy), "busy");
+        assert_eq!(outcome(ServeError::Unavailable("nobody leads".to_owned())), "unavailable");
     }
 }

@@ -1,9 +1,9 @@
 //! What operators order where there are two sites, and whom a site answers that another one has taken the place of.
 
 use super::metrics_page::{Gauges, label, seconds};
-use super::{Call, Gateway, crossed, status};
+use super::{Call, Gateway, cross_shard_transfers, status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::caller::Caller;
 use axum::http::HeaderValue;
@@ -17,54 +17,54 @@ use std::collections::BTreeMap;
 use tonic::Status;
 
 /// Payments and accounts of one answer, but for those of a page that is begun.
-const LOST_AT_ONCE: usize = 2_048;
+const LOST_PAGE_MAX: usize = 2_048;
 
 /// Calls that a site answers that is shut out: how it stands, and what it has done that the other one has not.
-fn is_answered_behind_a_fence(call: &str) -> bool {
+fn is_served_when_fenced(call: &str) -> bool {
     call.starts_with("Cluster/")
         || call.starts_with("/grpc.")
         || ["/metrics", "/healthz", "/readyz"].contains(&call)
 }
 
 /// Why a call is not answered on this site.
-pub(super) fn refusal(office: &NodeContext, call: &str) -> Option<String> {
-    office.router.fence().filter(|_| !is_answered_behind_a_fence(call)).map(|fence| fence.words())
+pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
+    context.router.fence().filter(|_| !is_served_when_fenced(call)).map(|fence| fence.message())
 }
 
 /// An answer of a standby says how old it is.
-pub(super) fn note_age(office: &NodeContext, response: &mut Response) {
-    let Some(standby) = office.standby_status(&office.router.directory()) else { return };
-    let told = response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
-    let age = standby.behind_ms.saturating_add(told.unwrap_or(0));
+pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
+    let Some(standby) = context.standby_status(&context.router.directory()) else { return };
+    let replica_age_ms = response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
+    let age = standby.behind_ms.saturating_add(replica_age_ms.unwrap_or(0));
     if let Ok(age) = HeaderValue::from_str(&age.to_string()) {
         response.headers_mut().insert(AGE_KEY, age);
     }
 }
 
 /// How far a standby is behind, and whether a site is shut out, for Prometheus.
-pub(super) fn figures(office: &NodeContext, gauges: &mut Gauges) {
-    if let Some(standby) = office.standby_status(&office.router.directory()) {
+pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
+    if let Some(standby) = context.standby_status(&context.router.directory()) {
         let help = "On a standby site: how long ago that was done which it has not followed yet";
         let site = label("site", &standby.site);
-        gauges.one_of("fen_standby_behind_seconds", help, site, seconds(standby.behind_ms));
+        gauges.put_labelled("fen_standby_behind_seconds", help, site, seconds(standby.behind_ms));
     }
-    if office.router.fence().is_some() {
-        gauges.one("fen_site_fenced", "1 where another site takes this one's place", 1);
+    if context.router.fence().is_some() {
+        gauges.put_single("fen_site_fenced", "1 where another site takes this one's place", 1);
     }
 }
 
 impl Gateway {
-    async fn change_site(&self, change: SiteChange, call: &Call) -> Result<(), ServeFault> {
+    async fn change_site(&self, change: SiteChange, call: &Call) -> Result<(), ServeError> {
         let change = DirectoryChange::Site(Box::new(change));
-        self.office.router.change(&change, call.deadline).await?;
-        self.office.router.directory_now(call.deadline).await.map(drop)
+        self.context.router.change(&change, call.deadline).await?;
+        self.context.router.latest_directory(call.deadline).await.map(drop)
     }
 
     /// The standby takes over, or waits for a second person who wants that.
-    pub(super) async fn promote(&self, asked: wire::PromoteRequest, call: &Call) -> Result<(), Status> {
-        let directory = self.office.router.directory_now(call.deadline).await.map_err(status)?;
+    pub(super) async fn promote(&self, request: wire::PromoteRequest, call: &Call) -> Result<(), Status> {
+        let directory = self.context.router.latest_directory(call.deadline).await.map_err(status)?;
         if directory.standby.is_none()
-            && directory.takeover.as_ref().is_some_and(|done| done.site == asked.site)
+            && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)
         {
             return Ok(());
         }
@@ -72,62 +72,62 @@ impl Gateway {
         let standby = standby.ok_or_else(|| {
             Status::invalid_argument("this site is no standby: there is nothing to take over")
         })?;
-        if standby.site != asked.site {
-            let reason = format!("this is site {}, not {}: nothing was done", standby.site, asked.site);
+        if standby.site != request.site {
+            let reason = format!("this is site {}, not {}: nothing was done", standby.site, request.site);
             return Err(Status::invalid_argument(reason));
         }
-        let by = Caller::current().and_then(|caller| caller.who.clone());
-        let accept_data_loss = asked.accept_data_loss;
-        self.change_site(SiteChange::Promote { by, at: self.now_ms(), accept_data_loss }, call)
+        let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
+        let accept_data_loss = request.accept_data_loss;
+        self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
             .await
             .map_err(status)?;
-        let directory = self.office.router.directory();
-        let waits = directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
-        if waits && directory.access.mode() == Mode::Closed {
+        let directory = self.context.router.directory();
+        let awaits_approval = directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
+        if awaits_approval && directory.access.mode() == Mode::Closed {
             return Err(Status::permission_denied(
                 "it waits for a second person: they give the same command within an hour",
             ));
         }
-        self.note_order(&format!("site {} takes over", asked.site));
+        self.record_operator_action(&format!("site {} takes over", request.site));
         Ok(())
     }
 
     /// This site serves nobody any more.
-    pub(super) async fn fence(&self, asked: wire::FenceRequest, call: &Call) -> Result<(), Status> {
-        let own = self.office.cluster_id();
-        let is_own = u128::from_str_radix(&asked.cluster, 16).ok() == u128::from_str_radix(own, 16).ok();
+    pub(super) async fn fence(&self, request: wire::FenceRequest, call: &Call) -> Result<(), Status> {
+        let cluster_id = self.context.cluster_id();
+        let is_own = u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
         if !is_own {
-            let reason = format!("this is cluster {own}, not {}: nothing was done", asked.cluster);
+            let reason = format!("this is cluster {cluster_id}, not {}: nothing was done", request.cluster);
             return Err(Status::invalid_argument(reason));
         }
-        let fence = SiteFence { site: asked.site, term: asked.term };
+        let fence = SiteFence { site: request.site, term: request.term };
         self.change_site(SiteChange::Fence(fence), call).await.map_err(status)?;
-        self.note_order("this site is shut out: it serves nobody any more");
+        self.record_operator_action("this site is shut out: it serves nobody any more");
         Ok(())
     }
 
     /// A page of what this site has done behind a position of its feed.
-    pub(super) async fn lost(
+    pub(super) async fn lost_changes(
         &self,
-        asked: wire::LostRequest,
+        request: wire::LostRequest,
         call: &Call,
-    ) -> Result<wire::LostReply, ServeFault> {
-        if self.office.router.fence().is_none() {
+    ) -> Result<wire::LostReply, ServeError> {
+        if self.context.router.fence().is_none() {
             let reason = "this site serves its customers: nothing was lost with it (fen cluster fence)";
-            return Err(ServeFault::Refused(reason.to_owned()));
+            return Err(ServeError::Rejected(reason.to_owned()));
         }
-        let asked = wire::FeedRequest { from: asked.from, ..wire::FeedRequest::default() };
-        let mut pages = self.feed(&asked)?;
+        let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
+        let mut pages = self.feed(&request)?;
         let mut reply = wire::LostReply::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
-        while !reply.is_end && records.len() + reply.accounts.len() + reply.expired.len() < LOST_AT_ONCE {
-            let Some(page) = pages.recv().await.transpose()? else { return Err(super::unreadable()) };
+        while !reply.is_end && records.len() + reply.accounts.len() + reply.expired.len() < LOST_PAGE_MAX {
+            let Some(page) = pages.recv().await.transpose()? else { return Err(super::malformed_response()) };
             (reply.position, reply.is_end) = (page.position, page.is_end);
             for change in page.changes {
                 match change.what {
                     Some(What::Opened(account)) => reply.accounts.extend(account.id),
                     Some(What::Transfer(record)) => {
-                        let record = records::transfer(&record).map_err(ServeFault::Unavailable)?;
+                        let record = records::transfer(&record).map_err(ServeError::Unavailable)?;
                         if let Some(id) = payment_of(&record) {
                             records.entry(id).or_insert(record);
                         }
@@ -140,9 +140,9 @@ impl Gateway {
             }
         }
         let ids: Vec<TransferId> = records.keys().copied().collect();
-        let known = crossed::transfers(&self.office.router, &ids, call.deadline).await?;
+        let resolved = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
         // One that is not decided yet is told as it lies there.
-        let payments = records.into_values().zip(known).map(|(record, known)| known.unwrap_or(record));
+        let payments = records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
         reply.transfers = payments.map(|payment| records::transfer_message(&payment)).collect();
         Ok(reply)
     }

@@ -17,25 +17,25 @@
 //! leads to may go) and sending it away; see `ops/runbooks/Backup.md`. With a key all but the `.json` is encrypted: `keys.rs`. Tested in
 //! `tests/backup.rs`.
 
-mod damage;
+mod scrub;
 mod fetch;
 mod restore;
 mod span;
 #[cfg(test)]
 mod tests;
-mod until;
+mod point_in_time;
 
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
-pub use fetch::{SnapshotSource, Taken, take, take_checked};
-pub use restore::{Restored, follow, is_half_restored, restore, restore_until};
+pub use fetch::{SnapshotSource, BackupOutcome, take, take_checked};
+pub use restore::{Restored, restore_standby, is_partially_restored, restore, restore_until};
 pub use span::{RestorableSpan, span};
-pub use until::Moment;
+pub use point_in_time::RestorePoint;
 
 use crate::config::Config;
-use damage::Turn;
+use scrub::VerificationScope;
 use data_encoding::HEXLOWER;
-use fen_api::ClientFault;
+use fen_api::ClientError;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
@@ -49,7 +49,7 @@ const VERSION: u32 = 1;
 
 /// Why there is no backup, or no cluster out of one.
 #[derive(Debug, Error)]
-pub enum BackupFault {
+pub enum BackupError {
     /// A file or folder cannot be read or written.
     #[error("{path}: {source}")]
     File {
@@ -60,22 +60,22 @@ pub enum BackupFault {
     },
     /// A file of the backup is not what was written.
     #[error("{0} is damaged: its bytes are not those of its name")]
-    Damaged(String),
+    Corrupt(String),
     /// What was asked for cannot be done; the words say what can.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// The cluster does not answer.
     #[error(transparent)]
-    Client(#[from] ClientFault),
+    Client(#[from] ClientError),
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> BackupFault {
+fn file_error(path: &Path) -> impl FnOnce(io::Error) -> BackupError {
     let path = path.display().to_string();
-    move |source| BackupFault::File { path, source }
+    move |source| BackupError::File { path, source }
 }
 
 /// Whether a file that was read is the one that is asked for.
-type IsSound<'a> = dyn Fn(&[u8]) -> bool + 'a;
+type ContentCheck<'a> = dyn Fn(&[u8]) -> bool + 'a;
 
 /// One backup.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -107,7 +107,7 @@ pub struct Progress {
 }
 
 /// Hears how far it is, from any thread.
-pub type BackupWatch<'a> = dyn Fn(Progress) + Sync + 'a;
+pub type ProgressCallback<'a> = dyn Fn(Progress) + Sync + 'a;
 
 fn hash_of(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
@@ -115,24 +115,24 @@ fn hash_of(bytes: &[u8]) -> String {
 
 /// A folder of backups, and the keys under which they lie there, if they do.
 #[derive(Clone, Debug)]
-pub struct Folder {
+pub struct BackupDirectory {
     path: PathBuf,
     keys: Option<Arc<Keys>>,
 }
 
-impl From<&Path> for Folder {
+impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
         Self { path: path.to_owned(), keys: None }
     }
 }
 
-impl From<&PathBuf> for Folder {
+impl From<&PathBuf> for BackupDirectory {
     fn from(path: &PathBuf) -> Self {
         Self::from(path.as_path())
     }
 }
 
-impl Folder {
+impl BackupDirectory {
     /// With these keys; what lies there without encryption is read all the same.
     #[must_use]
     pub fn with_keys(self, keys: Option<Keys>) -> Self {
@@ -145,54 +145,54 @@ impl Folder {
     }
 
     /// Puts bytes in their place, encrypted where there is a key.
-    fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupFault> {
+    fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
         match &self.keys {
-            None => write_whole(path, bytes),
+            None => write_atomically(path, bytes),
             Some(keys) => {
                 let sealed = keys.seal(&Self::name(path), bytes);
-                write_whole(path, &sealed.map_err(BackupFault::Refused)?)
+                write_atomically(path, &sealed.map_err(BackupError::Rejected)?)
             }
         }
     }
 
     /// What was put there.
-    fn read(&self, path: &Path) -> Result<Vec<u8>, BackupFault> {
-        let bytes = fs::read(path).map_err(at(path))?;
+    fn read(&self, path: &Path) -> Result<Vec<u8>, BackupError> {
+        let bytes = fs::read(path).map_err(file_error(path))?;
         if !keys::is_sealed(&bytes) {
             return Ok(bytes);
         }
-        let refused = |reason: String| BackupFault::Refused(format!("{}: {reason}", path.display()));
+        let rejected = |reason: String| BackupError::Rejected(format!("{}: {reason}", path.display()));
         let keys = self
             .keys
             .as_ref()
-            .ok_or_else(|| refused("it is encrypted: name the key with --key".to_owned()))?;
-        keys.open(&Self::name(path), bytes).map_err(refused)
+            .ok_or_else(|| rejected("it is encrypted: name the key with --key".to_owned()))?;
+        keys.open(&Self::name(path), bytes).map_err(rejected)
     }
 
     /// Whether a file of this length lies there as it is to; read where `is_sound` is asked, and then also under the newest key.
-    fn has(&self, path: &Path, size: u64, is_sound: Option<&IsSound<'_>>) -> bool {
-        let sealed = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_BYTES);
+    fn has_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
+        let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_OVERHEAD_BYTES);
         let is_newest = || match &self.keys {
             Some(keys) => fs::read(path).is_ok_and(|bytes| keys.is_newest(&bytes)),
             None => true,
         };
-        let sounds = |is_sound: &dyn Fn(&[u8]) -> bool| {
-            is_newest() && self.read(path).is_ok_and(|bytes| is_sound(&bytes))
+        let verify = |is_valid: &dyn Fn(&[u8]) -> bool| {
+            is_newest() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
         };
-        fs::metadata(path).is_ok_and(|file| file.len() == sealed)
-            && is_sound.map_or_else(|| self.has_key_of(path), sounds)
+        fs::metadata(path).is_ok_and(|file| file.len() == stored_size)
+            && is_valid.map_or_else(|| self.has_key_of(path), verify)
     }
 
     /// Whether the key is among these under which a file lies: else nobody could restore a backup that counts on it.
     fn has_key_of(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
-        let mut head = Vec::new();
-        let read = File::open(path).and_then(|file| file.take(keys::SEAL_BYTES).read_to_end(&mut head));
-        read.is_ok() && keys.open(&Self::name(path), head).err().as_deref() != Some(keys::NOT_GIVEN)
+        let mut header = Vec::new();
+        let read = File::open(path).and_then(|file| file.take(keys::SEAL_OVERHEAD_BYTES).read_to_end(&mut header));
+        read.is_ok() && keys.open(&Self::name(path), header).err().as_deref() != Some(keys::UNKNOWN_KEY_ERROR)
     }
 
     /// One folder does not hold backups that need a key beside new ones that do not, or that need another one: they share files.
-    fn refuse_to_mix(&self) -> Result<(), BackupFault> {
+    fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
         let Some(last) = self.backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
         let path = self.contents(&manifest.directory);
@@ -207,7 +207,7 @@ impl Folder {
             }
             Some(_) => return Ok(()),
         };
-        Err(BackupFault::Refused(format!("{}: {reason}", self.path.display())))
+        Err(BackupError::Rejected(format!("{}: {reason}", self.path.display())))
     }
 
     fn contents(&self, hash: &str) -> PathBuf {
@@ -225,49 +225,49 @@ impl Folder {
 
     /// Keeps bytes under the name that is their hash. They go under a newer key when all else does, and last: whose keys open the directory has
     /// those of the whole backup.
-    fn keep_contents(&self, bytes: &[u8], turn: Turn) -> Result<String, BackupFault> {
+    fn store_contents(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
         let hash = hash_of(bytes);
         let path = self.contents(&hash);
-        let is_same: &IsSound<'_> = &|kept| kept == bytes;
+        let is_same: &ContentCheck<'_> = &|stored| stored == bytes;
         let size = bytes.len() as u64;
-        let is_kept = match turn {
-            Turn::All => self.has(&path, size, Some(is_same)),
-            Turn::OfDay(_) => {
-                self.has(&path, size, None) && self.read(&path).is_ok_and(|kept| is_same(&kept))
+        let is_stored = match scope {
+            VerificationScope::All => self.has_file(&path, size, Some(is_same)),
+            VerificationScope::Daily(_) => {
+                self.has_file(&path, size, None) && self.read(&path).is_ok_and(|stored| is_same(&stored))
             }
         };
-        if !is_kept {
+        if !is_stored {
             self.write(&path, bytes)?;
         }
         Ok(hash)
     }
 
-    fn read_contents(&self, hash: &str) -> Result<Vec<u8>, BackupFault> {
+    fn read_contents(&self, hash: &str) -> Result<Vec<u8>, BackupError> {
         let path = self.contents(hash);
         let bytes = self.read(&path)?;
         if hash_of(&bytes) == hash {
             Ok(bytes)
         } else {
-            Err(BackupFault::Damaged(path.display().to_string()))
+            Err(BackupError::Corrupt(path.display().to_string()))
         }
     }
 
     /// Puts a backup's own file in its place; from now on it is one.
-    fn conclude(&self, manifest: &Manifest) -> Result<String, BackupFault> {
+    fn write_manifest(&self, manifest: &Manifest) -> Result<String, BackupError> {
         let text =
-            serde_json::to_vec_pretty(manifest).map_err(|fault| BackupFault::Refused(fault.to_string()))?;
+            serde_json::to_vec_pretty(manifest).map_err(|error| BackupError::Rejected(error.to_string()))?;
         // Small clusters are backed up within a second, and the names alone tell the order.
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
         let name = format!("{now}-{}.json", &hash_of(&text)[..16]);
-        write_whole(&self.path.join(&name), &text)?;
+        write_atomically(&self.path.join(&name), &text)?;
         Ok(name)
     }
 
     /// The backups there are, the oldest first.
-    fn backups(&self) -> Result<Vec<String>, BackupFault> {
+    fn backups(&self) -> Result<Vec<String>, BackupError> {
         let mut names = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(at(&self.path))? {
-            let name = entry.map_err(at(&self.path))?.file_name().to_string_lossy().into_owned();
+        for entry in fs::read_dir(&self.path).map_err(file_error(&self.path))? {
+            let name = entry.map_err(file_error(&self.path))?.file_name().to_string_lossy().into_owned();
             if Path::new(&name).extension().is_some_and(|extension| extension == "json") {
                 names.push(name);
             }
@@ -276,35 +276,35 @@ impl Folder {
         Ok(names)
     }
 
-    fn read_manifest(&self, name: &str) -> Result<Manifest, BackupFault> {
+    fn read_manifest(&self, name: &str) -> Result<Manifest, BackupError> {
         let path = self.path.join(name);
-        let text = fs::read(&path).map_err(at(&path))?;
+        let text = fs::read(&path).map_err(file_error(&path))?;
         let hash = name.strip_suffix(".json").and_then(|stem| stem.rsplit_once('-')).map(|(_, hash)| hash);
         if hash != Some(&hash_of(&text)[..16]) {
-            return Err(BackupFault::Damaged(path.display().to_string()));
+            return Err(BackupError::Corrupt(path.display().to_string()));
         }
         let manifest: Manifest = serde_json::from_slice(&text)
-            .map_err(|fault| BackupFault::Refused(format!("{}: {fault}", path.display())))?;
+            .map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
         if manifest.version > VERSION {
             let reason = format!("{name} has version {}; this release knows {VERSION}", manifest.version);
-            return Err(BackupFault::Refused(reason));
+            return Err(BackupError::Rejected(reason));
         }
         Ok(manifest)
     }
 }
 
 /// Writes a file whole and durably, or not at all.
-fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), BackupFault> {
-    let folder = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(folder).map_err(at(folder))?;
-    let draft = path.with_extension("draft");
-    let written = File::create(&draft).and_then(|mut file| {
+fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
+    let directory = path.parent().unwrap_or(Path::new("."));
+    fs::create_dir_all(directory).map_err(file_error(directory))?;
+    let temporary_path = path.with_extension("draft");
+    let written = File::create(&temporary_path).and_then(|mut file| {
         file.write_all(bytes)?;
         file.sync_all()?;
-        fs::rename(&draft, path)?;
-        File::open(folder)?.sync_all()
+        fs::rename(&temporary_path, path)?;
+        File::open(directory)?.sync_all()
     });
-    written.map_err(at(path))
+    written.map_err(file_error(path))
 }
 
 /// What the members of a group are called in the log, for nodes with these configurations, which say where they are reached.

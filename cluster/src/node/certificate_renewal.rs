@@ -3,14 +3,14 @@
 //! that the cluster was told (`fen cluster revoke --endpoint`).
 
 use crate::config::Config;
-use crate::fault::NodeFault;
+use crate::error::NodeError;
 use crate::node::router::Router;
-use fen_net::{Credentials, NetFault, NodeId, Pem, certificate_names, node_name};
+use fen_net::{Credentials, NetError, NodeId, Pem, certificate_names, node_name};
 use std::time::Duration;
 use tokio::sync::watch;
 
 /// Between two looks at the files.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Looks at the files until the node stops.
 pub(crate) async fn watch(
@@ -19,30 +19,30 @@ pub(crate) async fn watch(
     router: Router,
 ) {
     let Some(credentials) = credentials else { return };
-    warn_of_key(&settings.borrow());
-    let mut told = String::new();
+    warn_if_ca_key_present(&settings.borrow());
+    let mut last_warning = String::new();
     loop {
         // At once where the configuration was read again.
-        if let Ok(Err(_stopped)) = tokio::time::timeout(LOOK_EVERY, settings.changed()).await {
+        if let Ok(Err(_stopped)) = tokio::time::timeout(POLL_INTERVAL, settings.changed()).await {
             return;
         }
         let config = settings.borrow_and_update().clone();
         let (credentials, directory) = (credentials.clone(), router.directory());
         // A disk that hangs holds nobody else up.
-        let looking =
+        let reload =
             tokio::task::spawn_blocking(move || renew(&config, &credentials, directory.access.revoked()));
-        match looking.await {
+        match reload.await {
             Ok(Ok(is_new)) => {
                 if is_new {
                     tracing::info!("certificates were read again: what has changed is in force");
                 }
-                told.clear();
+                last_warning.clear();
             }
-            Ok(Err(fault)) => {
-                let reason = fault.to_string();
-                if reason != told {
+            Ok(Err(error)) => {
+                let reason = error.to_string();
+                if reason != last_warning {
                     tracing::warn!(%reason, "changed certificates cannot be used; those of before stay in force");
-                    told = reason;
+                    last_warning = reason;
                 }
             }
             Err(_stopping) => return,
@@ -51,15 +51,15 @@ pub(crate) async fn watch(
 }
 
 /// `revoked` is what the cluster was told of revoked certificates, beside the file that the configuration names.
-fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeFault> {
+fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeError> {
     let pem = config.pem()?;
-    let own = node_name(NodeId(config.node));
+    let own_name = node_name(NodeId(config.node));
     if let Some(pem) = &pem
-        && !certificate_names(&pem.certificate).contains(&own)
+        && !certificate_names(&pem.certificate).contains(&own_name)
     {
         // Its peers would turn the node away, at its next start if not before.
         return Err(
-            NetFault::Refused(format!("the certificate does not bear this node's name, {own}")).into()
+            NetError::Rejected(format!("the certificate does not bear this node's name, {own_name}")).into()
         );
     }
     match pem {
@@ -73,8 +73,8 @@ fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bo
 }
 
 /// Who has the authority's key can name nodes and clients: it has no business where customers' money is.
-fn warn_of_key(config: &Config) {
-    let key = config.security.authority.as_ref().map(|authority| authority.with_extension("key"));
+fn warn_if_ca_key_present(config: &Config) {
+    let key = config.security.authority.as_ref().map(|ca_path| ca_path.with_extension("key"));
     if let Some(key) = key.filter(|key| !config.peer_address.ip().is_loopback() && key.exists()) {
         tracing::warn!(key = %key.display(), "the authority's key lies on this node: keep it where no node runs, and delete it here");
     }

@@ -20,27 +20,27 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// An older one says nothing.
-const FRESH_FOR: Duration = Duration::from_secs(5);
+const SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
 /// A peer that does not answer so many comparisons in a row is silent; a busy one may be late for some.
 const MISSED_MAX: u32 = 5;
 /// Clocks that are set by the network differ by some milliseconds; this far apart, one of them is not.
-pub(super) const FAR_NS: i64 = 1_000_000_000;
+pub(super) const SKEW_MAX_NS: i64 = 1_000_000_000;
 
 /// What a peer said when it was compared last.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seen {
+pub(super) struct ClockSample {
     /// How far its clock is ahead of this node's, in nanoseconds.
     pub(super) ahead_ns: i64,
     /// The data folder that it runs on.
-    pub(super) folder: u64,
+    pub(super) data_dir_id: u64,
     pub(super) at: Instant,
 }
 
 /// What this node knows of its peers' clocks, and the time that it stamps by. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Clocks {
-    machine: Arc<dyn ProposalClock>,
-    seen: Arc<Mutex<BTreeMap<u64, Seen>>>,
+    system_clock: Arc<dyn ProposalClock>,
+    samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
     /// How often in a row each peer has not answered.
     missed: Arc<Mutex<BTreeMap<u64, u32>>>,
     /// When the machine's clock was last compared, and what it showed.
@@ -58,15 +58,15 @@ pub(super) fn nanoseconds(duration: Duration) -> u64 {
 
 impl ProposalClock for Clocks {
     fn now(&self) -> u64 {
-        let now = self.machine.now();
-        let (at, showed) = *lock(&self.compared);
-        let expected = showed.saturating_add(nanoseconds(at.elapsed()));
-        let is_leap = now > expected.saturating_add(FAR_NS.unsigned_abs());
-        if is_leap && !self.machine.may_leap() { expected } else { now }
+        let now = self.system_clock.now();
+        let (at, last_value) = *lock(&self.compared);
+        let expected = last_value.saturating_add(nanoseconds(at.elapsed()));
+        let is_jump = now > expected.saturating_add(SKEW_MAX_NS.unsigned_abs());
+        if is_jump && !self.system_clock.may_jump() { expected } else { now }
     }
 
-    fn may_leap(&self) -> bool {
-        self.machine.may_leap()
+    fn may_jump(&self) -> bool {
+        self.system_clock.may_jump()
     }
 
     fn next_log_time(&self) -> u64 {
@@ -75,10 +75,10 @@ impl ProposalClock for Clocks {
 }
 
 impl Clocks {
-    pub(crate) fn new(machine: Arc<dyn ProposalClock>) -> Self {
-        let compared = (Instant::now(), machine.now());
-        let (seen, missed, log_time) = Default::default();
-        Self { machine, seen, missed, compared: Arc::new(Mutex::new(compared)), log_time }
+    pub(crate) fn new(system_clock: Arc<dyn ProposalClock>) -> Self {
+        let compared = (Instant::now(), system_clock.now());
+        let (samples, missed, log_time) = Default::default();
+        Self { system_clock, samples, missed, compared: Arc::new(Mutex::new(compared)), log_time }
     }
 
     /// The latest log time that this node knows.
@@ -87,23 +87,23 @@ impl Clocks {
     }
 
     /// What the machine's clock shows, right or wrong.
-    pub(crate) fn shown(&self) -> u64 {
-        self.machine.now()
+    pub(crate) fn system_time(&self) -> u64 {
+        self.system_clock.now()
     }
 
     /// How far each peer that was heard lately is ahead of this node, in milliseconds.
     pub(crate) fn offsets_ms(&self) -> BTreeMap<u64, i64> {
-        let seen = lock(&self.seen);
-        let fresh = seen.iter().filter(|(_, seen)| seen.at.elapsed() < FRESH_FOR);
-        fresh.map(|(node, seen)| (*node, seen.ahead_ns / 1_000_000)).collect()
+        let samples = lock(&self.samples);
+        let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < SAMPLE_AGE_MAX);
+        fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
     }
 
     /// The data folder that a peer runs on, if it was heard lately.
-    pub(crate) fn folder_of(&self, node: u64) -> Option<u64> {
-        let seen = lock(&self.seen);
-        seen.get(&node)
-            .filter(|seen| seen.at.elapsed() < FRESH_FOR && seen.folder != 0)
-            .map(|seen| seen.folder)
+    pub(crate) fn data_dir_of(&self, node: u64) -> Option<u64> {
+        let samples = lock(&self.samples);
+        samples.get(&node)
+            .filter(|samples| samples.at.elapsed() < SAMPLE_AGE_MAX && samples.data_dir_id != 0)
+            .map(|samples| samples.data_dir_id)
     }
 
     /// How far this node is ahead of most others, in milliseconds: of the middle one.
@@ -116,38 +116,38 @@ impl Clocks {
     }
 
     /// Whether most of these voters say that this node is far off.
-    pub(super) fn is_far_off(&self, own: NodeId, voters: &BTreeSet<NodeId>) -> bool {
+    pub(super) fn is_skewed(&self, local: NodeId, voters: &BTreeSet<NodeId>) -> bool {
         let offsets = self.offsets_ms();
-        let others = voters.iter().filter(|voter| **voter != own);
+        let others = voters.iter().filter(|voter| **voter != local);
         let others: Vec<i64> = others.filter_map(|voter| offsets.get(&voter.0).copied()).collect();
-        let far = FAR_NS / 1_000_000;
-        let ahead = others.iter().filter(|offset| **offset > far).count();
-        let behind = others.iter().filter(|offset| **offset < -far).count();
+        let threshold_ms = SKEW_MAX_NS / 1_000_000;
+        let ahead = others.iter().filter(|offset| **offset > threshold_ms).count();
+        let behind = others.iter().filter(|offset| **offset < -threshold_ms).count();
         ahead.max(behind) * 2 > voters.len()
     }
 
     /// Takes in what peers have just said, and forgets those that are no members any more.
-    pub(super) fn hear(&self, is_member: impl Fn(u64) -> bool, heard: impl Iterator<Item = (u64, Seen)>) {
-        let mut seen = lock(&self.seen);
-        seen.retain(|node, _| is_member(*node));
-        seen.extend(heard);
+    pub(super) fn record_samples(&self, is_member: impl Fn(u64) -> bool, new_samples: impl Iterator<Item = (u64, ClockSample)>) {
+        let mut samples = lock(&self.samples);
+        samples.retain(|node, _| is_member(*node));
+        samples.extend(new_samples);
     }
 
     /// A peer was asked for its time.
-    pub(super) fn note_asked(&self, node: u64, has_answered: bool) {
+    pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
         let mut missed = lock(&self.missed);
         let missed = missed.entry(node).or_default();
-        *missed = if has_answered { 0 } else { missed.saturating_add(1) };
+        *missed = if has_responded { 0 } else { missed.saturating_add(1) };
     }
 
     /// Whether a peer has not answered for some seconds. A line on which all is dropped breaks no connection, and shows only here.
-    pub(crate) fn is_silent(&self, node: u64) -> bool {
+    pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
         lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_MAX)
     }
 
     /// Believes what the machine's clock shows.
-    pub(super) fn believe(&self) {
-        *lock(&self.compared) = (Instant::now(), self.machine.now());
+    pub(super) fn accept_system_time(&self) {
+        *lock(&self.compared) = (Instant::now(), self.system_clock.now());
     }
 }
 
@@ -159,49 +159,49 @@ mod tests {
     const HOUR_MS: i64 = 3_600_000;
     const SECOND: u64 = 1_000_000_000;
 
-    struct Hand(AtomicU64);
+    struct ManualClock(AtomicU64);
 
-    impl ProposalClock for Hand {
+    impl ProposalClock for ManualClock {
         fn now(&self) -> u64 {
             self.0.load(Ordering::SeqCst)
         }
     }
 
     fn clocks(offsets_ms: &[(u64, i64)]) -> Clocks {
-        let clocks = Clocks::new(Arc::new(Hand(AtomicU64::new(SECOND))));
+        let clocks = Clocks::new(Arc::new(ManualClock(AtomicU64::new(SECOND))));
         for (node, ahead_ms) in offsets_ms {
-            let seen = Seen { ahead_ns: ahead_ms * 1_000_000, folder: 0, at: Instant::now() };
-            lock(&clocks.seen).insert(*node, seen);
+            let seen = ClockSample { ahead_ns: ahead_ms * 1_000_000, data_dir_id: 0, at: Instant::now() };
+            lock(&clocks.samples).insert(*node, seen);
         }
         clocks
     }
 
-    fn is_off(offsets_ms: &[(u64, i64)], voters: u64) -> bool {
-        clocks(offsets_ms).is_far_off(NodeId(1), &(1..=voters).map(NodeId).collect())
+    fn skewed_with(offsets_ms: &[(u64, i64)], voters: u64) -> bool {
+        clocks(offsets_ms).is_skewed(NodeId(1), &(1..=voters).map(NodeId).collect())
     }
 
     #[tokio::test]
-    async fn the_one_that_most_others_contradict_does_not_lead() {
-        assert!(is_off(&[(2, -HOUR_MS), (3, -HOUR_MS)], 3));
-        assert!(!is_off(&[(2, HOUR_MS), (3, 4)], 3), "another one is off");
-        assert!(!is_off(&[(2, HOUR_MS)], 2), "two alone cannot tell");
-        assert!(!is_off(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the middle one leads");
-        assert!(!is_off(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5), "two of five are no majority");
-        assert!(!is_off(&[(2, 400), (3, 400)], 3));
+    async fn node_contradicted_by_majority_is_skewed() {
+        assert!(skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 3));
+        assert!(!skewed_with(&[(2, HOUR_MS), (3, 4)], 3), "another one is off");
+        assert!(!skewed_with(&[(2, HOUR_MS)], 2), "two alone cannot tell");
+        assert!(!skewed_with(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the middle one leads");
+        assert!(!skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5), "two of five are no majority");
+        assert!(!skewed_with(&[(2, 400), (3, 400)], 3));
         assert_eq!(clocks(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).ahead_ms(), HOUR_MS - 6);
         assert_eq!(clocks(&[(2, 3), (3, -HOUR_MS)]).ahead_ms(), 0);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_leap_counts_once_nobody_contradicts_it() {
-        let hand = Arc::new(Hand(AtomicU64::new(SECOND)));
-        let clocks = Clocks::new(hand.clone());
+    async fn clock_jump_applies_once_accepted() {
+        let manual_clock = Arc::new(ManualClock(AtomicU64::new(SECOND)));
+        let clocks = Clocks::new(manual_clock.clone());
         tokio::time::advance(Duration::from_secs(2)).await;
-        hand.0.store(3_600 * SECOND, Ordering::SeqCst);
+        manual_clock.0.store(3_600 * SECOND, Ordering::SeqCst);
         assert_eq!(clocks.now(), 3 * SECOND, "time goes on from where it was");
-        clocks.believe();
+        clocks.accept_system_time();
         assert_eq!(clocks.now(), 3_600 * SECOND);
-        hand.0.store(SECOND, Ordering::SeqCst);
+        manual_clock.0.store(SECOND, Ordering::SeqCst);
         assert_eq!(clocks.now(), SECOND, "the books themselves never go back");
     }
 }

@@ -5,8 +5,8 @@
 
 use super::NodeContext;
 use super::router::Router;
-use crate::ask::Ask;
-use crate::fault::ServeFault;
+use crate::peer_request::PeerRequest;
+use crate::error::ServeError;
 use bytes::Bytes;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_console::Login;
@@ -19,14 +19,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Nodes look for revoked certificates every two seconds.
-const REFUSED_WITHIN: Duration = Duration::from_secs(7);
-const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(200);
+const REVOCATION_TIMEOUT: Duration = Duration::from_secs(7);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a page waits for another node's console.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What one console asks another, in JSON.
 #[derive(Clone, Serialize, Deserialize, Debug)]
-enum Question {
+enum ConsoleRequest {
     /// What is known of a login, by its hash; answered by a [`Login`] or nothing.
     Login(String),
     /// Somebody has logged in, or out; answered by nothing.
@@ -38,14 +38,14 @@ enum Question {
 }
 
 /// Lines of all audit streams, oldest first, and which nodes did not tell theirs, with the reason.
-pub(crate) type AllLines = (Vec<AuditEntry>, Vec<(u64, String)>);
+pub(crate) type ClusterAuditLines = (Vec<AuditEntry>, Vec<(u64, String)>);
 
-fn unreadable(error: &dyn std::fmt::Display) -> ServeFault {
-    ServeFault::Unavailable(format!("a console's question or answer: {error}"))
+fn malformed(error: &dyn std::fmt::Display) -> ServeError {
+    ServeError::Unavailable(format!("a console's question or answer: {error}"))
 }
 
-fn written(answer: &impl Serialize) -> Result<Bytes, ServeFault> {
-    serde_json::to_vec(answer).map(Bytes::from).map_err(|error| unreadable(&error))
+fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
+    serde_json::to_vec(response).map(Bytes::from).map_err(|error| malformed(&error))
 }
 
 impl NodeContext {
@@ -53,110 +53,110 @@ impl NodeContext {
     pub(crate) async fn audit_lines(
         self: &Arc<Self>,
         query: AuditQuery,
-    ) -> Result<Vec<AuditEntry>, ServeFault> {
-        let office = self.clone();
+    ) -> Result<Vec<AuditEntry>, ServeError> {
+        let context = self.clone();
         let reading = tokio::task::spawn_blocking(move || {
-            office.access.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
+            context.access.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
         });
-        let unreadable =
-            |error: &dyn std::fmt::Display| ServeFault::Unavailable(format!("audit stream: {error}"));
-        reading.await.map_err(|error| unreadable(&error))?.map_err(|error| unreadable(&error))
+        let read_error =
+            |error: &dyn std::fmt::Display| ServeError::Unavailable(format!("audit stream: {error}"));
+        reading.await.map_err(|error| read_error(&error))?.map_err(|error| read_error(&error))
     }
 
     /// The same of all nodes.
     pub(crate) async fn audit_lines_of_all(
         self: &Arc<Self>,
         query: AuditQuery,
-    ) -> Result<AllLines, ServeFault> {
+    ) -> Result<ClusterAuditLines, ServeError> {
         let limit = query.limit;
-        let (mut lines, mut silent) = (self.audit_lines(query.clone()).await?, Vec::new());
-        for (node, told) in self.router.ask_consoles::<Vec<AuditEntry>>(&Question::Audit(query)).await {
-            match told {
-                Ok(told) => lines.extend(told),
-                Err(fault) => silent.push((node, fault.to_string())),
+        let (mut lines, mut failed_nodes) = (self.audit_lines(query.clone()).await?, Vec::new());
+        for (node, response) in self.router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::Audit(query)).await {
+            match response {
+                Ok(response) => lines.extend(response),
+                Err(error) => failed_nodes.push((node, error.to_string())),
             }
         }
-        lines.sort_by(|one, other| one.at.cmp(&other.at));
+        lines.sort_by(|left, right| left.at.cmp(&right.at));
         lines.drain(..lines.len().saturating_sub(limit));
-        Ok((lines, silent))
+        Ok((lines, failed_nodes))
     }
 
     /// Whether this node refuses all these certificates.
-    fn refuses(&self, certificates: &[CertificateId]) -> bool {
+    fn rejects(&self, certificates: &[CertificateId]) -> bool {
         let credentials = self.health.credentials();
         credentials.is_some_and(|credentials| certificates.iter().all(|id| credentials.is_revoked(id)))
     }
 
     /// Waits until all nodes refuse these certificates; gives those that do not say so in time.
-    pub(crate) async fn refuse_everywhere(
+    pub(crate) async fn await_revocation(
         &self,
         certificates: &[CertificateId],
         deadline: Instant,
     ) -> Vec<u64> {
         let texts: Vec<String> = certificates.iter().map(|id| id.text().to_owned()).collect();
-        let question = Question::Refuses(texts);
-        let until = deadline.min(Instant::now() + REFUSED_WITHIN);
+        let request = ConsoleRequest::Refuses(texts);
+        let until = deadline.min(Instant::now() + REVOCATION_TIMEOUT);
         loop {
-            let others = self.router.ask_consoles::<bool>(&question).await.into_iter();
-            let mut silent: Vec<u64> =
-                others.filter(|(_, told)| !matches!(told, Ok(true))).map(|(node, _)| node).collect();
-            if !self.refuses(certificates) {
-                silent.push(self.node.0);
+            let others = self.router.query_consoles::<bool>(&request).await.into_iter();
+            let mut unconfirmed: Vec<u64> =
+                others.filter(|(_, response)| !matches!(response, Ok(true))).map(|(node, _)| node).collect();
+            if !self.rejects(certificates) {
+                unconfirmed.push(self.node.0);
             }
-            if silent.is_empty() || Instant::now() >= until {
-                return silent;
+            if unconfirmed.is_empty() || Instant::now() >= until {
+                return unconfirmed;
             }
-            tokio::time::sleep(ASKED_AGAIN_AFTER).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
     /// Tells all other nodes of a login. One that does not answer asks when it needs to know.
-    pub(crate) async fn tell_login(&self, login: Login) {
-        let _missing = self.router.ask_consoles::<()>(&Question::Learn(login)).await;
+    pub(crate) async fn broadcast_login(&self, login: Login) {
+        let _responses = self.router.query_consoles::<()>(&ConsoleRequest::Learn(login)).await;
     }
 
     /// What other nodes know of a login; that it has ended counts before all else.
     pub(crate) async fn find_login(&self, hash: String) -> Option<Login> {
-        let told = self.router.ask_consoles::<Option<Login>>(&Question::Login(hash)).await;
-        let known = told.into_iter().filter_map(|(_, told)| told.ok().flatten());
+        let responses = self.router.query_consoles::<Option<Login>>(&ConsoleRequest::Login(hash)).await;
+        let known = responses.into_iter().filter_map(|(_, responses)| responses.ok().flatten());
         known.min_by_key(|login| login.who.is_some())
     }
 }
 
 impl Router {
     /// Answers a peer's console.
-    pub(crate) async fn serve_console(&self, question: &[u8]) -> Result<Bytes, ServeFault> {
-        let question: Question =
-            serde_json::from_slice(question).map_err(|error| ServeFault::Refused(error.to_string()))?;
-        let office = self.recent().office();
-        let office =
-            office.ok_or_else(|| ServeFault::Unavailable("the node has only just started".to_owned()))?;
-        match question {
-            Question::Login(hash) => written(&office.logins.told(&hash)),
-            Question::Learn(login) => written(&office.logins.learn(&login)),
-            Question::Audit(query) => written(&office.audit_lines(query).await?),
-            Question::Refuses(certificates) => {
-                let ids = certificates.iter().map(|id| CertificateId::read(id));
-                written(&office.refuses(&ids.collect::<Vec<_>>()))
+    pub(crate) async fn serve_console(&self, request: &[u8]) -> Result<Bytes, ServeError> {
+        let request: ConsoleRequest =
+            serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
+        let context = self.recent().context();
+        let context =
+            context.ok_or_else(|| ServeError::Unavailable("the node has only just started".to_owned()))?;
+        match request {
+            ConsoleRequest::Login(hash) => encode_json(&context.logins.lookup(&hash)),
+            ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated(&login)),
+            ConsoleRequest::Audit(query) => encode_json(&context.audit_lines(query).await?),
+            ConsoleRequest::Refuses(certificates) => {
+                let ids = certificates.iter().map(|id| CertificateId::from_text(id));
+                encode_json(&context.rejects(&ids.collect::<Vec<_>>()))
             }
         }
     }
 
     /// Asks the consoles of all other nodes, all at once; each with what it says.
-    async fn ask_consoles<T: DeserializeOwned>(
+    async fn query_consoles<T: DeserializeOwned>(
         &self,
-        question: &Question,
-    ) -> Vec<(u64, Result<T, ServeFault>)> {
-        let (directory, question) = (self.directory(), written(question).unwrap_or_default());
-        let question = &Ask::Console(question);
+        request: &ConsoleRequest,
+    ) -> Vec<(u64, Result<T, ServeError>)> {
+        let (directory, request) = (self.directory(), encode_json(request).unwrap_or_default());
+        let request = &PeerRequest::Console(request);
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node().0);
-        let asking = others.map(|(node, entry)| async move {
-            let asked = self.ask_keeper(NodeId(*node), &entry.peer_address, self.written(question));
-            let late = |_elapsed| Err(ServeFault::Unavailable("no answer in time".to_owned()));
-            let answer = tokio::time::timeout(PATIENCE, asked).await.unwrap_or_else(late);
-            let read = |answer: Bytes| serde_json::from_slice(&answer).map_err(|error| unreadable(&error));
-            (*node, answer.and_then(read))
+        let requests = others.map(|(node, entry)| async move {
+            let pending = self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
+            let timed_out = |_elapsed| Err(ServeError::Unavailable("no answer in time".to_owned()));
+            let response = tokio::time::timeout(PEER_TIMEOUT, pending).await.unwrap_or_else(timed_out);
+            let decode = |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
+            (*node, response.and_then(decode))
         });
-        join_all(asking).await
+        join_all(requests).await
     }
 }

@@ -6,8 +6,8 @@
 
 use super::NodeContext;
 use super::router::Router;
-use crate::ask::Ask;
-use crate::fault::ServeFault;
+use crate::peer_request::PeerRequest;
+use crate::error::ServeError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{BUCKETS, CustomerStore, EntryKind, SealedEntry};
 use fen_net::NodeId;
@@ -17,17 +17,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+const SYNC_INTERVAL: Duration = Duration::from_mins(1);
 /// A node that has just started hears its peers after so long.
-const FIRST_LOOK_AFTER: Duration = Duration::from_secs(5);
+const FIRST_SYNC_DELAY: Duration = Duration::from_secs(5);
 /// Customers travel in pieces of about so many bytes.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// Customers that are asked for at once.
-const ASKED_AT_ONCE: usize = 500;
+const READ_BATCH_MAX: usize = 500;
 
 /// What a node asks another about its customer file.
 #[derive(Clone, PartialEq, Debug)]
-enum CustomerExchange {
+enum CustomerSyncRequest {
     /// To keep what is newer there; answered by nothing.
     Put(Bytes),
     /// Answered by a little-endian `u64` for each bucket.
@@ -38,7 +38,7 @@ enum CustomerExchange {
     Read(EntryKind, Vec<u64>),
 }
 
-impl CustomerExchange {
+impl CustomerSyncRequest {
     fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         match self {
@@ -66,49 +66,49 @@ impl CustomerExchange {
             1 => Some(Self::Put(bytes)),
             2 => Some(Self::Digests),
             3 => bytes.try_get_u32_le().ok().map(Self::Versions),
-            4 => Some(Self::Read(EntryKind::of(bytes.try_get_u8().ok()?)?, numbers(&bytes))),
+            4 => Some(Self::Read(EntryKind::from_byte(bytes.try_get_u8().ok()?)?, decode_u64s(&bytes))),
             _unknown => None,
         }
     }
 }
 
-fn numbers(bytes: &[u8]) -> Vec<u64> {
+fn decode_u64s(bytes: &[u8]) -> Vec<u64> {
     bytes.chunks_exact(8).filter_map(|part| Some(u64::from_le_bytes(part.try_into().ok()?))).collect()
 }
 
-fn packed(numbers: impl IntoIterator<Item = u64>) -> Bytes {
+fn encode_u64s(values: impl IntoIterator<Item = u64>) -> Bytes {
     let mut bytes = BytesMut::new();
-    numbers.into_iter().for_each(|number| bytes.put_u64_le(number));
+    values.into_iter().for_each(|number| bytes.put_u64_le(number));
     bytes.freeze()
 }
 
 /// Customers in pieces that a peer takes.
-fn pieces(customers: &[SealedEntry]) -> Vec<Bytes> {
-    let (mut pieces, mut piece) = (Vec::new(), Vec::new());
+fn chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
+    let (mut chunks, mut chunk) = (Vec::new(), Vec::new());
     for customer in customers {
-        customer.encode(&mut piece);
-        if piece.len() >= PIECE_BYTES {
-            pieces.push(Bytes::from(std::mem::take(&mut piece)));
+        customer.encode(&mut chunk);
+        if chunk.len() >= CHUNK_BYTES {
+            chunks.push(Bytes::from(std::mem::take(&mut chunk)));
         }
     }
-    if !piece.is_empty() {
-        pieces.push(piece.into());
+    if !chunk.is_empty() {
+        chunks.push(chunk.into());
     }
-    pieces
+    chunks
 }
 
-fn answer(store: &CustomerStore, asked: &CustomerExchange) -> io::Result<Bytes> {
-    Ok(match asked {
-        CustomerExchange::Put(customers) => {
+fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::Result<Bytes> {
+    Ok(match request {
+        CustomerSyncRequest::Put(customers) => {
             store.put(SealedEntry::decode_all(customers)?)?;
             Bytes::new()
         }
-        CustomerExchange::Digests => packed(store.digests()?),
-        CustomerExchange::Versions(bucket) => {
+        CustomerSyncRequest::Digests => encode_u64s(store.digests()?),
+        CustomerSyncRequest::Versions(bucket) => {
             let versions = store.versions(usize::try_from(*bucket).unwrap_or(BUCKETS))?;
-            packed(versions.into_iter().flat_map(|(customer, version)| [customer, version]))
+            encode_u64s(versions.into_iter().flat_map(|(customer, version)| [customer, version]))
         }
-        CustomerExchange::Read(kind, customers) => {
+        CustomerSyncRequest::Read(kind, customers) => {
             let mut bytes = Vec::new();
             store.sealed(*kind, customers)?.iter().for_each(|customer| customer.encode(&mut bytes));
             bytes.into()
@@ -116,110 +116,110 @@ fn answer(store: &CustomerStore, asked: &CustomerExchange) -> io::Result<Bytes> 
     })
 }
 
-fn fault(error: &io::Error) -> ServeFault {
+fn fault(error: &io::Error) -> ServeError {
     let kind = error.kind();
     if kind == io::ErrorKind::InvalidInput {
-        ServeFault::Refused(error.to_string())
+        ServeError::Rejected(error.to_string())
     } else if kind == io::ErrorKind::StorageFull {
-        ServeFault::NoRoom(error.to_string())
+        ServeError::DiskFull(error.to_string())
     } else {
-        ServeFault::Unavailable(format!("customer file: {kind}: {error}"))
+        ServeError::Unavailable(format!("customer file: {kind}: {error}"))
     }
 }
 
 impl NodeContext {
     /// Asks this node's own file, on a thread that may wait for the disk.
-    pub(crate) async fn ask_customers<T: Send + 'static>(
+    pub(crate) async fn with_customer_store<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, ServeFault> {
+        operation: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ServeError> {
         let store = self.customers.clone();
-        let asked = tokio::task::spawn_blocking(move || ask(&store)).await;
-        asked.map_err(io::Error::other).flatten().map_err(|error| fault(&error))
+        let result = tokio::task::spawn_blocking(move || operation(&store)).await;
+        result.map_err(io::Error::other).flatten().map_err(|error| fault(&error))
     }
 
     /// Keeps customers here and on all other nodes; names those that have yet to hear of it.
-    pub(crate) async fn spread_customers(
+    pub(crate) async fn broadcast_customers(
         &self,
         customers: Vec<SealedEntry>,
-    ) -> Result<Vec<String>, ServeFault> {
-        let pieces = pieces(&customers);
-        self.ask_customers(move |store| store.put(customers)).await?;
+    ) -> Result<Vec<String>, ServeError> {
+        let chunks = chunks(&customers);
+        self.with_customer_store(move |store| store.put(customers)).await?;
         let directory = self.router.directory();
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node.0);
-        let telling = others.map(|(node, entry)| {
-            let (peer, pieces) = ((NodeId(*node), entry.peer_address.as_str()), &pieces);
+        let sends = others.map(|(node, entry)| {
+            let (peer, chunks) = ((NodeId(*node), entry.peer_address.as_str()), &chunks);
             async move {
-                for piece in pieces {
-                    if let Err(fault) =
-                        self.router.exchange(peer, &CustomerExchange::Put(piece.clone())).await
+                for chunk in chunks {
+                    if let Err(error) =
+                        self.router.exchange(peer, &CustomerSyncRequest::Put(chunk.clone())).await
                     {
-                        return Some(format!("{}: {fault}", peer.0));
+                        return Some(format!("{}: {error}", peer.0));
                     }
                 }
                 None
             }
         });
-        Ok(join_all(telling).await.into_iter().flatten().collect())
+        Ok(join_all(sends).await.into_iter().flatten().collect())
     }
 }
 
 impl Router {
     /// Answers a peer.
-    pub(crate) async fn serve_customers(&self, question: Bytes) -> Result<Bytes, ServeFault> {
-        let asked = CustomerExchange::decode(question);
-        let asked =
-            asked.ok_or_else(|| ServeFault::Refused("an unknown question about customers".to_owned()))?;
-        let office = self.recent().office();
-        let office =
-            office.ok_or_else(|| ServeFault::Unavailable("the node has only just started".to_owned()))?;
-        office.ask_customers(move |store| answer(store, &asked)).await
+    pub(crate) async fn serve_customers(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
+        let request = CustomerSyncRequest::decode(encoded);
+        let request =
+            request.ok_or_else(|| ServeError::Rejected("an unknown question about customers".to_owned()))?;
+        let context = self.recent().context();
+        let context =
+            context.ok_or_else(|| ServeError::Unavailable("the node has only just started".to_owned()))?;
+        context.with_customer_store(move |store| handle_request(store, &request)).await
     }
 
     async fn exchange(
         &self,
         (node, address): (NodeId, &str),
-        asked: &CustomerExchange,
-    ) -> Result<Bytes, ServeFault> {
-        let question = self.written(&Ask::Customers(asked.encode()));
-        self.ask_keeper(node, address, question).await
+        request: &CustomerSyncRequest,
+    ) -> Result<Bytes, ServeError> {
+        let encoded = self.encode_request(&PeerRequest::Customers(request.encode()));
+        self.request_directory_node(node, address, encoded).await
     }
 }
 
 /// Takes over what other nodes have and this one has not, until it stops.
-pub(crate) async fn catch_up(office: Arc<NodeContext>) {
+pub(crate) async fn catch_up(context: Arc<NodeContext>) {
     // The first search would wait for all names to be read.
-    let _read = office.ask_customers(CustomerStore::read_names).await;
-    let mut next = FIRST_LOOK_AFTER;
+    let _read = context.with_customer_store(CustomerStore::load_names).await;
+    let mut delay = FIRST_SYNC_DELAY;
     loop {
-        tokio::time::sleep(next).await;
-        next = LOOK_EVERY;
-        let directory = office.router.directory();
-        for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != office.node.0) {
-            if let Err(fault) = look(&office, (NodeId(*node), &entry.peer_address)).await {
-                tracing::debug!(peer = node, %fault, "the customer file is compared with a peer's later");
+        tokio::time::sleep(delay).await;
+        delay = SYNC_INTERVAL;
+        let directory = context.router.directory();
+        for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != context.node.0) {
+            if let Err(error) = sync_with_peer(&context, (NodeId(*node), &entry.peer_address)).await {
+                tracing::debug!(peer = node, fault = %error, "the customer file is compared with a peer's later");
             }
         }
     }
 }
 
 /// Compares with one other node.
-async fn look(office: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeFault> {
-    let theirs = numbers(&office.router.exchange(peer, &CustomerExchange::Digests).await?);
-    let own = office.ask_customers(CustomerStore::digests).await?;
-    let other = theirs.iter().zip(&own).enumerate().filter(|(_, (theirs, own))| theirs != own);
-    for bucket in other.map(|(bucket, _)| bucket) {
-        let asked = CustomerExchange::Versions(u32::try_from(bucket).unwrap_or(u32::MAX));
-        let theirs = numbers(&office.router.exchange(peer, &asked).await?);
-        let own: std::collections::HashMap<u64, u64> =
-            office.ask_customers(move |store| store.versions(bucket)).await?.into_iter().collect();
+async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeError> {
+    let remote = decode_u64s(&context.router.exchange(peer, &CustomerSyncRequest::Digests).await?);
+    let local = context.with_customer_store(CustomerStore::digests).await?;
+    let differing = remote.iter().zip(&local).enumerate().filter(|(_, (remote, local))| remote != local);
+    for bucket in differing.map(|(bucket, _)| bucket) {
+        let request = CustomerSyncRequest::Versions(u32::try_from(bucket).unwrap_or(u32::MAX));
+        let remote = decode_u64s(&context.router.exchange(peer, &request).await?);
+        let local: std::collections::HashMap<u64, u64> =
+            context.with_customer_store(move |store| store.versions(bucket)).await?.into_iter().collect();
         let kind = CustomerStore::kind_of(bucket);
-        let is_newer = |pair: &&[u64]| own.get(&pair[0]).is_none_or(|known| *known < pair[1]);
-        let newer: Vec<u64> = theirs.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
-        for some in newer.chunks(ASKED_AT_ONCE) {
+        let is_newer = |pair: &&[u64]| local.get(&pair[0]).is_none_or(|known| *known < pair[1]);
+        let newer: Vec<u64> = remote.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
+        for batch in newer.chunks(READ_BATCH_MAX) {
             let customers =
-                office.router.exchange(peer, &CustomerExchange::Read(kind, some.to_vec())).await?;
-            office.ask_customers(move |store| store.put(SealedEntry::decode_all(&customers)?)).await?;
+                context.router.exchange(peer, &CustomerSyncRequest::Read(kind, batch.to_vec())).await?;
+            context.with_customer_store(move |store| store.put(SealedEntry::decode_all(&customers)?)).await?;
         }
     }
     Ok(())
@@ -230,16 +230,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nodes_ask_each_other_is_read_as_it_was_written() {
-        for asked in [
-            CustomerExchange::Put(Bytes::from_static(b"abc")),
-            CustomerExchange::Digests,
-            CustomerExchange::Versions(7),
-            CustomerExchange::Read(EntryKind::Payment, vec![1, u64::MAX]),
+    fn sync_requests_round_trip() {
+        for request in [
+            CustomerSyncRequest::Put(Bytes::from_static(b"abc")),
+            CustomerSyncRequest::Digests,
+            CustomerSyncRequest::Versions(7),
+            CustomerSyncRequest::Read(EntryKind::Payment, vec![1, u64::MAX]),
         ] {
-            assert_eq!(CustomerExchange::decode(asked.encode()), Some(asked));
+            assert_eq!(CustomerSyncRequest::decode(request.encode()), Some(request));
         }
-        assert_eq!(CustomerExchange::decode(Bytes::from_static(&[9])), None);
-        assert_eq!(CustomerExchange::decode(Bytes::new()), None);
+        assert_eq!(CustomerSyncRequest::decode(Bytes::from_static(&[9])), None);
+        assert_eq!(CustomerSyncRequest::decode(Bytes::new()), None);
     }
 }

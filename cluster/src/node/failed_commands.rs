@@ -4,54 +4,54 @@
 
 use crate::directory::{DirectoryChange, PASSED_OVER_SINCE};
 use crate::node::NodeContext;
-use crate::shard::passed_over::FailedCommand;
+use crate::shard::skipped::FailedCommand;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long the directory may take to write it down.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// What could not be told is told again, and figures are brought up to date.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Payments whose ids `FEN_PLANTED` names fail an assertion on this node: so `ops/runbooks/check/alerts.py` tries what is done about it.
 #[cfg(feature = "planted-failures")]
-pub(crate) fn plant() {
-    let named = std::env::var("FEN_PLANTED").unwrap_or_default();
-    named.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::plant);
+pub(crate) fn inject_failures() {
+    let ids = std::env::var("FEN_PLANTED").unwrap_or_default();
+    ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::plant);
 }
 
 /// Works until the node stops.
-pub(crate) async fn watch(office: Arc<NodeContext>) {
-    let router = &office.router;
+pub(crate) async fn watch(context: Arc<NodeContext>) {
+    let router = &context.router;
     let (mut failed, mut changes) = (router.failures().changes(), router.directory_changes());
-    let mut told: BTreeMap<u32, FailedCommand> = BTreeMap::new();
-    let mut known = None;
+    let mut reported: BTreeMap<u32, FailedCommand> = BTreeMap::new();
+    let mut known_count = None;
     loop {
         failed.mark_unchanged();
         let directory = changes.borrow_and_update().clone();
-        let listed = directory.passed_over.len();
+        let skipped_count = directory.passed_over.len();
         // What was listed before this node started was told then.
-        for new in directory.passed_over.iter().skip(known.unwrap_or(listed)) {
-            office.access.remember_passed_over(new.group, &new.failed);
+        for new in directory.passed_over.iter().skip(known_count.unwrap_or(skipped_count)) {
+            context.access.audit_skipped_command(new.group, &new.failed);
         }
-        known = Some(listed);
-        let mut is_all_told = true;
+        known_count = Some(skipped_count);
+        let mut all_reported = true;
         for (group, failed) in router.failures().failed() {
-            if told.get(&group) == Some(&failed) || directory.behaviour < PASSED_OVER_SINCE {
+            if reported.get(&group) == Some(&failed) || directory.behaviour < PASSED_OVER_SINCE {
                 continue;
             }
             let change = DirectoryChange::CommandFailed {
                 group,
-                node: office.node.0,
+                node: context.node.0,
                 failed: Box::new(failed.clone()),
             };
-            match router.change(&change, Instant::now() + PATIENCE).await {
-                Ok(()) => drop(told.insert(group, failed)),
-                Err(fault) => {
-                    tracing::warn!(group, %fault, "the directory cannot be told at which command a shard has stopped");
-                    is_all_told = false;
+            match router.change(&change, Instant::now() + REPORT_TIMEOUT).await {
+                Ok(()) => drop(reported.insert(group, failed)),
+                Err(error) => {
+                    tracing::warn!(group, fault = %error, "the directory cannot be told at which command a shard has stopped");
+                    all_reported = false;
                 }
             }
         }
@@ -62,7 +62,7 @@ pub(crate) async fn watch(office: Arc<NodeContext>) {
             }
         };
         let changed =
-            if is_all_told { next.await } else { tokio::time::timeout(AGAIN, next).await.unwrap_or(Ok(())) };
+            if all_reported { next.await } else { tokio::time::timeout(RETRY_INTERVAL, next).await.unwrap_or(Ok(())) };
         if changed.is_err() {
             return;
         }

@@ -9,21 +9,21 @@ use fen_lookup::BrokenIndex;
 use std::time::Duration;
 
 /// How often it is asked whether there is something new for the secondary indexes, or one to make again.
-const FEED_EVERY: Duration = Duration::from_secs(2);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Feeds a shard's secondary indexes for as long as the shard is served here.
-pub(crate) async fn keep_indexes(router: Router, proposer: Proposer) {
+pub(crate) async fn maintain_indexes(router: Router, proposer: Proposer) {
     let Some(index) = proposer.lookup() else { return };
     let shard = proposer.group().id();
-    let mut told: Option<BrokenIndex> = None;
+    let mut last_reported: Option<BrokenIndex> = None;
     while router.serves(&proposer) {
         let (serving, served) = (router.clone(), proposer.clone());
         if let Ok(broken) = proposer.feed_indexes(index.clone(), move || serving.serves(&served)).await {
-            if let Some(fault) = broken.as_ref().filter(|_| broken != told) {
-                tracing::warn!(shard = shard.0, %fault, "a secondary index");
+            if let Some(error) = broken.as_ref().filter(|_| broken != last_reported) {
+                tracing::warn!(shard = shard.0, fault = %error, "a secondary index");
             }
-            told = broken;
+            last_reported = broken;
         }
-        tokio::time::sleep(FEED_EVERY).await;
+        tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }

@@ -23,27 +23,27 @@ mod archiver;
 mod catalogue;
 mod chain;
 mod continuity;
-mod folder;
+mod file_ops;
 mod interval;
 mod merging;
-mod stretches;
+mod boundaries;
 
 pub(crate) use archiver::{ArchiveStatus, Archiver};
-pub(crate) use catalogue::{Catalogue, Reached, path_of};
+pub(crate) use catalogue::{Catalogue, ArchivePosition, path_of};
 pub(crate) use chain::Chain;
 pub(crate) use continuity::has_diverged;
-pub(crate) use folder::{list, read_file};
+pub(crate) use file_ops::{list, read_file};
 pub(crate) use interval::interval;
 pub(crate) use merging::read;
 
 use crate::{directory, entry_batch};
 use bytes::Bytes;
-use fen_raft::{Committed, EntryBatch, GroupId, LogPlace};
-use fen_store::log_archive::{Entry, Owner};
+use fen_raft::{CommittedEntry, EntryBatch, GroupId, LogPosition};
+use fen_store::log_archive::{Entry, LogOwner};
 use std::path::PathBuf;
 
 /// A group's folder in an archive.
-pub(crate) fn folder_of(owner: Owner) -> PathBuf {
+pub(crate) fn group_dir(owner: LogOwner) -> PathBuf {
     PathBuf::from(format!("{:032x}", owner.cluster)).join(owner.group.to_string())
 }
 
@@ -57,23 +57,23 @@ pub(crate) fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
 }
 
 /// An entry as an archive's file has it.
-fn filed(group: GroupId, entry: &Committed) -> Entry<'_> {
+fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> Entry<'_> {
     Entry {
-        index: entry.place.index,
-        term: entry.place.term,
+        index: entry.position.index,
+        term: entry.position.term,
         kind: entry.kind,
-        stamp: entry.stamp,
+        timestamp: entry.timestamp,
         time: entry.entry_batch().map_or(0, |entry_batch| log_time_of(group, &entry_batch)),
         body: &entry.body,
     }
 }
 
 /// The reverse of [`filed`].
-pub(crate) fn committed(entry: &Entry<'_>) -> Committed {
-    Committed {
-        place: LogPlace { term: entry.term, index: entry.index },
+pub(crate) fn from_archive_entry(entry: &Entry<'_>) -> CommittedEntry {
+    CommittedEntry {
+        position: LogPosition { term: entry.term, index: entry.index },
         kind: entry.kind,
-        stamp: entry.stamp,
+        timestamp: entry.timestamp,
         body: Bytes::copy_from_slice(entry.body),
     }
 }

@@ -2,46 +2,46 @@
 
 use crate::node::router::Router;
 use fen_api::report::EventKind;
-use fen_api::troubles::name;
+use fen_api::problems::name;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Tells of leaders and peers until the node stops.
 pub(crate) async fn watch(router: Router) {
     let mut leaders: BTreeMap<GroupId, Option<NodeId>> = BTreeMap::new();
-    let mut gone: BTreeMap<u64, String> = BTreeMap::new();
+    let mut unreachable: BTreeMap<u64, String> = BTreeMap::new();
     loop {
-        let of_directory = router.directory_group().map(|group| (group.id(), group.status()));
-        let of_shards =
+        let directory_status = router.directory_group().map(|group| (group.id(), group.status()));
+        let shard_statuses =
             router.proposers().into_iter().map(|proposer| (proposer.group().id(), proposer.group().status()));
-        for (group, status) in of_directory.into_iter().chain(of_shards) {
-            tell_leader(&router, &mut leaders, group, &status);
+        for (group, status) in directory_status.into_iter().chain(shard_statuses) {
+            report_leader(&router, &mut leaders, group, &status);
         }
         for node in router.directory().nodes.keys().filter(|node| **node != router.node().0) {
-            match (router.fault_of(NodeId(*node)), gone.get(node)) {
+            match (router.last_error(NodeId(*node)), unreachable.get(node)) {
                 (Some(reason), before) if before != Some(&reason) => {
                     tracing::warn!(peer = node, %reason, "a peer cannot be reached");
-                    router.recent().note(EventKind::Peer, format!("node {node} cannot be reached: {reason}"));
-                    gone.insert(*node, reason);
+                    router.recent().record(EventKind::Peer, format!("node {node} cannot be reached: {reason}"));
+                    unreachable.insert(*node, reason);
                 }
                 (None, Some(_)) => {
                     tracing::info!(peer = node, "a peer is back");
-                    router.recent().note(EventKind::Peer, format!("node {node} is back"));
-                    gone.remove(node);
+                    router.recent().record(EventKind::Peer, format!("node {node} is back"));
+                    unreachable.remove(node);
                 }
                 (Some(_) | None, _) => {}
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn tell_leader(
+fn report_leader(
     router: &Router,
     leaders: &mut BTreeMap<GroupId, Option<NodeId>>,
     group: GroupId,
@@ -52,8 +52,8 @@ fn tell_leader(
         return;
     }
     let (name, term) = (name(group.0), status.term);
-    let who = status.leader.map_or("nobody leads".to_owned(), |leader| format!("node {} leads", leader.0));
-    router.recent().note(EventKind::Leader, format!("{name}: {who}, term {term}"));
+    let leader_text = status.leader.map_or("nobody leads".to_owned(), |leader| format!("node {} leads", leader.0));
+    router.recent().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
     if let Some(leader) = status.leader {
         tracing::info!(group = group.0, leader = leader.0, term = status.term, "a group has a new leader");
     } else {

@@ -11,8 +11,8 @@
 
 pub(crate) mod catch_up;
 
-use crate::ask::{Ask, Digest, Texts};
-use crate::fault::ServeFault;
+use crate::peer_request::{PeerRequest, Digest, TextsRequest};
+use crate::error::ServeError;
 use crate::node::router::Router;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -30,18 +30,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
 
 /// Where they lie among a node's data.
-const FOLDER: &str = "texts";
+const DIRECTORY: &str = "texts";
 
 /// The longest piece.
-const PIECE_BYTES_MAX: usize = 256 << 10;
+const CHUNK_BYTES_MAX: usize = 256 << 10;
 
 /// Keys in one answer, at most.
 const KEYS_MAX: usize = 10_000;
 
 /// What a key's file is called: while it comes, once it is whole, and when it was erased. Files with loans say so.
-const COMING: &str = "coming";
+const UPLOADING: &str = "coming";
 const PLAIN: &str = "plain";
-const OF_LOANS: &str = "loans";
+const WITH_LOANS: &str = "loans";
 const ERASED: &str = "erased";
 
 /// A node's own store. Cheap to clone.
@@ -50,20 +50,20 @@ pub(crate) struct TextStore {
     disk: Arc<dyn Disk>,
     executor: Executor,
     /// Held while a name or a file is changed.
-    changing: Arc<Mutex<()>>,
+    write_lock: Arc<Mutex<()>>,
 }
 
 fn path(key: u128, kind: &str) -> PathBuf {
-    Path::new(FOLDER).join(format!("{key:032x}.{kind}"))
+    Path::new(DIRECTORY).join(format!("{key:032x}.{kind}"))
 }
 
 /// How a part is called that was erased.
-fn part_kind(offset: u64, length: u64) -> String {
+fn tombstone_extension(offset: u64, length: u64) -> String {
     format!("{ERASED}-{offset}-{length}")
 }
 
 /// The part that a file's name tells.
-fn erased_part(kind: &str) -> Option<(u64, u64)> {
+fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
     let (offset, length) = kind.strip_prefix(ERASED)?.strip_prefix('-')?.split_once('-')?;
     Some((offset.parse().ok()?, length.parse().ok()?))
 }
@@ -77,14 +77,14 @@ fn digest(names: &BTreeSet<String>) -> Digest {
     hash.finalize().into()
 }
 
-fn refused(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, why)
+fn invalid_input(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidInput, reason)
 }
 
 /// Nothing, where there is no such file.
-fn there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
-    match found {
-        Ok(found) => Ok(Some(found)),
+fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Ok(result) => Ok(Some(result)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
@@ -92,162 +92,162 @@ fn there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
 
 impl TextStore {
     pub(crate) fn new(disk: Arc<dyn Disk>, executor: Executor) -> Self {
-        Self { disk, executor, changing: Arc::default() }
+        Self { disk, executor, write_lock: Arc::default() }
     }
 
     /// Answers a question about this node's own texts.
-    async fn serve(&self, question: Texts) -> Result<Bytes, ServeFault> {
+    async fn serve(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
         let store = self.clone();
-        let served = self.executor.aside(move || store.answer(question)).await.flatten();
-        served.map_err(|error| {
+        let result = self.executor.run_blocking(move || store.handle(request)).await.flatten();
+        result.map_err(|error| {
             let (kind, text) = (error.kind(), error.to_string());
             if kind == io::ErrorKind::InvalidInput {
-                ServeFault::Refused(text)
+                ServeError::Rejected(text)
             } else if kind == io::ErrorKind::StorageFull {
-                ServeFault::NoRoom(text)
+                ServeError::DiskFull(text)
             } else {
-                ServeFault::Unavailable(text)
+                ServeError::Unavailable(text)
             }
         })
     }
 
-    fn answer(&self, question: Texts) -> io::Result<Bytes> {
-        Ok(match question {
-            Texts::Keep(piece) => {
-                self.keep(&piece)?;
+    fn handle(&self, request: TextsRequest) -> io::Result<Bytes> {
+        Ok(match request {
+            TextsRequest::Store(chunk) => {
+                self.write_chunk(&chunk)?;
                 Bytes::new()
             }
-            Texts::Read(query) => self.read(&query)?.encode_to_vec().into(),
-            Texts::List(query) => {
+            TextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
+            TextsRequest::List(query) => {
                 let keys = self.list(records::wide(query.key), query.of_loans)?;
-                message(keys).encode_to_vec().into()
+                ids_message(keys).encode_to_vec().into()
             }
-            Texts::Erase(query) => {
+            TextsRequest::Erase(query) => {
                 self.erase(&query)?;
                 Bytes::new()
             }
-            Texts::Names(known, after) => {
+            TextsRequest::Names(peer_digest, after) => {
                 let names = self.names()?;
-                if digest(&names) == known {
+                if digest(&names) == peer_digest {
                     return Ok(Bytes::new());
                 }
-                let behind = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
-                behind.take(KEYS_MAX).fold(String::new(), |lines, name| lines + name + "\n").into()
+                let remaining = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
+                remaining.take(KEYS_MAX).fold(String::new(), |lines, name| lines + name + "\n").into()
             }
         })
     }
 
-    fn keep(&self, piece: &wire::TextsPiece) -> io::Result<()> {
-        let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = records::wide(piece.key);
-        let end = piece.offset + piece.content.len() as u64;
-        if key == 0 || piece.content.is_empty() || piece.content.len() > PIECE_BYTES_MAX || end > piece.size {
-            return Err(refused("a piece of texts has a key, and 1 to 262144 bytes within their size"));
+    fn write_chunk(&self, chunk: &wire::TextsPiece) -> io::Result<()> {
+        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = records::wide(chunk.key);
+        let end = chunk.offset + chunk.content.len() as u64;
+        if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
+            return Err(invalid_input("a piece of texts has a key, and 1 to 262144 bytes within their size"));
         }
-        self.disk.create_dir(Path::new(FOLDER))?;
-        if there(self.disk.open(&path(key, ERASED)))?.is_some() {
-            return Err(refused("what payers wrote in this file was erased"));
+        self.disk.create_dir(Path::new(DIRECTORY))?;
+        if optional(self.disk.open(&path(key, ERASED)))?.is_some() {
+            return Err(invalid_input("what payers wrote in this file was erased"));
         }
-        let coming = path(key, COMING);
-        let known = there(self.disk.open(&coming))?;
-        let file = match known {
+        let upload_path = path(key, UPLOADING);
+        let existing = optional(self.disk.open(&upload_path))?;
+        let file = match existing {
             Some(file) => file,
             // The last piece may come again after an answer that was lost.
             None if self
                 .open(key)?
-                .is_some_and(|whole| whole.size().is_ok_and(|size| size == piece.size)) =>
+                .is_some_and(|complete| complete.size().is_ok_and(|size| size == chunk.size)) =>
             {
                 return Ok(());
             }
-            None => self.disk.create(&coming)?,
+            None => self.disk.create(&upload_path)?,
         };
-        if piece.offset > file.size()? {
-            return Err(refused("a piece of texts is missing before this one: begin with the first"));
+        if chunk.offset > file.size()? {
+            return Err(invalid_input("a piece of texts is missing before this one: begin with the first"));
         }
-        file.write_at(&piece.content, piece.offset)?;
-        if end < piece.size {
+        file.write_at(&chunk.content, chunk.offset)?;
+        if end < chunk.size {
             return Ok(());
         }
-        for (offset, length) in self.erased_parts(key)? {
+        for (offset, length) in self.erased_ranges(key)? {
             overwrite(&*file, offset, length)?;
         }
         file.sync()?;
-        self.disk.rename(&coming, &path(key, if piece.has_loans { OF_LOANS } else { PLAIN }))?;
-        self.disk.sync_dir(Path::new(FOLDER))
+        self.disk.rename(&upload_path, &path(key, if chunk.has_loans { WITH_LOANS } else { PLAIN }))?;
+        self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
     /// What is kept here and was erased, by the names of its files; what is still coming is not.
     fn names(&self) -> io::Result<BTreeSet<String>> {
-        let names = there(self.disk.list(Path::new(FOLDER)))?.unwrap_or_default();
-        Ok(names.into_iter().filter(|name| !name.ends_with(COMING)).collect())
+        let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
+        Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING)).collect())
     }
 
     /// The parts of a file's texts that were erased.
-    fn erased_parts(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
+    fn erased_ranges(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
         let key = format!("{key:032x}.");
-        Ok(self.names()?.iter().filter_map(|name| erased_part(name.strip_prefix(&key)?)).collect())
+        Ok(self.names()?.iter().filter_map(|name| parse_erased_range(name.strip_prefix(&key)?)).collect())
     }
 
     /// The texts of a file, if they are whole.
     fn open(&self, key: u128) -> io::Result<Option<Arc<dyn File>>> {
-        let plain = there(self.disk.open(&path(key, PLAIN)))?;
-        if plain.is_some() { Ok(plain) } else { there(self.disk.open(&path(key, OF_LOANS))) }
+        let plain = optional(self.disk.open(&path(key, PLAIN)))?;
+        if plain.is_some() { Ok(plain) } else { optional(self.disk.open(&path(key, WITH_LOANS))) }
     }
 
     fn read(&self, query: &wire::TextsQuery) -> io::Result<wire::TextsPiece> {
         let Some(file) = self.open(records::wide(query.key))? else { return Ok(wire::TextsPiece::default()) };
         let size = file.size()?;
         let offset = query.offset.min(size);
-        let length = query.length.min(size - offset).min(PIECE_BYTES_MAX as u64);
+        let length = query.length.min(size - offset).min(CHUNK_BYTES_MAX as u64);
         let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
         file.read_at(&mut content, offset)?;
         Ok(wire::TextsPiece { key: query.key, has_loans: false, offset, content, size })
     }
 
     /// The keys behind one, in their order.
-    fn list(&self, after: u128, of_loans: bool) -> io::Result<BTreeSet<u128>> {
-        let names = there(self.disk.list(Path::new(FOLDER)))?.unwrap_or_default();
+    fn list(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
+        let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
             let (key, kind) = name.split_once('.')?;
-            let is_asked_for = kind == OF_LOANS || (kind == PLAIN && !of_loans);
-            u128::from_str_radix(key, 16).ok().filter(|key| is_asked_for && *key > after)
+            let matches = kind == WITH_LOANS || (kind == PLAIN && !loans_only);
+            u128::from_str_radix(key, 16).ok().filter(|key| matches && *key > after)
         });
         Ok(keys.take(KEYS_MAX).collect())
     }
 
     fn erase(&self, query: &wire::TextsQuery) -> io::Result<()> {
-        let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let key = records::wide(query.key);
         if query.length > 0 {
-            return self.erase_part(key, query.offset, query.length);
+            return self.erase_range(key, query.offset, query.length);
         }
-        self.mark(key, ERASED)?;
-        for kind in [COMING, PLAIN, OF_LOANS] {
-            there(self.disk.remove(&path(key, kind)))?;
+        self.write_tombstone(key, ERASED)?;
+        for kind in [UPLOADING, PLAIN, WITH_LOANS] {
+            optional(self.disk.remove(&path(key, kind)))?;
         }
-        self.disk.sync_dir(Path::new(FOLDER))
+        self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
     /// Remembers that something was erased, before it is.
-    fn mark(&self, key: u128, kind: &str) -> io::Result<()> {
-        self.disk.create_dir(Path::new(FOLDER))?;
+    fn write_tombstone(&self, key: u128, kind: &str) -> io::Result<()> {
+        self.disk.create_dir(Path::new(DIRECTORY))?;
         match self.disk.create(&path(key, kind)) {
             Ok(_) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
-        self.disk.sync_dir(Path::new(FOLDER))
+        self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
     /// Erases a part, also of texts that are still to come.
-    fn erase_part(&self, key: u128, offset: u64, length: u64) -> io::Result<()> {
+    fn erase_range(&self, key: u128, offset: u64, length: u64) -> io::Result<()> {
         let file = self.open(key)?;
         let size = file.as_ref().map(|file| file.size()).transpose()?;
         let is_within = offset.checked_add(length).is_some_and(|end| size.is_none_or(|size| end <= size));
-        if !is_within || length > PIECE_BYTES_MAX as u64 * 4 {
-            return Err(refused("there is no such part of the texts"));
+        if !is_within || length > CHUNK_BYTES_MAX as u64 * 4 {
+            return Err(invalid_input("there is no such part of the texts"));
         }
-        self.mark(key, &part_kind(offset, length))?;
+        self.write_tombstone(key, &tombstone_extension(offset, length))?;
         let Some(file) = file else { return Ok(()) };
         overwrite(&*file, offset, length)?;
         file.sync()
@@ -259,85 +259,85 @@ fn overwrite(file: &dyn File, offset: u64, length: u64) -> io::Result<()> {
     file.write_at(&vec![0; usize::try_from(length).map_err(io::Error::other)?], offset)
 }
 
-fn message(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
+fn ids_message(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
     wire::Ids { ids: keys.into_iter().map(|key| records::halves(key).unwrap_or_default()).collect() }
 }
 
 impl Router {
     /// Answers for this node, be it the leader or not.
-    pub(crate) async fn serve_texts(&self, question: Texts) -> Result<Bytes, ServeFault> {
+    pub(crate) async fn serve_texts(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
         match self.texts.get() {
-            Some(store) => store.serve(question).await,
-            None => Err(ServeFault::Unavailable("the node has only just started".to_owned())),
+            Some(store) => store.serve(request).await,
+            None => Err(ServeError::Unavailable("the node has only just started".to_owned())),
         }
     }
 
     /// Asks every node, all at once; each with what it says.
-    async fn ask_texts(
+    async fn broadcast_texts(
         &self,
-        question: &Texts,
+        request: &TextsRequest,
         deadline: Instant,
-    ) -> Vec<(NodeId, Result<Bytes, ServeFault>)> {
+    ) -> Vec<(NodeId, Result<Bytes, ServeError>)> {
         let directory = self.directory();
-        let asking = directory.nodes.iter().map(|(id, entry)| async move {
+        let requests = directory.nodes.iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
-            let asked = self.texts_of(node, &entry.peer_address, question);
-            let late = |_elapsed| Err(ServeFault::Unavailable("no answer in time".to_owned()));
-            (node, tokio::time::timeout_at(deadline, asked).await.unwrap_or_else(late))
+            let response = self.request_texts(node, &entry.peer_address, request);
+            let timed_out = |_elapsed| Err(ServeError::Unavailable("no answer in time".to_owned()));
+            (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
         });
-        join_all(asking).await
+        join_all(requests).await
     }
 
-    async fn texts_of(&self, node: NodeId, address: &str, question: &Texts) -> Result<Bytes, ServeFault> {
+    async fn request_texts(&self, node: NodeId, address: &str, request: &TextsRequest) -> Result<Bytes, ServeError> {
         if node == self.node() {
-            return self.serve_texts(question.clone()).await;
+            return self.serve_texts(request.clone()).await;
         }
-        self.ask_keeper(node, address, self.written(&Ask::Texts(question.clone()))).await
+        self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone()))).await
     }
 
     /// Has something done on every node, and tells on which it was not.
-    pub(crate) async fn texts_everywhere(&self, question: &Texts, deadline: Instant) -> wire::TextsNodes {
+    pub(crate) async fn apply_texts_on_all_nodes(&self, request: &TextsRequest, deadline: Instant) -> wire::TextsNodes {
         let mut nodes = wire::TextsNodes::default();
-        for (node, answer) in self.ask_texts(question, deadline).await {
-            match answer {
+        for (node, response) in self.broadcast_texts(request, deadline).await {
+            match response {
                 Ok(_) => nodes.done += 1,
-                Err(fault) => nodes.missing.push(format!("{node}: {fault}")),
+                Err(error) => nodes.missing.push(format!("{node}: {error}")),
             }
         }
         nodes
     }
 
     /// A piece from this node, else from any other that has it.
-    pub(crate) async fn texts_piece(
+    pub(crate) async fn read_texts_chunk(
         &self,
         query: wire::TextsQuery,
         deadline: Instant,
-    ) -> Result<wire::TextsPiece, ServeFault> {
-        let read = |answer: Bytes| -> Result<wire::TextsPiece, ServeFault> {
-            crate::ask::read(answer).map_err(ServeFault::Unavailable)
+    ) -> Result<wire::TextsPiece, ServeError> {
+        let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
+            crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)
         };
-        let own = read(self.serve_texts(Texts::Read(query)).await?)?;
-        if own.size > 0 {
-            return Ok(own);
+        let local = read(self.serve_texts(TextsRequest::Read(query)).await?)?;
+        if local.size > 0 {
+            return Ok(local);
         }
-        for (_node, answer) in self.ask_texts(&Texts::Read(query), deadline).await {
-            if let Ok(piece) = answer.and_then(read)
-                && piece.size > 0
+        for (_node, response) in self.broadcast_texts(&TextsRequest::Read(query), deadline).await {
+            if let Ok(chunk) = response.and_then(read)
+                && chunk.size > 0
             {
-                return Ok(piece);
+                return Ok(chunk);
             }
         }
-        Ok(own)
+        Ok(local)
     }
 
     /// The files that any node has texts of. One that cannot be asked has none that others lack, unless they were away.
     pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
         let mut keys = BTreeSet::new();
-        for (_node, answer) in self.ask_texts(&Texts::List(query), deadline).await {
-            let found = answer.ok().and_then(|answer| crate::ask::read::<wire::Ids>(answer).ok());
+        for (_node, response) in self.broadcast_texts(&TextsRequest::List(query), deadline).await {
+            let found = response.ok().and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
             keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
         }
-        message(keys.into_iter().take(KEYS_MAX))
+        ids_message(keys.into_iter().take(KEYS_MAX))
     }
 }
 
@@ -346,24 +346,24 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    fn piece(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
+    fn chunk(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
         let key = records::halves(7);
         wire::TextsPiece { key, has_loans: true, offset, content: content.to_vec(), size }
     }
 
     #[test]
-    fn texts_are_read_when_whole_and_never_again_once_erased() {
+    fn texts_are_readable_when_complete_until_erased() {
         let store = TextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
         let read = |offset, length| {
             store
                 .read(&wire::TextsQuery { key: records::halves(7), offset, length, of_loans: false })
                 .unwrap()
         };
-        assert!(store.keep(&piece(4, b"Li", 6)).is_err(), "the first piece is missing");
-        store.keep(&piece(0, b"Anna", 6)).unwrap();
+        assert!(store.write_chunk(&chunk(4, b"Li", 6)).is_err(), "the first piece is missing");
+        store.write_chunk(&chunk(0, b"Anna", 6)).unwrap();
         assert_eq!(read(0, 9).size, 0, "it is not whole");
         for _again in 0..2 {
-            store.keep(&piece(4, b"Li", 6)).unwrap();
+            store.write_chunk(&chunk(4, b"Li", 6)).unwrap();
         }
         assert_eq!((read(2, 9).content, read(9, 9).content), (b"naLi".to_vec(), Vec::new()));
         assert_eq!(store.list(0, true).unwrap(), [7].into());
@@ -377,6 +377,6 @@ mod tests {
         assert_eq!(store.names().unwrap(), names.into());
         store.erase(&wire::TextsQuery { length: 0, ..part }).unwrap();
         assert_eq!((read(0, 9).size, store.list(0, false).unwrap()), (0, BTreeSet::new()));
-        assert!(store.keep(&piece(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
+        assert!(store.write_chunk(&chunk(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
     }
 }

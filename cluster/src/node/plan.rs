@@ -7,14 +7,14 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct Plan {
     /// The directory that was compared with what is.
-    pub(crate) of: Option<Arc<Directory>>,
+    pub(crate) compared: Option<Arc<Directory>>,
     pub(crate) steps: Vec<String>,
 }
 
 impl Plan {
     /// The steps, seen from a directory that may be newer than the one that was compared.
     pub(crate) fn steps(&self, directory: &Arc<Directory>) -> Vec<String> {
-        if self.of.as_ref().is_some_and(|of| Arc::ptr_eq(of, directory)) {
+        if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();
         }
         vec!["the last change is being taken up".to_owned()]

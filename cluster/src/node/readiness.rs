@@ -5,7 +5,7 @@
 
 use super::NodeContext;
 use super::router::Router;
-use fen_api::standing::name;
+use fen_api::cluster_status::name;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use std::time::Duration;
@@ -17,15 +17,15 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) async fn not_ready(context: &NodeContext) -> Vec<String> {
     let mut reasons = Vec::new();
     let (directory, node) = (context.router.directory(), context.node.0);
-    if !directory.is_founded() {
-        reasons.push(context.not_founded());
+    if !directory.is_initialised() {
+        reasons.push(context.uninitialised_reason());
     } else if !directory.nodes.contains_key(&node) {
         reasons.push("this node was removed from the cluster: stop it".to_owned());
     } else if directory.leaving.contains(&node) {
         // A removed node stops receiving the directory's log before the entry that retires it.
         reasons.push("this node is leaving the cluster, or has left it".to_owned());
     }
-    reasons.extend(context.router.fence().map(|fence| fence.words()));
+    reasons.extend(context.router.fence().map(|fence| fence.message()));
     let health = context.health().await;
     let (working, failed): (Vec<_>, Vec<_>) = health.groups.iter().partition(|group| group.fault.is_empty());
     if working.iter().all(|group| GroupId(group.group) == GroupId::DIRECTORY) {

@@ -7,14 +7,14 @@
 
 mod shard_split;
 
-use crate::ask::{self, Ask, Members, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, MembershipRequest, ShardQuestion};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::plan::Plan;
 use crate::node::router::Router;
-use crate::shard::books::grants::SINCE as GRANTS_SINCE;
-use crate::shard::crossing::orders;
+use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
+use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::membership::{self, MembershipStep, next_step};
 use bytes::Bytes;
@@ -31,32 +31,32 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Between two rounds while something is to be done; the directory's own changes begin one at once.
-const ROUND: Duration = Duration::from_millis(100);
+const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// Between two rounds while nothing is.
-const REST: Duration = Duration::from_secs(1);
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// So long a shard's day-end may stand still before it is carried on from here.
-const DAY_END_PATIENCE: Duration = Duration::from_secs(3);
+const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a group may take over one step.
-const STEP_PATIENCE: Duration = Duration::from_secs(3);
+const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Works until the node stops.
-pub(crate) async fn work(router: Router, plan: Arc<Mutex<Plan>>) {
+pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>) {
     let mut changes = router.directory_changes();
     let mut stalls = Stalls::new();
     loop {
         let directory = changes.borrow_and_update().clone();
-        let leads = router.directory_group().is_some_and(|group| group.status().leads);
-        let steps = if leads && directory.is_founded() {
+        let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
+        let steps = if is_leader && directory.is_initialised() {
             Round { router: &router, directory: &directory, stalls: &mut stalls, steps: Vec::new() }
-                .go()
+                .run()
                 .await
         } else {
             Vec::new()
         };
-        let pause = if steps.is_empty() { REST } else { ROUND };
-        *plan.lock().unwrap_or_else(PoisonError::into_inner) = Plan { of: leads.then_some(directory), steps };
+        let pause = if steps.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL };
+        *plan.lock().unwrap_or_else(PoisonError::into_inner) = Plan { compared: is_leader.then_some(directory), steps };
         let changed = tokio::time::timeout(pause, changes.changed()).await;
-        if changed.is_ok_and(|seen| seen.is_err()) {
+        if changed.is_ok_and(|result| result.is_err()) {
             return;
         }
     }
@@ -75,30 +75,30 @@ struct Round<'a> {
 }
 
 impl Round<'_> {
-    async fn go(mut self) -> Vec<String> {
-        let keepers = self.directory.keepers.clone();
+    async fn run(mut self) -> Vec<String> {
+        let voters = self.directory.keepers.clone();
         // Every node has the directory; those that do not keep it read it.
-        let reads = |node: &&u64| !keepers.contains(*node) && !self.directory.leaving.contains(*node);
-        let readers: Vec<u64> = self.directory.nodes.keys().filter(reads).copied().collect();
-        self.group(GroupId::DIRECTORY, &keepers, &readers).await;
+        let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
+        let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
+        self.reconcile_group(GroupId::DIRECTORY, &voters, &learners).await;
         for shard in &self.directory.shards {
-            let group = GroupId(shard.group);
-            let is_settled = self.group(group, &shard.wanted, &[]).await;
+            let reconcile_group = GroupId(shard.group);
+            let is_settled = self.reconcile_group(reconcile_group, &shard.wanted, &[]).await;
             if is_settled && sorted(&shard.holders) != sorted(&shard.wanted) {
                 self.change(&DirectoryChange::MembersLeft { group: shard.group }).await;
             }
             // What another site's log says, or said last, is not for this one to carry out.
-            if self.router.serves_nobody().is_none() {
-                self.put_in_force(shard).await;
-                self.grant(shard).await;
-                self.shelve(shard).await;
+            if self.router.read_only_reason().is_none() {
+                self.activate_behaviour(shard).await;
+                self.propagate_grants(shard).await;
+                self.register_products(shard).await;
                 self.close_days(shard).await;
             }
         }
-        if self.router.serves_nobody().is_none() {
-            self.carry_out_split().await;
+        if self.router.read_only_reason().is_none() {
+            self.advance_split().await;
         }
-        self.identify().await;
+        self.record_folder_ids().await;
         for node in &self.directory.leaving {
             if self.directory.groups().any(|shard| shard.holders.contains(node)) {
                 continue;
@@ -111,74 +111,74 @@ impl Round<'_> {
     }
 
     /// Writes down on which folder each node runs, so that none comes back with another one.
-    async fn identify(&mut self) {
+    async fn record_folder_ids(&mut self) {
         if self.directory.behaviour < LEAVING_SINCE {
             return;
         }
         let directory = self.directory;
         for node in directory.nodes.keys().filter(|node| !directory.folders.contains_key(node)) {
             // One that is silent now is written down once it answers.
-            if let Some(folder) = self.router.folder_of(*node) {
-                self.change(&DirectoryChange::Identify { node: *node, folder }).await;
+            if let Some(folder_id) = self.router.data_dir_id_of(*node) {
+                self.change(&DirectoryChange::Identify { node: *node, folder: folder_id }).await;
             }
         }
     }
 
     async fn change(&mut self, change: &DirectoryChange) {
-        if let Err(fault) = self.router.change(change, Instant::now() + STEP_PATIENCE).await {
-            self.steps.push(format!("the directory cannot be changed at the moment: {fault}"));
+        if let Err(error) = self.router.change(change, Instant::now() + STEP_TIMEOUT).await {
+            self.steps.push(format!("the directory cannot be changed at the moment: {error}"));
         }
     }
 
     /// One step for a group; `true` where none is left.
-    async fn group(&mut self, group: GroupId, wanted: &[u64], readers: &[u64]) -> bool {
-        let standing = match self.members(group, Members::Standing).await {
-            Ok(answer) => ask::read::<wire::GroupStatus>(answer).map_err(ServeFault::Unavailable),
-            Err(fault) => Err(fault),
+    async fn reconcile_group(&mut self, reconcile_group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
+        let status = match self.membership_request(reconcile_group, MembershipRequest::Status).await {
+            Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable),
+            Err(error) => Err(error),
         };
-        let standing = match standing {
-            Ok(standing) => standing,
-            Err(fault) => {
-                self.steps.push(format!("{group}: {fault}"));
+        let status = match status {
+            Ok(status) => status,
+            Err(error) => {
+                self.steps.push(format!("{reconcile_group}: {error}"));
                 return false;
             }
         };
-        let step = next_step(&standing, wanted, readers);
-        let Some(words) = step.words(group) else { return true };
-        if let Some(silent) = self.silent_newcomer(&step, &standing).await {
-            self.steps.push(format!("{words}: node {silent} does not answer"));
+        let step = next_step(&status, desired, learners);
+        let Some(description) = step.describe(reconcile_group) else { return true };
+        if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
+            self.steps.push(format!("{description}: node {unresponsive} does not answer"));
             return false;
         }
         let ids = |ids: Vec<u64>| wire::NodeIds { ids };
-        let asked = match step {
-            MembershipStep::Nothing | MembershipStep::Wait { .. } => None,
-            MembershipStep::Invite(node) => self.directory.nodes.get(&node).map(|entry| {
-                Members::Invite(wire::Node {
+        let request = match step {
+            MembershipStep::Done | MembershipStep::Wait { .. } => None,
+            MembershipStep::AddLearner(node) => self.directory.nodes.get(&node).map(|entry| {
+                MembershipRequest::AddLearner(wire::Node {
                     id: node,
                     peer_address: entry.peer_address.clone(),
                     client_address: entry.client_address.clone(),
                 })
             }),
-            MembershipStep::Voters(nodes) => Some(Members::Voters(ids(nodes))),
-            MembershipStep::Dismiss(nodes) => Some(Members::Dismiss(ids(nodes))),
-            MembershipStep::HandOver(node) => Some(Members::HandOver(ids(vec![node]))),
+            MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
+            MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
+            MembershipStep::TransferLeadership(node) => Some(MembershipRequest::TransferLeadership(ids(vec![node]))),
         };
-        let mut words = words;
-        if let Some(asked) = asked {
+        let mut description = description;
+        if let Some(request) = request {
             // A change that is under way still refuses the next one: the next round asks again.
-            match self.members(group, asked).await {
-                Ok(_done) => tracing::info!(%words, "membership"),
-                Err(fault) => words = format!("{words} ({fault})"),
+            match self.membership_request(reconcile_group, request).await {
+                Ok(_done) => tracing::info!(words = %description, "membership"),
+                Err(error) => description = format!("{description} ({error})"),
             }
         }
-        self.steps.push(words);
+        self.steps.push(description);
         false
     }
 
     /// Nobody gets a vote who does not answer now: with it the group would need it for all that it does.
-    async fn silent_newcomer(&self, step: &MembershipStep, standing: &wire::GroupStatus) -> Option<u64> {
-        let MembershipStep::Voters(voters) = step else { return None };
-        for node in voters.iter().filter(|node| !standing.voters.contains(node)) {
+    async fn unresponsive_new_voter(&self, step: &MembershipStep, status: &wire::GroupStatus) -> Option<u64> {
+        let MembershipStep::SetVoters(voters) = step else { return None };
+        for node in voters.iter().filter(|node| !status.voters.contains(node)) {
             let address = self.directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
             if self.router.release_of(NodeId(*node), address).await.is_err() {
                 return Some(*node);
@@ -187,79 +187,79 @@ impl Round<'_> {
         None
     }
 
-    async fn members(&self, group: GroupId, question: Members) -> Result<Bytes, ServeFault> {
-        if group == GroupId::DIRECTORY {
-            let directory = self.router.directory_group().ok_or(ServeFault::NotLeader(None))?;
-            return membership::serve(&directory, question).await;
+    async fn membership_request(&self, reconcile_group: GroupId, request: MembershipRequest) -> Result<Bytes, ServeError> {
+        if reconcile_group == GroupId::DIRECTORY {
+            let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
+            return membership::serve(&directory, request).await;
         }
-        self.ask(group, &Ask::Members(question)).await
+        self.call(reconcile_group, &PeerRequest::Membership(request)).await
     }
 
-    async fn ask(&self, group: GroupId, question: &Ask) -> Result<Bytes, ServeFault> {
-        Ok(self.router.ask(group, question, Instant::now() + STEP_PATIENCE).await?.bytes)
+    async fn call(&self, reconcile_group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        Ok(self.router.request(reconcile_group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
     }
 
-    async fn loans(&self, group: GroupId, command: Vec<u8>) -> Result<wire::LoanReply, ServeFault> {
+    async fn submit_loan_command(&self, reconcile_group: GroupId, command: Vec<u8>) -> Result<wire::LoanReply, ServeError> {
         let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
-        let question = Ask::Submit(PackedCommand { kind, body: Bytes::from(command) });
-        ask::read(self.ask(group, &question).await?).map_err(ServeFault::Unavailable)
+        let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
+        peer_request::decode_message(self.call(reconcile_group, &request).await?).map_err(ServeError::Unavailable)
     }
 
     /// Has a shard behave as the cluster does, from an entry of its own log on.
-    async fn put_in_force(&mut self, shard: &ShardEntry) {
-        let (group, version) = (shard.group, self.directory.behaviour);
+    async fn activate_behaviour(&mut self, shard: &ShardEntry) {
+        let (reconcile_group, version) = (shard.group, self.directory.behaviour);
         if shard.behaviour >= version {
             return;
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
-        let question = Ask::Submit(PackedCommand { kind: orders::kind::BEHAVE, body });
-        match self.ask(GroupId(group), &question).await {
-            Ok(_done) => self.change(&DirectoryChange::Behaves { group, version }).await,
-            Err(fault) => {
-                self.steps.push(format!("shard {group}: version {version} comes into force: {fault}"));
+        let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::BEHAVE, body });
+        match self.call(GroupId(reconcile_group), &request).await {
+            Ok(_done) => self.change(&DirectoryChange::Behaves { group: reconcile_group, version }).await,
+            Err(error) => {
+                self.steps.push(format!("shard {reconcile_group}: version {version} comes into force: {error}"));
             }
         }
     }
 
     /// Has a shard judge by the grants that hold now, from an entry of its own log on.
-    async fn grant(&mut self, shard: &ShardEntry) {
-        let (group, mut since) = (shard.group, shard.grants);
+    async fn propagate_grants(&mut self, shard: &ShardEntry) {
+        let (reconcile_group, mut since) = (shard.group, shard.grants);
         if shard.behaviour < GRANTS_SINCE {
             return;
         }
         while let Some(update) = self.directory.access.update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants are plain data"));
-            let question = Ask::Submit(PackedCommand { kind: orders::kind::GRANTS, body });
-            if let Err(fault) = self.ask(GroupId(group), &question).await {
-                self.steps.push(format!("shard {group}: it has yet to hear of the newest grants: {fault}"));
+            let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::GRANTS, body });
+            if let Err(error) = self.call(GroupId(reconcile_group), &request).await {
+                self.steps.push(format!("shard {reconcile_group}: it has yet to hear of the newest grants: {error}"));
                 return;
             }
             since = update.version;
-            self.change(&DirectoryChange::Granted { group, version: since }).await;
+            self.change(&DirectoryChange::Granted { group: reconcile_group, version: since }).await;
         }
     }
 
     /// Puts the directory's products on a shard's shelf, in their order. The mark of how many lie there follows each,
     /// so that none is put a second time but the last, which the book knows as the one in force.
-    async fn shelve(&mut self, shard: &ShardEntry) {
-        for (place, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
+    async fn register_products(&mut self, shard: &ShardEntry) {
+        for (index, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
             let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {
                 self.steps.push(format!("product {}: it cannot be read", product.id));
                 return;
             };
-            match self.loans(GroupId(shard.group), command).await {
+            match self.submit_loan_command(GroupId(shard.group), command).await {
                 Ok(reply) => {
-                    let told = reply.results.first().map_or("nothing", |result| &result.name);
+                    let outcome = reply.results.first().map_or("nothing", |result| &result.name);
                     // One that collides with a shard's accounts is passed over: its loans are told so there, and the
                     // products behind it go on.
-                    if !["created", "exists", "control_account_exists"].contains(&told) {
-                        self.steps.push(format!("shard {}: product {}: {told}", shard.group, product.id));
+                    if !["created", "exists", "control_account_exists"].contains(&outcome) {
+                        self.steps.push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
                         return;
                     }
-                    self.change(&DirectoryChange::Shelved { group: shard.group, count: place + 1 }).await;
+                    self.change(&DirectoryChange::Shelved { group: shard.group, count: index + 1 }).await;
                 }
-                Err(fault) => {
-                    self.steps.push(format!("shard {}: product {}: {fault}", shard.group, product.id));
+                Err(error) => {
+                    self.steps.push(format!("shard {}: product {}: {error}", shard.group, product.id));
                     return;
                 }
             }
@@ -269,11 +269,11 @@ impl Round<'_> {
     /// Closes the days on a shard that lags behind the others: its day-end was interrupted, or it is new.
     async fn close_days(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
-        let group = GroupId(shard.group);
-        let date = match self.ask(group, &Ask::Read(ShardQuestion::BusinessDate)).await {
-            Ok(answer) => <[u8; 4]>::try_from(&answer[..]).ok().map(i32::from_le_bytes),
-            Err(fault) => {
-                self.steps.push(format!("shard {}: {fault}", shard.group));
+        let reconcile_group = GroupId(shard.group);
+        let date = match self.call(reconcile_group, &PeerRequest::Read(ShardQuestion::BusinessDate)).await {
+            Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
+            Err(error) => {
+                self.steps.push(format!("shard {}: {error}", shard.group));
                 return;
             }
         };
@@ -282,9 +282,9 @@ impl Round<'_> {
             return;
         }
         let now = Instant::now();
-        let (seen, since) = *self.stalls.entry(shard.group).or_insert((date, now));
-        if seen != date || since.elapsed() < DAY_END_PATIENCE {
-            if seen != date {
+        let (last_date, since) = *self.stalls.entry(shard.group).or_insert((date, now));
+        if last_date != date || since.elapsed() < DAY_END_TIMEOUT {
+            if last_date != date {
                 self.stalls.insert(shard.group, (date, now));
             }
             self.steps.push(format!("shard {}: its day-end is under way", shard.group));
@@ -292,11 +292,11 @@ impl Round<'_> {
         }
         let through = BusinessDate::new(through);
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
-        let words = match self.loans(group, command).await {
+        let description = match self.submit_loan_command(reconcile_group, command).await {
             Ok(_step) => format!("shard {}: its day-end goes on", shard.group),
-            Err(fault) => format!("shard {}: its day-end: {fault}", shard.group),
+            Err(error) => format!("shard {}: its day-end: {error}", shard.group),
         };
-        self.steps.push(words);
+        self.steps.push(description);
     }
 }
 

@@ -9,19 +9,19 @@
 //! if all its pages and segments hold and it reaches to where this member's log begins (books). Segments that are sound
 //! here are not fetched. What is found and what is repaired is logged and counted.
 
-use crate::ask::ShardQuestion;
-use crate::fault::ServeFault;
+use crate::peer_request::ShardQuestion;
+use crate::error::ServeError;
 use crate::node::router::Router;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
-use crate::shard::shard_folder::ShardFolder;
+use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::{Snapshot, install};
 use bytes::{Buf, Bytes, BytesMut};
 use fen_api::wire;
 use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
-use fen_raft::{Executor, GroupId, Inbox, Mark, SnapshotPart, StateSnapshotContent};
-use fen_store::journal::{Journal, JournalFault};
+use fen_raft::{Executor, GroupId, Inbox, SnapshotMark, SnapshotPart, StateSnapshotContent};
+use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::SegmentHash;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,23 +30,23 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 /// Between two segments that are read to see whether they are sound.
-const SEGMENT_EVERY: Duration = Duration::from_secs(1);
+const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a peer may take over one piece.
-const PIECE_PATIENCE: Duration = Duration::from_secs(10);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it is waited for that a peer's snapshot reaches far enough, and between two askings.
-const STATE_SNAPSHOT_PATIENCE: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(100);
+const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-fn broken(fault: impl std::fmt::Display) -> io::Error {
-    io::Error::other(fault.to_string())
+fn io_error(error: impl std::fmt::Display) -> io::Error {
+    io::Error::other(error.to_string())
 }
 
-fn count(what: &'static str, is_repaired: &'static str) {
-    metrics::counter!("fen_damage_total", "what" => what, "mended" => is_repaired).increment(1);
+fn count_corruption(kind: &'static str, status: &'static str) {
+    metrics::counter!("fen_damage_total", "what" => kind, "mended" => status).increment(1);
 }
 
 /// A shard's other members, as the directory has them.
-fn others(router: &Router, group: GroupId) -> Vec<NodeId> {
+fn other_replicas(router: &Router, group: GroupId) -> Vec<NodeId> {
     let directory = router.directory();
     let shard = directory.shard(group);
     let holders = shard.map_or(&[][..], |shard| &shard.holders);
@@ -55,40 +55,40 @@ fn others(router: &Router, group: GroupId) -> Vec<NodeId> {
 
 /// Reads a shard's segments in turn, and its index after each round of them, as long as the shard is served here, and
 /// repairs what is damaged. Once an audit has found something, all is read at once.
-pub(crate) async fn watch(router: Router, proposer: Proposer) {
+pub(crate) async fn scrub(router: Router, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
-    let mut at_once = 0;
+    let mut unthrottled = 0;
     while router.serves(&proposer) {
-        let Ok(journal) = proposer.group().peek(|machine| machine.shard().journal().clone()).await else {
+        let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await else {
             return;
         };
         if next >= journal.chunks() {
             next = 0;
-            let of_thread = journal.clone();
-            if let Ok(Err(fault)) = executor.aside(move || of_thread.repair_index()).await {
-                tracing::error!(group = group.0, %fault, "the index cannot be repaired");
+            let for_thread = journal.clone();
+            if let Ok(Err(error)) = executor.run_blocking(move || for_thread.repair_index()).await {
+                tracing::error!(group = group.0, fault = %error, "the index cannot be repaired");
             }
         }
-        for fault in journal.take_repaired() {
-            tracing::warn!(group = group.0, %fault, "the index is repaired");
-            count("index", "found");
-            count("index", "mended");
+        for error in journal.take_repaired() {
+            tracing::warn!(group = group.0, fault = %error, "the index is repaired");
+            count_corruption("index", "found");
+            count_corruption("index", "mended");
         }
         if next < journal.chunks() {
-            let (number, of_thread) = (next, journal.clone());
+            let (number, for_thread) = (next, journal.clone());
             next += 1;
-            let looked = executor.aside(move || of_thread.verify_segment(number)).await;
-            if let Ok(Err(fault)) = looked {
-                is_repaired((&router, &executor), group, &journal, (number, &fault)).await;
+            let verified = executor.run_blocking(move || for_thread.verify_segment(number)).await;
+            if let Ok(Err(error)) = verified {
+                try_repair_segment((&router, &executor), group, &journal, (number, &error)).await;
             }
         }
-        if at_once > 0 {
-            at_once -= 1;
+        if unthrottled > 0 {
+            unthrottled -= 1;
             continue;
         }
-        let pause = tokio::time::timeout(SEGMENT_EVERY, proposer.alarm().notified());
+        let pause = tokio::time::timeout(SCRUB_INTERVAL, proposer.repair_signal().notified());
         if pause.await.is_ok() {
-            (next, at_once) = (journal.chunks(), journal.chunks());
+            (next, unthrottled) = (journal.chunks(), journal.chunks());
         }
     }
 }
@@ -104,40 +104,40 @@ pub(crate) fn repairer(
     group: GroupId,
     journal: Arc<Journal>,
 ) -> Option<Repairer> {
-    executor.may_wait_aside().then(|| -> Repairer {
-        let (call, mut called) = mpsc::unbounded_channel::<(u32, JournalFault, oneshot::Sender<bool>)>();
+    executor.may_block_on_workers().then(|| -> Repairer {
+        let (requests, mut request_receiver) = mpsc::unbounded_channel::<(u32, JournalError, oneshot::Sender<bool>)>();
         tokio::spawn(async move {
-            while let Some((number, fault, told)) = called.recv().await {
+            while let Some((number, error, reply)) = request_receiver.recv().await {
                 // Nobody hears it where the machine was stopped meanwhile.
-                let _unheard =
-                    told.send(is_repaired((&router, &executor), group, &journal, (number, &fault)).await);
+                let _ignored =
+                    reply.send(try_repair_segment((&router, &executor), group, &journal, (number, &error)).await);
             }
         });
-        Arc::new(move |fault| {
-            let Some(number) = fault.damaged_segment() else { return false };
-            let (tell, told) = oneshot::channel();
-            call.send((number, fault.clone(), tell)).is_ok() && told.blocking_recv().unwrap_or(false)
+        Arc::new(move |error| {
+            let Some(number) = error.corrupt_segment() else { return false };
+            let (reply_sender, reply) = oneshot::channel();
+            requests.send((number, error.clone(), reply_sender)).is_ok() && reply.blocking_recv().unwrap_or(false)
         })
     })
 }
 
 /// Has a damaged segment repaired, and says what comes of it.
-async fn is_repaired(
-    of_node: (&Router, &Executor),
+async fn try_repair_segment(
+    node_context: (&Router, &Executor),
     group: GroupId,
     journal: &Arc<Journal>,
-    (number, fault): (u32, &JournalFault),
+    (number, error): (u32, &JournalError),
 ) -> bool {
-    tracing::error!(group = group.0, segment = number, %fault, "a segment is damaged");
-    count("segment", "found");
-    let repaired = repair_segment(of_node, group, journal, number).await;
+    tracing::error!(group = group.0, segment = number, fault = %error, "a segment is damaged");
+    count_corruption("segment", "found");
+    let repaired = repair_segment(node_context, group, journal, number).await;
     match &repaired {
         Ok(from) => {
             tracing::warn!(group = group.0, segment = number, %from, "a segment is repaired");
-            count("segment", "mended");
+            count_corruption("segment", "mended");
         }
-        Err(fault) => {
-            tracing::error!(group = group.0, segment = number, %fault, "a segment cannot be repaired");
+        Err(error) => {
+            tracing::error!(group = group.0, segment = number, fault = %error, "a segment cannot be repaired");
         }
     }
     repaired.is_ok()
@@ -150,53 +150,53 @@ async fn repair_segment(
     journal: &Arc<Journal>,
     number: u32,
 ) -> io::Result<NodeId> {
-    let mut last = broken("no other member holds this shard");
-    for member in others(router, group) {
-        let (hash, bytes) = match fetch_segment(router, group, member, number).await {
+    let mut last_error = io_error("no other member holds this shard");
+    for replica in other_replicas(router, group) {
+        let (hash, bytes) = match fetch_segment(router, group, replica, number).await {
             Ok(fetched) => fetched,
-            Err(fault) => {
-                last = broken(fault);
+            Err(error) => {
+                last_error = io_error(error);
                 continue;
             }
         };
         let journal = journal.clone();
         let install = move || {
-            let agreed = journal.segment_hash(number).or_else(|| journal.named_hash(number));
+            let agreed = journal.segment_hash(number).or_else(|| journal.hash_in_file_name(number));
             // What this member's own file is called is what the members agreed on.
             if agreed.is_some_and(|agreed| agreed != hash) {
-                return Err(broken("the peer has another segment under this number"));
+                return Err(io_error("the peer has another segment under this number"));
             }
-            journal.install_segment(number, &hash, &bytes).map_err(|fault: JournalFault| broken(fault))
+            journal.install_segment(number, &hash, &bytes).map_err(|error: JournalError| io_error(error))
         };
-        match executor.aside(install).await.flatten() {
-            Ok(()) => return Ok(member),
-            Err(fault) => last = fault,
+        match executor.run_blocking(install).await.flatten() {
+            Ok(()) => return Ok(replica),
+            Err(error) => last_error = error,
         }
     }
-    Err(last)
+    Err(last_error)
 }
 
 async fn fetch_segment(
     router: &Router,
     group: GroupId,
-    member: NodeId,
+    replica: NodeId,
     number: u32,
-) -> Result<(SegmentHash, Vec<u8>), ServeFault> {
-    let garbled = || ServeFault::Unavailable("a peer's segment cannot be read".to_owned());
+) -> Result<(SegmentHash, Vec<u8>), ServeError> {
+    let malformed = || ServeError::Unavailable("a peer's segment cannot be read".to_owned());
     let mut segment = Vec::new();
     loop {
-        let asked = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
-        let question = ShardQuestion::SegmentPiece(asked);
-        let mut piece = router.ask_member(member, group, &question, Instant::now() + PIECE_PATIENCE).await?;
-        if piece.len() <= SEGMENT_HEAD_BYTES {
-            return Err(garbled());
+        let request = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
+        let query = ShardQuestion::SegmentPiece(request);
+        let mut chunk = router.query_replica(replica, group, &query, Instant::now() + CHUNK_TIMEOUT).await?;
+        if chunk.len() <= SEGMENT_HEAD_BYTES {
+            return Err(malformed());
         }
         let mut hash = [0; 32];
-        piece.copy_to_slice(&mut hash);
-        let size = piece.get_u64_le();
-        segment.extend_from_slice(&piece);
+        chunk.copy_to_slice(&mut hash);
+        let size = chunk.get_u64_le();
+        segment.extend_from_slice(&chunk);
         if size > install::SEGMENT_BYTES_MAX || segment.len() as u64 > size {
-            return Err(garbled());
+            return Err(malformed());
         }
         if segment.len() as u64 == size {
             return Ok((SegmentHash::new(hash), segment));
@@ -205,45 +205,45 @@ async fn fetch_segment(
 }
 
 /// Fetches snapshots of shards from members that have them.
-pub(crate) struct Fetcher<'a> {
+pub(crate) struct SnapshotFetcher<'a> {
     pub(crate) router: &'a Router,
     pub(crate) inbox: &'a Inbox,
     pub(crate) executor: &'a Executor,
 }
 
-impl Fetcher<'_> {
+impl SnapshotFetcher<'_> {
     /// Puts the books of another member in the place of those in `vault`, which cannot be opened. They reach to `at_least`
     /// of the log or further.
-    pub(crate) async fn books(
+    pub(crate) async fn restore_state(
         &self,
         group: GroupId,
-        vault: ShardFolder,
+        shard_dir: ShardDir,
         at_least: u64,
     ) -> io::Result<NodeId> {
-        count("books", "found");
-        let of_thread = vault.clone();
-        let journal = self.executor.aside(move || of_thread.journal()).await.flatten()?;
+        count_corruption("books", "found");
+        let for_thread = shard_dir.clone();
+        let journal = self.executor.run_blocking(move || for_thread.journal()).await.flatten()?;
         let journal = Arc::new(journal);
         for number in 0..journal.chunks() {
-            let of_thread = journal.clone();
-            if self.executor.aside(move || of_thread.verify_segment(number)).await?.is_err() {
+            let for_thread = journal.clone();
+            if self.executor.run_blocking(move || for_thread.verify_segment(number)).await?.is_err() {
                 repair_segment((self.router, self.executor), group, &journal, number).await?;
             }
         }
         // Of the checkpoint nothing is counted on; the segments hold.
-        let of_thread = (vault.clone(), journal.clone());
-        let remains = move || {
-            let (vault, journal) = of_thread;
-            let nothing = vault.successor()?.store()?.current();
+        let for_thread = (shard_dir.clone(), journal.clone());
+        let local_data = move || {
+            let (shard_dir, journal) = for_thread;
+            let empty_checkpoint = shard_dir.successor()?.store()?.current();
             let chunks = journal.chunks();
-            Ok::<_, io::Error>(Snapshot::new(nothing, journal, chunks, vault.disk().clone()))
+            Ok::<_, io::Error>(Snapshot::new(empty_checkpoint, journal, chunks, shard_dir.disk().clone()))
         };
-        let remains = self.executor.aside(remains).await.flatten()?;
-        let members = others(self.router, group);
+        let local_data = self.executor.run_blocking(local_data).await.flatten()?;
+        let replicas = other_replicas(self.router, group);
         let (from, state_snapshot) =
-            self.fetch((group, group), &members, at_least, Arc::new(remains)).await?;
-        self.install(group, state_snapshot, (vault, journal), None).await?;
-        count("books", "mended");
+            self.fetch((group, group), &replicas, at_least, Arc::new(local_data)).await?;
+        self.install(group, state_snapshot, (shard_dir, journal), None).await?;
+        count_corruption("books", "mended");
         Ok(from)
     }
 
@@ -251,79 +251,79 @@ impl Fetcher<'_> {
     /// already is not fetched again.
     pub(crate) async fn copy(
         &self,
-        (of, to): (GroupId, GroupId),
-        vault: ShardFolder,
+        (source, to): (GroupId, GroupId),
+        shard_dir: ShardDir,
         at_least: u64,
-        mark: Mark,
+        mark: SnapshotMark,
     ) -> io::Result<NodeId> {
-        let mut members = others(self.router, of);
-        if self.router.proposer(of).is_some() {
-            members.insert(0, self.router.node());
+        let mut replicas = other_replicas(self.router, source);
+        if self.router.proposer(source).is_some() {
+            replicas.insert(0, self.router.node());
         }
-        let of_thread = vault.clone();
-        let before = move || {
-            let (journal, standing) = (Arc::new(of_thread.journal()?), of_thread.store()?.current());
+        let for_thread = shard_dir.clone();
+        let existing = move || {
+            let (journal, checkpoint) = (Arc::new(for_thread.journal()?), for_thread.store()?.current());
             let chunks = journal.chunks();
-            let before = Snapshot::new(standing, journal.clone(), chunks, of_thread.disk().clone());
-            Ok::<_, io::Error>((journal, before))
+            let existing = Snapshot::new(checkpoint, journal.clone(), chunks, for_thread.disk().clone());
+            Ok::<_, io::Error>((journal, existing))
         };
-        let (journal, before) = self.executor.aside(before).await.flatten()?;
-        let (from, state_snapshot) = self.fetch((of, to), &members, at_least, Arc::new(before)).await?;
-        self.install(to, state_snapshot, (vault, journal), Some(mark)).await?;
+        let (journal, existing) = self.executor.run_blocking(existing).await.flatten()?;
+        let (from, state_snapshot) = self.fetch((source, to), &replicas, at_least, Arc::new(existing)).await?;
+        self.install(to, state_snapshot, (shard_dir, journal), Some(mark)).await?;
         Ok(from)
     }
 
     /// The snapshot of the first member that has it.
     async fn fetch(
         &self,
-        (of, to): (GroupId, GroupId),
-        members: &[NodeId],
+        (source, to): (GroupId, GroupId),
+        replicas: &[NodeId],
         at_least: u64,
-        own: Arc<dyn StateSnapshotContent>,
+        local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<(NodeId, Arc<dyn StateSnapshotContent>)> {
-        let mut last = broken("no other member holds this shard");
-        for member in members.iter().copied() {
-            match self.state_snapshot_of(member, (of, to), at_least, own.clone()).await {
-                Ok(state_snapshot) => return Ok((member, state_snapshot)),
-                Err(fault) => last = fault,
+        let mut last_error = io_error("no other member holds this shard");
+        for replica in replicas.iter().copied() {
+            match self.state_snapshot_of(replica, (source, to), at_least, local.clone()).await {
+                Ok(state_snapshot) => return Ok((replica, state_snapshot)),
+                Err(error) => last_error = error,
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
     async fn state_snapshot_of(
         &self,
-        member: NodeId,
-        (of, to): (GroupId, GroupId),
+        replica: NodeId,
+        (source, to): (GroupId, GroupId),
         at_least: u64,
-        own: Arc<dyn StateSnapshotContent>,
+        local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<Arc<dyn StateSnapshotContent>> {
-        let (lent, mut listed) = Lent::ask(self.router, (of, member), at_least).await.map_err(broken)?;
-        let length = install::contents_length(&listed)?;
-        while listed.len() < length {
-            let rest = (length - listed.len()) as u64;
-            listed.extend_from_slice(&lent.piece(listed.len() as u64, rest).await?);
+        let (remote, mut contents_bytes) = RemoteSnapshot::request(self.router, (source, replica), at_least).await.map_err(io_error)?;
+        let length = install::contents_length(&contents_bytes)?;
+        while contents_bytes.len() < length {
+            let rest = (length - contents_bytes.len()) as u64;
+            contents_bytes.extend_from_slice(&remote.fetch_chunk(contents_bytes.len() as u64, rest).await?);
         }
-        listed.truncate(length);
-        let listed = listed.freeze();
-        let contents = install::read_contents(listed.clone())?;
-        let parts = iter::once(SnapshotPart::of(&listed)).chain(contents.parts()).collect();
-        let mut incoming = self.inbox.begin(to, parts, Some(own)).await?;
-        for stretch in incoming.missing() {
-            let mut offset = stretch.start;
-            while offset < stretch.end {
-                let wanted = stretch.end - offset;
+        contents_bytes.truncate(length);
+        let contents_bytes = contents_bytes.freeze();
+        let contents = install::read_contents(contents_bytes.clone())?;
+        let parts = iter::once(SnapshotPart::of(&contents_bytes)).chain(contents.parts()).collect();
+        let mut incoming = self.inbox.begin(to, parts, Some(local)).await?;
+        for range in incoming.missing_ranges() {
+            let mut offset = range.start;
+            while offset < range.end {
+                let remaining = range.end - offset;
                 // The contents are the first part, and here already.
-                let piece = match usize::try_from(offset) {
+                let chunk = match usize::try_from(offset) {
                     Ok(start) if start < length => {
-                        listed.slice(start..length.min(usize::try_from(stretch.end).unwrap_or(length)))
+                        contents_bytes.slice(start..length.min(usize::try_from(range.end).unwrap_or(length)))
                     }
-                    Ok(_) | Err(_) => lent.piece(offset, wanted).await?,
+                    Ok(_) | Err(_) => remote.fetch_chunk(offset, remaining).await?,
                 };
-                let (at, bytes) = (offset, piece.len() as u64);
+                let (chunk_offset, bytes) = (offset, chunk.len() as u64);
                 incoming = self
                     .executor
-                    .aside(move || incoming.put(at, piece).map(|()| incoming))
+                    .run_blocking(move || incoming.write_chunk(chunk_offset, chunk).map(|()| incoming))
                     .await
                     .flatten()?;
                 offset += bytes;
@@ -337,73 +337,73 @@ impl Fetcher<'_> {
         &self,
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
-        (vault, journal): (ShardFolder, Arc<Journal>),
-        mark: Option<Mark>,
+        (shard_dir, journal): (ShardDir, Arc<Journal>),
+        mark: Option<SnapshotMark>,
     ) -> io::Result<()> {
         let install = move || {
-            let next = vault.successor()?;
+            let next = shard_dir.successor()?;
             install::unpack(&*state_snapshot, &next, &journal, mark.as_ref())?;
-            next.take_over(&vault)
+            next.activate(&shard_dir)
         };
-        self.executor.aside(install).await.flatten()?;
+        self.executor.run_blocking(install).await.flatten()?;
         self.inbox.clear(group).await
     }
 }
 
 /// A snapshot that lies at a peer, for as long as pieces of it are asked for.
-struct Lent<'a> {
+struct RemoteSnapshot<'a> {
     router: &'a Router,
     group: GroupId,
-    member: NodeId,
-    place: (u64, u64),
+    replica: NodeId,
+    position: (u64, u64),
     size: u64,
 }
 
-impl<'a> Lent<'a> {
+impl<'a> RemoteSnapshot<'a> {
     /// Has a peer lend its snapshot, once it reaches far enough; and how that begins.
-    async fn ask(
+    async fn request(
         router: &'a Router,
-        (group, member): (GroupId, NodeId),
+        (group, replica): (GroupId, NodeId),
         at_least: u64,
-    ) -> Result<(Self, BytesMut), ServeFault> {
-        let deadline = Instant::now() + STATE_SNAPSHOT_PATIENCE;
-        let asked = wire::ImagePieceRequest { at_least, ..wire::ImagePieceRequest::default() };
+    ) -> Result<(Self, BytesMut), ServeError> {
+        let deadline = Instant::now() + STATE_SNAPSHOT_TIMEOUT;
+        let request = wire::ImagePieceRequest { at_least, ..wire::ImagePieceRequest::default() };
         let mut first = loop {
-            let piece = Instant::now() + PIECE_PATIENCE;
-            match router.ask_member(member, group, &ShardQuestion::StateSnapshotPiece(asked), piece).await {
+            let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
+            match router.query_replica(replica, group, &ShardQuestion::StateSnapshotPiece(request), chunk_deadline).await {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
-                Ok(_short) => return Err(ServeFault::Unavailable("an empty snapshot".to_owned())),
-                Err(fault) if Instant::now() + PAUSE >= deadline => return Err(fault),
-                Err(_not_yet) => tokio::time::sleep(PAUSE).await,
+                Ok(_short) => return Err(ServeError::Unavailable("an empty snapshot".to_owned())),
+                Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
+                Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };
-        let place = (first.get_u64_le(), first.get_u64_le());
+        let position = (first.get_u64_le(), first.get_u64_le());
         let size = first.get_u64_le();
-        Ok((Self { router, group, member, place, size }, BytesMut::from(&first[..])))
+        Ok((Self { router, group, replica, position, size }, BytesMut::from(&first[..])))
     }
 
     /// What lies at an offset, at most so many bytes.
-    async fn piece(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
-        let (term, index) = self.place;
-        let question = ShardQuestion::StateSnapshotPiece(wire::ImagePieceRequest {
+    async fn fetch_chunk(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
+        let (term, index) = self.position;
+        let query = ShardQuestion::StateSnapshotPiece(wire::ImagePieceRequest {
             at_least: 0,
             offset,
             term,
             index,
             bytes,
         });
-        let deadline = Instant::now() + PIECE_PATIENCE;
-        let asking = self.router.ask_member(self.member, self.group, &question, deadline);
-        let mut piece = asking.await.map_err(broken)?;
-        if piece.len() <= STATE_SNAPSHOT_HEAD_BYTES
-            || piece.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
+        let deadline = Instant::now() + CHUNK_TIMEOUT;
+        let pending = self.router.query_replica(self.replica, self.group, &query, deadline);
+        let mut fetch_chunk = pending.await.map_err(io_error)?;
+        if fetch_chunk.len() <= STATE_SNAPSHOT_HEAD_BYTES
+            || fetch_chunk.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
         {
-            return Err(broken("the peer's piece has another length"));
+            return Err(io_error("the peer's piece has another length"));
         }
-        let place = (piece.get_u64_le(), piece.get_u64_le());
-        if place != self.place || piece.get_u64_le() != self.size {
-            return Err(broken("the peer lends another snapshot by now"));
+        let position = (fetch_chunk.get_u64_le(), fetch_chunk.get_u64_le());
+        if position != self.position || fetch_chunk.get_u64_le() != self.size {
+            return Err(io_error("the peer lends another snapshot by now"));
         }
-        Ok(piece)
+        Ok(fetch_chunk)
     }
 }

@@ -1,28 +1,28 @@
 //! Finds the node that leads a shard and asks it, wherever it is, until there is an answer or no time left.
 
 mod directory;
-mod keepers;
+mod directory_leader;
 mod peers;
 mod sites;
 mod unique_ids;
 
-use super::access::{asked_for, named};
+use super::access::{with_requester, with_caller};
 use super::clocks::Clocks;
-use super::last_hour::Recent;
+use super::last_hour::RecentActivity;
 use super::payer_texts::TextStore;
 use super::plan::Plan;
 use super::standby::SiteState;
-use crate::ask::{self, Ask, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
-use crate::fault::ServeFault;
-use crate::shard::passed_over::FailureBoard;
+use crate::error::ServeError;
+use crate::shard::skipped::FailureRegistry;
 use crate::shard::proposer::Proposer;
 use crate::traces;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
-use fen_net::{Lane, Links, NetFault, NodeId, Who};
-use fen_raft::{GroupFault, GroupId, ReplicationGroup, StateMachine};
+use fen_net::{StreamKind, Links, NetError, NodeId, Incarnation};
+use fen_raft::{GroupError, GroupId, ReplicationGroup, StateMachine};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeSet, HashMap};
@@ -33,19 +33,19 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 /// Between two attempts while nobody leads.
-const PAUSE: Duration = Duration::from_millis(5);
+const RETRY_DELAY: Duration = Duration::from_millis(5);
 /// A member that has heard from the leader so lately answers at once.
-const HEARD_LATELY: Duration = Duration::from_secs(1);
+const SYNC_TTL: Duration = Duration::from_secs(1);
 /// How long a member tries to hear from the leader.
-const HEARING: Duration = Duration::from_millis(500);
+const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a member with room on its disk has to come to lead, where enough have some.
-const ROOM_PATIENCE: Duration = Duration::from_secs(6);
+const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long a peer may take before another one is asked.
-const PEER_PATIENCE: Duration = Duration::from_secs(1);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a call that waits for a leader's answer looks whether it still leads.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The same for what looks at all of a large book.
-const LONG_PATIENCE: Duration = Duration::from_mins(1);
+const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// See the module. Cheap to clone.
 #[derive(Clone)]
@@ -59,19 +59,19 @@ pub struct Router {
     /// The time, by which what goes into the registry of files is stamped too.
     clocks: Clocks,
     /// When this node last had all of a shard.
-    heard: Arc<Mutex<HashMap<GroupId, Instant>>>,
+    last_synced: Arc<Mutex<HashMap<GroupId, Instant>>>,
     /// What this node remembers of the last hour.
-    recent: Arc<Recent>,
+    recent: Arc<RecentActivity>,
     /// What payers wrote, as far as it lies on this node; once the node has started.
     pub(crate) texts: Arc<OnceLock<TextStore>>,
     /// At which commands this node's members of shards fail.
-    failures: FailureBoard,
+    failures: FailureRegistry,
     /// What this node knows of another site.
     sites: Arc<SiteState>,
 }
 
 /// An answer, and who gave it.
-pub struct Answered {
+pub struct RoutedResponse {
     /// As [`Ask`] says.
     pub bytes: Bytes,
     /// The shard's leader.
@@ -81,14 +81,14 @@ pub struct Answered {
 /// Waits until this member has applied all that its leader had, by the answer to [`Ask::ReadIndex`].
 async fn catch_up<M: StateMachine>(
     group: &ReplicationGroup<M>,
-    answer: &[u8],
-    patience: Duration,
-) -> Result<(), ServeFault> {
-    let index = <[u8; 8]>::try_from(answer).map_or(u64::MAX, u64::from_le_bytes);
-    let has_it = |status: &fen_raft::GroupStatus| {
-        index == 0 || status.applied.is_some_and(|place| place.index >= index)
+    response: &[u8],
+    timeout: Duration,
+) -> Result<(), ServeError> {
+    let index = <[u8; 8]>::try_from(response).map_or(u64::MAX, u64::from_le_bytes);
+    let is_caught_up = |status: &fen_raft::GroupStatus| {
+        index == 0 || status.applied.is_some_and(|position| position.index >= index)
     };
-    group.wait_for(patience, has_it).await?;
+    group.wait_for(timeout, is_caught_up).await?;
     Ok(())
 }
 
@@ -108,10 +108,10 @@ impl Router {
             directory_group: Arc::default(),
             plan: Arc::default(),
             clocks: Clocks::new(clock),
-            heard: Arc::default(),
+            last_synced: Arc::default(),
             recent: Arc::default(),
             texts: Arc::default(),
-            failures: FailureBoard::default(),
+            failures: FailureRegistry::default(),
             sites: Arc::default(),
         }
     }
@@ -122,12 +122,12 @@ impl Router {
     }
 
     /// What this node remembers of the last hour.
-    pub(crate) fn recent(&self) -> &Recent {
+    pub(crate) fn recent(&self) -> &RecentActivity {
         &self.recent
     }
 
     /// At which commands this node's members of shards fail.
-    pub(crate) fn failures(&self) -> &FailureBoard {
+    pub(crate) fn failures(&self) -> &FailureRegistry {
         &self.failures
     }
 
@@ -152,19 +152,19 @@ impl Router {
     }
 
     /// Waits until the directory, as this node has it, is as wanted; `false` where it is not in time.
-    pub async fn directory_becomes(&self, wanted: impl Fn(&Directory) -> bool, deadline: Instant) -> bool {
+    pub async fn wait_for_directory(&self, predicate: impl Fn(&Directory) -> bool, deadline: Instant) -> bool {
         let mut changes = self.directory.clone();
-        let waiting = changes.wait_for(|directory| wanted(directory));
-        tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|seen| seen.is_ok())
+        let waiting = changes.wait_for(|directory| predicate(directory));
+        tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|result| result.is_ok())
     }
 
     /// The directory with all that was in force anywhere when this was asked.
-    pub(crate) async fn directory_now(&self, deadline: Instant) -> Result<Arc<Directory>, ServeFault> {
-        let answer = self.ask_directory(&Ask::ReadIndex, deadline).await?;
+    pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
+        let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
         let group = self
             .directory_group()
-            .ok_or_else(|| ServeFault::Unavailable("this node has no directory at the moment".to_owned()))?;
-        catch_up(&group, &answer, deadline.saturating_duration_since(Instant::now())).await?;
+            .ok_or_else(|| ServeError::Unavailable("this node has no directory at the moment".to_owned()))?;
+        catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
         Ok(self.directory())
     }
 
@@ -173,14 +173,14 @@ impl Router {
         &self,
         group: GroupId,
         timeout: Duration,
-    ) -> Result<(), ServeFault> {
+    ) -> Result<(), ServeError> {
         let deadline = Instant::now() + timeout;
         if group == GroupId::DIRECTORY {
-            return self.directory_now(deadline).await.map(drop);
+            return self.latest_directory(deadline).await.map(drop);
         }
         let proposer =
-            self.proposer(group).ok_or_else(|| ServeFault::Unavailable("it is not open yet".to_owned()))?;
-        let response = self.ask(group, &Ask::ReadIndex, deadline).await?;
+            self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
+        let response = self.request(group, &PeerRequest::ReadIndex, deadline).await?;
         catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
     }
 
@@ -201,7 +201,7 @@ impl Router {
 
     /// Whether a shard is still served by this proposer; not after the node stops, the shard moves away, or begins again.
     pub(crate) fn serves(&self, proposer: &Proposer) -> bool {
-        self.proposer(proposer.group().id()).is_some_and(|serving| serving.is(proposer))
+        self.proposer(proposer.group().id()).is_some_and(|serving| serving.is_same(proposer))
     }
 
     /// The directory's group runs on this node from now on.
@@ -227,54 +227,54 @@ impl Router {
     }
 
     /// Changes the directory, wherever its leader is.
-    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeFault> {
-        let question = Ask::Change(asked_for(change, &self.directory()).encode());
-        let reason = self.ask_directory(&question, deadline).await?;
-        refusal(&reason)
+    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
+        let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
+        let reason = self.request_directory(&request, deadline).await?;
+        rejection_to_result(&reason)
     }
 
     /// Asks the directory's leader, wherever it is.
-    pub(crate) fn ask_directory<'a>(
+    pub(crate) fn request_directory<'a>(
         &'a self,
-        question: &'a Ask,
+        request: &'a PeerRequest,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Bytes, ServeFault>> {
-        let span = traces::of_group(GroupId::DIRECTORY);
-        self.ask_keepers(question, deadline).instrument(span).boxed()
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
+        let span = traces::group_span(GroupId::DIRECTORY);
+        self.request_directory_with_retry(request, deadline).instrument(span).boxed()
     }
 
-    async fn ask_keepers(&self, question: &Ask, deadline: Instant) -> Result<Bytes, ServeFault> {
-        let mut turn = 0_usize;
+    async fn request_directory_with_retry(&self, request: &PeerRequest, deadline: Instant) -> Result<Bytes, ServeError> {
+        let mut attempt = 0_usize;
         loop {
-            let fault = match self.directory_here(question, deadline, &mut turn).await {
-                Err(GroupFault::NotLeader { leader: Some((node, peer)) }) if node != self.node => {
-                    match self.pass_on(node, &peer.address, question).await {
-                        Ok(answer) => return Ok(answer),
-                        Err(fault) => fault,
+            let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
+                Err(GroupError::NotLeader { leader: Some((node, peer)) }) if node != self.node => {
+                    match self.forward_to_directory(node, &peer.address, request).await {
+                        Ok(response) => return Ok(response),
+                        Err(error) => error,
                     }
                 }
-                Ok(answer) => return Ok(answer),
-                Err(fault) => fault.into(),
+                Ok(response) => return Ok(response),
+                Err(error) => error.into(),
             };
-            if let ServeFault::Refused(_) | ServeFault::Forbidden(_) | ServeFault::NoRoom(_) = fault {
-                return Err(fault);
+            if let ServeError::Rejected(_) | ServeError::Forbidden(_) | ServeError::DiskFull(_) = error {
+                return Err(error);
             }
-            if let Some(refused) = self.refused_by(GroupId::DIRECTORY) {
-                return Err(refused);
+            if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
+                return Err(rejected);
             }
-            if Instant::now() + PAUSE >= deadline {
-                return Err(match fault {
-                    ServeFault::NotLeader(_) => {
-                        ServeFault::Unavailable("nobody leads the directory at the moment".to_owned())
+            if Instant::now() + RETRY_DELAY >= deadline {
+                return Err(match error {
+                    ServeError::NotLeader(_) => {
+                        ServeError::Unavailable("nobody leads the directory at the moment".to_owned())
                     }
-                    ServeFault::Busy
-                    | ServeFault::NoRoom(_)
-                    | ServeFault::Refused(_)
-                    | ServeFault::Forbidden(_)
-                    | ServeFault::Unavailable(_) => fault,
+                    ServeError::Busy
+                    | ServeError::DiskFull(_)
+                    | ServeError::Rejected(_)
+                    | ServeError::Forbidden(_)
+                    | ServeError::Unavailable(_) => error,
                 });
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
@@ -283,18 +283,18 @@ impl Router {
         &self,
         node: NodeId,
         address: &str,
-    ) -> Result<wire::NodeRelease, ServeFault> {
-        let answer = if node == self.node {
-            self.serve_directory(Ask::Release).await?
+    ) -> Result<wire::NodeRelease, ServeError> {
+        let response = if node == self.node {
+            self.serve_directory(PeerRequest::Release).await?
         } else {
-            let link = self.links.link(node, address, Lane::Forward);
-            let asked =
-                fen_raft::forward(&link, GroupId::DIRECTORY, Ask::Release.encode(), PEER_PATIENCE).await;
-            ask::decode_answer(asked.map_err(|fault| ServeFault::Unavailable(fault.to_string()))?)?
+            let link = self.links.link(node, address, StreamKind::Forward);
+            let result =
+                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
+            peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)?
         };
-        let told: wire::NodeRelease = ask::read(answer).map_err(ServeFault::Unavailable)?;
-        self.links.speech().hear(node, Who { folder: told.folder, start: told.start });
-        Ok(told)
+        let release: wire::NodeRelease = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        self.links.peer_versions().record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
+        Ok(release)
     }
 
     /// The same of a node that is at this very address, whatever the directory says of it.
@@ -302,20 +302,20 @@ impl Router {
         &self,
         node: NodeId,
         address: &str,
-    ) -> Result<wire::NodeRelease, ServeFault> {
+    ) -> Result<wire::NodeRelease, ServeError> {
         if node == self.node {
             return self.release_of(node, address).await;
         }
-        let link = self.links.visit(node, address, Lane::Forward);
-        let asked = fen_raft::forward(&link, GroupId::DIRECTORY, Ask::Release.encode(), PEER_PATIENCE).await;
-        let answer = ask::decode_answer(asked.map_err(|fault| ServeFault::Unavailable(fault.to_string()))?)?;
-        ask::read(answer).map_err(ServeFault::Unavailable)
+        let link = self.links.link_to_address(node, address, StreamKind::Forward);
+        let result = fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
+        let response = peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)?;
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
     /// The data folder that a node runs on, if it was heard lately.
-    pub(crate) fn folder_of(&self, node: u64) -> Option<u64> {
-        let own = self.links.speech().who().folder;
-        if node == self.node.0 { Some(own) } else { self.clocks.folder_of(node) }
+    pub(crate) fn data_dir_id_of(&self, node: u64) -> Option<u64> {
+        let local_id = self.links.peer_versions().identity().data_dir_id;
+        if node == self.node.0 { Some(local_id) } else { self.clocks.data_dir_of(node) }
     }
 
     /// All proposers of this node.
@@ -327,290 +327,290 @@ impl Router {
     /// twice.
     ///
     /// Boxed, as nearly all that a node does waits for this: each of those futures would hold this one, and be compiled with it.
-    pub fn ask<'a>(
+    pub fn request<'a>(
         &'a self,
         group: GroupId,
-        question: &'a Ask,
+        request: &'a PeerRequest,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Answered, ServeFault>> {
-        self.ask_in_turn(group, question, deadline).instrument(traces::of_group(group)).boxed()
+    ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
+        self.request_with_retry(group, request, deadline).instrument(traces::group_span(group)).boxed()
     }
 
-    async fn ask_in_turn(
+    async fn request_with_retry(
         &self,
         group: GroupId,
-        question: &Ask,
+        request: &PeerRequest,
         deadline: Instant,
-    ) -> Result<Answered, ServeFault> {
-        let (mut hint, mut full) = (None, BTreeSet::new());
-        let mut turn = 0_usize;
-        let hands_over_until = Instant::now() + ROOM_PATIENCE;
+    ) -> Result<RoutedResponse, ServeError> {
+        let (mut hint, mut disk_full_nodes) = (None, BTreeSet::new());
+        let mut attempt = 0_usize;
+        let failover_deadline = Instant::now() + DISK_FULL_FAILOVER_TIMEOUT;
         loop {
-            let target = hint.take().unwrap_or_else(|| self.next_holder(group, &mut turn));
-            let asking = tokio::time::timeout_at(deadline, self.ask_leader(target, group, question));
-            let fault = match asking.await {
+            let target = hint.take().unwrap_or_else(|| self.next_replica(group, &mut attempt));
+            let pending = tokio::time::timeout_at(deadline, self.request_leader(target, group, request));
+            let error = match pending.await {
                 Ok(Ok(bytes)) => {
-                    traces::answered_by(target.0);
-                    return Ok(Answered { bytes, leader: target });
+                    traces::record_leader(target.0);
+                    return Ok(RoutedResponse { bytes, leader: target });
                 }
-                Ok(Err(fault)) => fault,
-                Err(_elapsed) => ServeFault::Unavailable("no answer in time".to_owned()),
+                Ok(Err(error)) => error,
+                Err(_elapsed) => ServeError::Unavailable("no answer in time".to_owned()),
             };
-            if matches!(fault, ServeFault::NoRoom(_)) {
-                full.insert(target.0);
+            if matches!(error, ServeError::DiskFull(_)) {
+                disk_full_nodes.insert(target.0);
             }
-            let pause = match &fault {
+            let delay = match &error {
                 // One full disk keeps nobody from paying: the leader hands over.
-                ServeFault::NoRoom(_)
-                    if Instant::now() < hands_over_until && self.can_commit_without(group, &full) =>
+                ServeError::DiskFull(_)
+                    if Instant::now() < failover_deadline && self.can_commit_without(group, &disk_full_nodes) =>
                 {
-                    PAUSE
+                    RETRY_DELAY
                 }
-                ServeFault::Busy
-                | ServeFault::NoRoom(_)
-                | ServeFault::Refused(_)
-                | ServeFault::Forbidden(_) => return Err(fault),
-                ServeFault::NotLeader(Some(leader)) if *leader != target => {
+                ServeError::Busy
+                | ServeError::DiskFull(_)
+                | ServeError::Rejected(_)
+                | ServeError::Forbidden(_) => return Err(error),
+                ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
                     Duration::ZERO
                 }
-                ServeFault::NotLeader(_) | ServeFault::Unavailable(_) => match self.refused_by(group) {
-                    Some(refused) => return Err(refused),
-                    None => PAUSE,
+                ServeError::NotLeader(_) | ServeError::Unavailable(_) => match self.quorum_rejection(group) {
+                    Some(rejected) => return Err(rejected),
+                    None => RETRY_DELAY,
                 },
             };
-            if Instant::now() + pause >= deadline {
-                return Err(match fault {
-                    ServeFault::NotLeader(_) => {
-                        ServeFault::Unavailable("nobody leads this shard at the moment".to_owned())
+            if Instant::now() + delay >= deadline {
+                return Err(match error {
+                    ServeError::NotLeader(_) => {
+                        ServeError::Unavailable("nobody leads this shard at the moment".to_owned())
                     }
-                    ServeFault::Busy
-                    | ServeFault::NoRoom(_)
-                    | ServeFault::Refused(_)
-                    | ServeFault::Forbidden(_)
-                    | ServeFault::Unavailable(_) => fault,
+                    ServeError::Busy
+                    | ServeError::DiskFull(_)
+                    | ServeError::Rejected(_)
+                    | ServeError::Forbidden(_)
+                    | ServeError::Unavailable(_) => error,
                 });
             }
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
         }
     }
 
     /// Asks any member of a shard, this node first: the answer, and how old it is at most, in milliseconds.
-    pub async fn near(
+    pub async fn stale_read(
         &self,
         group: GroupId,
-        question: &ShardQuestion,
+        request: &ShardQuestion,
         deadline: Instant,
-    ) -> Result<(Bytes, u64), ServeFault> {
-        let question = Ask::StaleRead(question.clone());
-        let mut turn = 0_usize;
+    ) -> Result<(Bytes, u64), ServeError> {
+        let request = PeerRequest::StaleRead(request.clone());
+        let mut attempt = 0_usize;
         loop {
-            let target = self.next_holder(group, &mut turn);
-            let asking = tokio::time::timeout_at(deadline, self.ask_node(target, group, &question));
-            let fault = match asking.await {
-                Ok(Ok(mut answer)) if answer.len() >= 8 => {
-                    let age = answer.get_u64_le();
-                    return Ok((answer, age));
+            let target = self.next_replica(group, &mut attempt);
+            let pending = tokio::time::timeout_at(deadline, self.request_node(target, group, &request));
+            let error = match pending.await {
+                Ok(Ok(mut response)) if response.len() >= 8 => {
+                    let age = response.get_u64_le();
+                    return Ok((response, age));
                 }
-                Ok(Ok(_short)) => ServeFault::Unavailable("a peer's answer cannot be read".to_owned()),
-                Ok(Err(fault)) => fault,
-                Err(_elapsed) => ServeFault::Unavailable("no answer in time".to_owned()),
+                Ok(Ok(_short)) => ServeError::Unavailable("a peer's answer cannot be read".to_owned()),
+                Ok(Err(error)) => error,
+                Err(_elapsed) => ServeError::Unavailable("no answer in time".to_owned()),
             };
-            if matches!(fault, ServeFault::Busy | ServeFault::Refused(_))
-                || Instant::now() + PAUSE >= deadline
+            if matches!(error, ServeError::Busy | ServeError::Rejected(_))
+                || Instant::now() + RETRY_DELAY >= deadline
             {
-                return Err(fault);
+                return Err(error);
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
     /// Asks what goes through a whole book of a member that does not lead, so that payments do not wait for it on the leader. All that
     /// had been answered when it was asked is in it. The leader answers where no other member does in time.
-    pub(crate) async fn ask_aside(
+    pub(crate) async fn read_from_follower(
         &self,
         group: GroupId,
-        question: &ShardQuestion,
+        request: &ShardQuestion,
         deadline: Instant,
-    ) -> Result<Bytes, ServeFault> {
-        if let Some(member) = self.follower(group) {
-            let patience = deadline.saturating_duration_since(Instant::now()) / 2;
-            let question = Ask::FollowerRead(question.clone());
-            let asking = self.ask_node_within(member, group, &question, patience);
-            if let Ok(Ok(answer)) = tokio::time::timeout(patience, asking).await {
-                return Ok(answer);
+    ) -> Result<Bytes, ServeError> {
+        if let Some(replica) = self.follower(group) {
+            let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+            let request = PeerRequest::FollowerRead(request.clone());
+            let pending = self.request_node_within(replica, group, &request, timeout);
+            if let Ok(Ok(response)) = tokio::time::timeout(timeout, pending).await {
+                return Ok(response);
             }
         }
-        Ok(self.ask(group, &Ask::Read(question.clone()), deadline).await?.bytes)
+        Ok(self.request(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
     }
 
     /// A member that holds a shard and does not lead it: this node, or the one that lacks least.
     fn follower(&self, group: GroupId) -> Option<NodeId> {
         let status = self.proposer(group)?.group().status();
-        if !status.leads {
+        if !status.is_leader {
             return status.leader.map(|_leader| self.node);
         }
-        let heard = status.lag.iter().filter(|(member, _)| !status.unheard.contains(member));
-        heard.min_by_key(|(_, entries)| **entries).map(|(member, _)| *member)
+        let responsive = status.lag.iter().filter(|(replica, _)| !status.unacknowledged.contains(replica));
+        responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
     }
 
     /// Asks one member of a shard to look into its own books, however long that takes.
-    pub(crate) async fn ask_member(
+    pub(crate) async fn query_replica(
         &self,
-        member: NodeId,
+        replica: NodeId,
         group: GroupId,
-        question: &ShardQuestion,
+        request: &ShardQuestion,
         deadline: Instant,
-    ) -> Result<Bytes, ServeFault> {
-        let question = Ask::StaleRead(question.clone());
-        let patience = deadline.saturating_duration_since(Instant::now());
-        let asking = self.ask_node_within(member, group, &question, patience);
-        let late = |_elapsed| ServeFault::Unavailable(format!("{member}: no answer in time"));
-        let mut answer = tokio::time::timeout_at(deadline, asking).await.map_err(late)??;
-        if answer.len() < 8 {
-            return Err(ServeFault::Unavailable(format!("{member}: its answer cannot be read")));
+    ) -> Result<Bytes, ServeError> {
+        let request = PeerRequest::StaleRead(request.clone());
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let pending = self.request_node_within(replica, group, &request, timeout);
+        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: no answer in time"));
+        let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
+        if response.len() < 8 {
+            return Err(ServeError::Unavailable(format!("{replica}: its answer cannot be read")));
         }
-        answer.advance(8);
-        Ok(answer)
+        response.advance(8);
+        Ok(response)
     }
 
     /// Whether a node has a shard, as far as can be heard from it.
-    pub(crate) async fn is_on(&self, node: NodeId, group: GroupId) -> bool {
-        self.ask_node(node, group, &Ask::IsHere).await.is_ok()
+    pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId) -> bool {
+        self.request_node(node, group, &PeerRequest::HostsShard).await.is_ok()
     }
 
     /// Serves a question on this node; a member's answer bears its age.
-    async fn serve_here(&self, group: GroupId, question: Ask) -> Result<Bytes, ServeFault> {
-        let proposer = self.proposer(group).ok_or(ServeFault::NotLeader(None))?;
-        self.takes(&question)?;
-        if let Ask::Submit(command) = question {
-            return self.submit_here(&proposer, command).await;
+    async fn serve_locally(&self, group: GroupId, request: PeerRequest) -> Result<Bytes, ServeError> {
+        let proposer = self.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        self.check_writable(&request)?;
+        if let PeerRequest::Submit(command) = request {
+            return self.submit_locally(&proposer, command).await;
         }
-        if let Ask::FollowerRead(read) = question {
+        if let PeerRequest::FollowerRead(read) = request {
             self.catch_up(group, &proposer).await?;
-            return proposer.serve(Ask::StaleRead(read)).await;
+            return proposer.serve(PeerRequest::StaleRead(read)).await;
         }
-        if !matches!(question, Ask::StaleRead(_)) {
-            return proposer.serve(question).await;
+        if !matches!(request, PeerRequest::StaleRead(_)) {
+            return proposer.serve(request).await;
         }
-        let (heard, older) = self.heard(group, &proposer).await?;
-        let answer = proposer.serve(question).await?;
-        let age = u64::try_from((heard.elapsed() + older).as_millis()).unwrap_or(u64::MAX);
-        let mut aged = BytesMut::with_capacity(8 + answer.len());
-        aged.put_u64_le(age);
-        aged.put_slice(&answer);
-        Ok(aged.freeze())
+        let (synced_at, extra_age) = self.last_synced(group, &proposer).await?;
+        let response = proposer.serve(request).await?;
+        let age = u64::try_from((synced_at.elapsed() + extra_age).as_millis()).unwrap_or(u64::MAX);
+        let mut with_age = BytesMut::with_capacity(8 + response.len());
+        with_age.put_u64_le(age);
+        with_age.put_slice(&response);
+        Ok(with_age.freeze())
     }
 
     /// A moment of which this member has all that had been answered so much earlier. Asked of the leader where the last one
     /// is some time ago; where nobody leads, the last one there is, or what the stamps in the books say.
-    async fn heard(&self, group: GroupId, proposer: &Proposer) -> Result<(Instant, Duration), ServeFault> {
-        let known = || self.heard.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
-        if let Some(heard) = known().filter(|heard| heard.elapsed() < HEARD_LATELY) {
-            return Ok((heard, Duration::ZERO));
+    async fn last_synced(&self, group: GroupId, proposer: &Proposer) -> Result<(Instant, Duration), ServeError> {
+        let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
+        if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
+            return Ok((synced_at, Duration::ZERO));
         }
-        let begun = Instant::now();
+        let started = Instant::now();
         match self.catch_up(group, proposer).await {
             Ok(()) => {
-                self.heard.lock().unwrap_or_else(PoisonError::into_inner).insert(group, begun);
-                Ok((begun, Duration::ZERO))
+                self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
+                Ok((started, Duration::ZERO))
             }
-            Err(_nobody) => {
-                if let Some(heard) = known() {
-                    return Ok((heard, Duration::ZERO));
+            Err(_no_leader) => {
+                if let Some(synced_at) = cached() {
+                    return Ok((synced_at, Duration::ZERO));
                 }
                 // Stamps rise along the log: what was answered before the latest one is there.
-                let stamp = proposer.group().peek(|machine| machine.shard().book().clock().get()).await?;
-                Ok((Instant::now(), Duration::from_nanos(self.clocks.shown().saturating_sub(stamp))))
+                let timestamp = proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
+                Ok((Instant::now(), Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp))))
             }
         }
     }
 
     /// Waits until this member has all that the leader has by now.
-    async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeFault> {
-        let answered = self.ask(group, &Ask::ReadIndex, Instant::now() + HEARING).await?;
-        catch_up(proposer.group(), &answered.bytes, HEARING).await
+    async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
+        let response = self.request(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
+        catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
     }
 
     /// Whether most members of a shard may have room on their disks, where these have none.
-    fn can_commit_without(&self, group: GroupId, full: &BTreeSet<u64>) -> bool {
+    fn can_commit_without(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
         let directory = self.directory();
-        let has_room = |holder: &&u64| !full.contains(holder);
+        let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
         directory
             .shard(group)
-            .is_some_and(|shard| shard.holders.iter().filter(has_room).count() * 2 > shard.holders.len())
+            .is_some_and(|shard| shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len())
     }
 
     /// This node first, if it holds the shard and can write; then the others in turn.
-    fn next_holder(&self, group: GroupId, turn: &mut usize) -> NodeId {
+    fn next_replica(&self, group: GroupId, attempt: &mut usize) -> NodeId {
         let directory = self.directory();
         let shard = directory.shard(group);
         let holders = shard.map_or(&[][..], |shard| &shard.holders);
-        let own = holders.iter().position(|holder| *holder == self.node.0).unwrap_or(0);
+        let start_index = holders.iter().position(|holder| *holder == self.node.0).unwrap_or(0);
         // One without room on its disk does not hear who leads; if it still does, the others know.
-        let own = own + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_without_room()));
-        let holder = holders.get((own + *turn) % holders.len().max(1)).copied();
-        *turn += 1;
+        let start_index = start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
+        let holder = holders.get((start_index + *attempt) % holders.len().max(1)).copied();
+        *attempt += 1;
         holder.map_or(self.node, NodeId)
     }
 
     /// Asks a node that should lead, for as long as this node knows of no later leader: a leader with much to do is
     /// not asked twice for the same, which would give it more.
-    async fn ask_leader(&self, target: NodeId, group: GroupId, question: &Ask) -> Result<Bytes, ServeFault> {
+    async fn request_leader(&self, target: NodeId, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
         let Some(proposer) = self.proposer(group) else {
-            return self.ask_node(target, group, question).await;
+            return self.request_node(target, group, request).await;
         };
         let term = proposer.group().status().term;
         let later_leader = async {
             loop {
-                tokio::time::sleep(LOOK_EVERY).await;
-                let now = proposer.group().status();
-                let leader = now.leader.filter(|leader| *leader != target && now.term > term);
+                tokio::time::sleep(LEADER_POLL_INTERVAL).await;
+                let status = proposer.group().status();
+                let leader = status.leader.filter(|leader| *leader != target && status.term > term);
                 if let Some(leader) = leader {
                     return leader;
                 }
             }
         };
         tokio::select! {
-            answer = self.ask_node_within(target, group, question, LONG_PATIENCE) => answer,
-            leader = later_leader => Err(ServeFault::NotLeader(Some(leader))),
+            response = self.request_node_within(target, group, request, SLOW_QUERY_TIMEOUT) => response,
+            leader = later_leader => Err(ServeError::NotLeader(Some(leader))),
         }
     }
 
-    async fn ask_node(&self, target: NodeId, group: GroupId, question: &Ask) -> Result<Bytes, ServeFault> {
-        let takes_long = matches!(question, Ask::Read(read) | Ask::StaleRead(read) if read.takes_long());
-        let patience = if takes_long { LONG_PATIENCE } else { PEER_PATIENCE };
-        self.ask_node_within(target, group, question, patience).await
+    async fn request_node(&self, target: NodeId, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        let is_slow = matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.takes_long());
+        let timeout = if is_slow { SLOW_QUERY_TIMEOUT } else { PEER_TIMEOUT };
+        self.request_node_within(target, group, request, timeout).await
     }
 
-    async fn ask_node_within(
+    async fn request_node_within(
         &self,
         target: NodeId,
         group: GroupId,
-        question: &Ask,
-        patience: Duration,
-    ) -> Result<Bytes, ServeFault> {
+        request: &PeerRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, ServeError> {
         if target == self.node {
             // Boxed: a member's read asks the leader in its turn.
-            return Box::pin(self.serve_here(group, question.clone())).await;
+            return Box::pin(self.serve_locally(group, request.clone())).await;
         }
         let directory = self.directory();
-        let entry = directory.node(target).ok_or(ServeFault::NotLeader(None))?;
-        let link = self.links.link(target, &entry.peer_address, Lane::Forward);
-        let question = self.written_for(&named(question), link.protocol());
-        match fen_raft::forward(&link, group, question, patience).await {
-            Ok(answer) => self.read_answer(answer),
-            Err(NetFault::Refused(reason)) if reason == "busy" => Err(ServeFault::Busy),
-            Err(fault) => Err(ServeFault::Unavailable(fault.to_string())),
+        let entry = directory.node(target).ok_or(ServeError::NotLeader(None))?;
+        let link = self.links.link(target, &entry.peer_address, StreamKind::Forward);
+        let request = self.encode_request_for(&with_caller(request), link.protocol());
+        match fen_raft::forward(&link, group, request, timeout).await {
+            Ok(response) => self.decode_response(response),
+            Err(NetError::Rejected(reason)) if reason == "busy" => Err(ServeError::Busy),
+            Err(error) => Err(ServeError::Unavailable(error.to_string())),
         }
     }
 }
 
-fn refusal(reason: &Bytes) -> Result<(), ServeFault> {
+fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
     if reason.is_empty() {
         return Ok(());
     }
-    Err(ServeFault::Refused(String::from_utf8_lossy(reason).into_owned()))
+    Err(ServeError::Rejected(String::from_utf8_lossy(reason).into_owned()))
 }

@@ -9,9 +9,9 @@
 
 use super::identity::Identity;
 use super::router::Router;
-use crate::ask::Ask;
-use crate::fault::NodeFault;
-use fen_net::{DiskMemory, Lane, Link, Links, NetFault, NodeId, NodeStart, SeenDisk, Who};
+use crate::peer_request::PeerRequest;
+use crate::error::NodeError;
+use fen_net::{DiskHistory, StreamKind, Link, Links, NetError, NodeId, NodeStart, ObservedDisk, Incarnation};
 use fen_raft::{Executor, GroupId, LogWitness};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -22,17 +22,17 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 /// So long a node that starts tries to hear a peer that does not run. All may be starting at once, when the power is back.
-const HEARING: Duration = Duration::from_secs(1);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// So long it tries one that may be there: a busy one, or one that still takes this node's former start for the true one.
-const HEARING_BUSY: Duration = Duration::from_secs(3);
+const BUSY_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// One attempt.
-const ATTEMPT: Duration = Duration::from_millis(300);
-const PAUSE: Duration = Duration::from_millis(20);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(300);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// What a node remembers of its own disk and of its peers'.
 pub(crate) struct DiskRecords {
-    who: Who,
-    number: u64,
+    incarnation: Incarnation,
+    start_count: u64,
     starts: Vec<u64>,
     logs: LogWitness,
     peers: Mutex<BTreeMap<u64, NodeStart>>,
@@ -42,15 +42,15 @@ pub(crate) struct DiskRecords {
 
 impl fmt::Debug for DiskRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "DiskRecords(start {})", self.number)
+        write!(f, "DiskRecords(start {})", self.start_count)
     }
 }
 
 impl DiskRecords {
     pub(crate) fn new(identity: Identity, logs: LogWitness) -> Self {
         Self {
-            who: identity.who,
-            number: identity.number,
+            incarnation: identity.instance,
+            start_count: identity.start_number,
             starts: identity.starts.clone(),
             logs,
             peers: Mutex::new(identity.peers.clone()),
@@ -59,12 +59,12 @@ impl DiskRecords {
         }
     }
 
-    pub(crate) fn who(&self) -> Who {
-        self.who
+    pub(crate) fn incarnation(&self) -> Incarnation {
+        self.incarnation
     }
 
     /// Writes down which starts of peers were seen, until the node stops. A disk without room has its pages already.
-    pub(crate) async fn write_down(self: Arc<Self>, executor: Executor) {
+    pub(crate) async fn persist(self: Arc<Self>, executor: Executor) {
         loop {
             self.changed.notified().await;
             let records = self.clone();
@@ -72,41 +72,41 @@ impl DiskRecords {
                 let peers = records.peers.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 records.identity.lock().unwrap_or_else(PoisonError::into_inner).write_peers(peers)
             };
-            if let Err(error) = executor.aside(write).await.flatten() {
+            if let Err(error) = executor.run_blocking(write).await.flatten() {
                 tracing::warn!(%error, "the latest starts of peers cannot be written down");
             }
         }
     }
 }
 
-impl DiskMemory for DiskRecords {
+impl DiskHistory for DiskRecords {
     fn start_number(&self) -> u64 {
-        self.number
+        self.start_count
     }
 
-    fn seen_of(&self, peer: NodeId) -> SeenDisk {
+    fn observed(&self, peer: NodeId) -> ObservedDisk {
         let start = self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer.0).copied();
-        SeenDisk { start: start.unwrap_or_default(), logs: self.logs.seen_of(peer) }
+        ObservedDisk { start: start.unwrap_or_default(), logs: self.logs.observed_logs(peer) }
     }
 
-    fn note(&self, peer: NodeId, start: NodeStart) {
-        let before = self.peers.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
-        if before != Some(start) {
+    fn record_start(&self, peer: NodeId, start: NodeStart) {
+        let previous = self.peers.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
+        if previous != Some(start) {
             self.changed.notify_one();
         }
     }
 
-    fn lacks(&self, seen: &SeenDisk) -> Option<String> {
-        if seen.start.folder != self.who.folder {
+    fn missing_state(&self, seen: &ObservedDisk) -> Option<String> {
+        if seen.start.data_dir_id != self.incarnation.data_dir_id {
             return None;
         }
-        let back = self.number.checked_sub(seen.start.number);
-        let known = back.map(|back| usize::try_from(back).ok().and_then(|back| self.starts.get(back)));
-        let is_missing = match known {
-            _ if self.number == 0 => false,
+        let starts_ago = self.start_count.checked_sub(seen.start.number);
+        let recorded = starts_ago.map(|starts_ago| usize::try_from(starts_ago).ok().and_then(|starts_ago| self.starts.get(starts_ago)));
+        let is_missing = match recorded {
+            _ if self.start_count == 0 => false,
             None => true,
             // One that lies further back than this folder remembers is taken for its own.
-            Some(start) => start.is_some_and(|start| *start != seen.start.start),
+            Some(start) => start.is_some_and(|start| *start != seen.start.nonce),
         };
         if is_missing {
             return Some(format!(
@@ -114,7 +114,7 @@ impl DiskMemory for DiskRecords {
                 seen.start.number
             ));
         }
-        seen.logs.iter().find_map(|log| self.logs.lacks(log))
+        seen.logs.iter().find_map(|log| self.logs.describe_missing(log))
     }
 }
 
@@ -127,57 +127,57 @@ fn peers(router: &Router) -> Vec<(NodeId, String)> {
 
 /// What came of a hello.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Greeting {
+enum HandshakeResult {
     /// Both have told each other what they have seen.
     Exchanged,
     /// No connection, or one that was refused.
     NoConnection,
     /// Silence.
-    NoAnswer,
+    NoResponse,
 }
 
 /// One exchange of hellos, in front of a question that any node answers.
-async fn greet(link: &Link) -> Greeting {
-    match fen_raft::forward(link, GroupId::DIRECTORY, Ask::Release.encode(), ATTEMPT).await {
+async fn handshake(link: &Link) -> HandshakeResult {
+    match fen_raft::forward(link, GroupId::DIRECTORY, PeerRequest::Release.encode(), ATTEMPT_TIMEOUT).await {
         // A question is refused only behind a hello that was not.
-        Ok(_) | Err(NetFault::Refused(_)) => Greeting::Exchanged,
-        Err(NetFault::Late { .. }) => Greeting::NoAnswer,
-        Err(_) => Greeting::NoConnection,
+        Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Exchanged,
+        Err(NetError::Timeout { .. }) => HandshakeResult::NoResponse,
+        Err(_) => HandshakeResult::NoConnection,
     }
 }
 
 /// Hears a peer, or gives it up: one that may be there later than one that does not run.
-async fn hear(links: &Links, node: NodeId, link: Link) {
-    let (stale, begun) = (links.speech().stale_disk(), Instant::now());
+async fn contact_peer(links: &Links, node: NodeId, link: Link) {
+    let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
     loop {
-        let greeting = greet(&link).await;
-        let refuses = || links.speech().refusals().iter().any(|(peer, _)| *peer == node.0);
-        let patience = if greeting == Greeting::NoAnswer || refuses() { HEARING_BUSY } else { HEARING };
-        let is_over = begun.elapsed() + PAUSE >= patience;
-        if greeting == Greeting::Exchanged || is_over || stale.borrow().is_some() {
+        let result = handshake(&link).await;
+        let is_rejected = || links.peer_versions().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
+        let timeout = if result == HandshakeResult::NoResponse || is_rejected() { BUSY_HANDSHAKE_TIMEOUT } else { HANDSHAKE_TIMEOUT };
+        let is_timed_out = started.elapsed() + RETRY_DELAY >= timeout;
+        if result == HandshakeResult::Exchanged || is_timed_out || stale.borrow().is_some() {
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Hears all peers that answer, before this node takes part in anything.
-pub(crate) async fn hear_peers(links: &Links, router: &Router) -> Result<(), NodeFault> {
-    let hearing = peers(router)
+pub(crate) async fn contact_peers(links: &Links, router: &Router) -> Result<(), NodeError> {
+    let handshakes = peers(router)
         .into_iter()
-        .map(|(node, address)| hear(links, node, links.link(node, &address, Lane::Forward)));
-    join_all(hearing).await;
-    let Err(reason) = links.speech().take_part() else { return Ok(()) };
-    tell_peers(links, router).await;
-    Err(NodeFault::StaleDisk(reason))
+        .map(|(node, address)| contact_peer(links, node, links.link(node, &address, StreamKind::Forward)));
+    join_all(handshakes).await;
+    let Err(reason) = links.peer_versions().start_participating() else { return Ok(()) };
+    notify_peers(links, router).await;
+    Err(NodeError::StaleDisk(reason))
 }
 
 /// Tells everybody, so that status names this node wherever it is asked for.
-async fn tell_peers(links: &Links, router: &Router) {
-    let telling = peers(router).into_iter().map(|(node, address)| async move {
-        greet(&links.visit(node, &address, Lane::Forward)).await;
+async fn notify_peers(links: &Links, router: &Router) {
+    let notifications = peers(router).into_iter().map(|(node, address)| async move {
+        handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
     });
-    join_all(telling).await;
+    join_all(notifications).await;
 }
 
 /// Remembers what is seen of peers' disks, until the node stops. `found` hears why its own is an older copy, once that is known.
@@ -185,22 +185,22 @@ pub(crate) async fn watch(
     records: Arc<DiskRecords>,
     executor: Executor,
     (links, router): (Links, Router),
-    found: watch::Sender<Option<String>>,
+    stale_reason: watch::Sender<Option<String>>,
 ) {
-    let standing_aside = async {
-        found.send_replace(Some(stand_aside(&links, &router).await));
+    let withdrawal = async {
+        stale_reason.send_replace(Some(withdraw_when_stale(&links, &router).await));
     };
-    tokio::join!(records.write_down(executor), standing_aside);
+    tokio::join!(records.persist(executor), withdrawal);
 }
 
 /// Waits until a peer knows that this node runs on an older copy of its disk; then stops all its groups, and says why.
-async fn stand_aside(links: &Links, router: &Router) -> String {
-    let mut stale = links.speech().stale_disk();
-    let found = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
-    let Ok(reason) = found else { return std::future::pending().await };
+async fn withdraw_when_stale(links: &Links, router: &Router) -> String {
+    let mut stale = links.peer_versions().stale_disk();
+    let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
+    let Ok(reason) = detected else { return std::future::pending().await };
     tracing::error!(%reason, "this node takes part in nothing any more");
     router.close().await;
-    tell_peers(links, router).await;
+    notify_peers(links, router).await;
     reason
 }
 
@@ -220,28 +220,28 @@ mod tests {
     }
 
     /// What a peer has seen of a start.
-    fn seen(records: &DiskRecords) -> SeenDisk {
-        let Who { folder, start } = records.who();
-        SeenDisk { start: NodeStart { folder, number: records.number, start }, logs: Vec::new() }
+    fn seen(records: &DiskRecords) -> ObservedDisk {
+        let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
+        ObservedDisk { start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start }, logs: Vec::new() }
     }
 
     #[test]
-    fn a_copy_that_was_started_again_and_again_is_still_a_copy() {
+    fn stale_copy_is_detected_after_many_restarts() {
         let disk = MemoryDisk::new();
         let first = records(&disk);
         let image = disk.image();
         let second = records(&disk);
-        assert_eq!(second.lacks(&seen(&first)), None);
+        assert_eq!(second.missing_state(&seen(&first)), None);
         for start in 2..9 {
             let copy = records(&image);
-            assert_eq!(copy.number, start);
+            assert_eq!(copy.start_count, start);
             assert!(
-                copy.lacks(&seen(&second)).unwrap().contains("a later start of it, number 2"),
+                copy.missing_state(&seen(&second)).unwrap().contains("a later start of it, number 2"),
                 "start {start}"
             );
-            assert_eq!(copy.lacks(&seen(&first)), None, "who has seen nothing later cannot know");
+            assert_eq!(copy.missing_state(&seen(&first)), None, "who has seen nothing later cannot know");
         }
         let other = records(&MemoryDisk::new());
-        assert_eq!(other.lacks(&seen(&second)), None, "another folder is another matter");
+        assert_eq!(other.missing_state(&seen(&second)), None, "another folder is another matter");
     }
 }

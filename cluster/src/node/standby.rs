@@ -38,9 +38,9 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Default)]
 pub(crate) struct SiteState {
     /// The fence in the archive: it counts before the directory has it.
-    heard: Mutex<Option<SiteFence>>,
+    archive_fence: Mutex<Option<SiteFence>>,
     /// Why this node cannot follow the other site, where it is for it to do so.
-    fault: Mutex<String>,
+    error: Mutex<String>,
     /// Up to which log time this site has done anything, once it serves nobody.
     stopped_at: AtomicU64,
     /// Whether this node has verified that every shard rejects writes.
@@ -54,20 +54,20 @@ pub(crate) struct SiteState {
 impl SiteState {
     /// The site that takes this one's place, as far as the archive says.
     pub(crate) fn fence(&self) -> Option<SiteFence> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn hear(&self, fence: SiteFence) {
-        *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
+    fn set_fence(&self, fence: SiteFence) {
+        *self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
     }
 
     /// Why the other site is not followed.
-    pub(crate) fn fault(&self) -> String {
-        self.fault.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn error(&self) -> String {
+        self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn set_fault(&self, fault: String) {
-        *self.fault.lock().unwrap_or_else(PoisonError::into_inner) = fault;
+    fn set_error(&self, error: String) {
+        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 
     fn data_loss(&self) -> String {
@@ -97,7 +97,7 @@ impl SiteState {
 }
 
 /// Looks whether this node may serve anybody; what it gives back is the node's part in all this, until it stops.
-pub(crate) async fn begin(
+pub(crate) async fn start(
     router: Router,
     environment: &Environment,
     cluster: u128,
@@ -105,14 +105,14 @@ pub(crate) async fn begin(
     let (executor, archive) = (environment.executor.clone(), environment.archive.clone());
     let reports = progress::collect(router.clone(), executor.clone(), cluster, archive.clone());
     let fence = FenceWatch::new(router.clone(), executor.clone(), (cluster, archive));
-    fence.look_first().await;
+    fence.check_at_startup().await;
     let follower = Follower::new(router, executor, environment.followed_archive.clone());
     async move {
-        tokio::join!(fence.work(), follower.work(), reports);
+        tokio::join!(fence.run(), follower.run(), reports);
     }
 }
 
 /// A cluster's folder in an archive.
-fn folder_of(cluster: u128) -> PathBuf {
+fn cluster_dir(cluster: u128) -> PathBuf {
     PathBuf::from(format!("{cluster:032x}"))
 }

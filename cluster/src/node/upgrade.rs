@@ -8,7 +8,7 @@
 //! Tested in `tests/upgrade.rs`: nodes of two releases, renewed one after another under load.
 
 use crate::directory::{Directory, DirectoryChange};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::wire;
 use fen_net::{NodeId, Release};
@@ -16,11 +16,11 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 /// Why a binary cannot serve a cluster that behaves as the directory says.
-pub(crate) fn is_too_old(own: Release, directory: &Directory) -> Option<String> {
-    (directory.behaviour > own.behaviour).then(|| {
+pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<String> {
+    (directory.behaviour > release.behaviour).then(|| {
         format!(
             "the cluster behaves as version {}, this release knows {} at most: install the newer release",
-            directory.behaviour, own.behaviour
+            directory.behaviour, release.behaviour
         )
     })
 }
@@ -29,47 +29,47 @@ impl NodeContext {
     /// What each node says of its binary.
     pub(crate) async fn releases(&self) -> Vec<wire::NodeRelease> {
         let directory = self.router.directory();
-        let staying = directory.nodes.iter().filter(|(id, _)| !directory.leaving.contains(id));
-        let asking = staying.map(|(id, entry)| async move {
-            let told = self.router.release_of(NodeId(*id), &entry.peer_address).await;
-            told.unwrap_or_else(|fault| wire::NodeRelease {
+        let remaining = directory.nodes.iter().filter(|(id, _)| !directory.leaving.contains(id));
+        let requests = remaining.map(|(id, entry)| async move {
+            let result = self.router.release_of(NodeId(*id), &entry.peer_address).await;
+            result.unwrap_or_else(|error| wire::NodeRelease {
                 node: *id,
-                fault: fault.to_string(),
+                fault: error.to_string(),
                 ..wire::NodeRelease::default()
             })
         });
-        join_all(asking).await
+        join_all(requests).await
     }
 
     /// Puts a version in force, or the newest that any node knows.
-    pub(crate) async fn upgrade(&self, to: Option<u16>, deadline: Instant) -> Result<(), ServeFault> {
+    pub(crate) async fn upgrade(&self, to: Option<u16>, deadline: Instant) -> Result<(), ServeError> {
         let releases = self.releases().await;
         let newest = releases.iter().map(|node| node.behaviour).max().unwrap_or_default();
-        let wanted = to.map_or(newest, u32::from);
-        let behind = releases.iter().filter(|node| node.behaviour < wanted).map(|node| {
+        let target = to.map_or(newest, u32::from);
+        let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {
             if node.fault.is_empty() {
                 format!("node {} (release {}) knows {} at most", node.node, node.release, node.behaviour)
             } else {
                 format!("node {} does not say what it knows: {}", node.node, node.fault)
             }
         });
-        let behind: Vec<String> = behind.collect();
-        if !behind.is_empty() {
-            return Err(ServeFault::Refused(format!(
-                "version {wanted} is not known everywhere: {}. Install the newer release there first",
-                behind.join("; ")
+        let outdated: Vec<String> = outdated.collect();
+        if !outdated.is_empty() {
+            return Err(ServeError::Rejected(format!(
+                "version {target} is not known everywhere: {}. Install the newer release there first",
+                outdated.join("; ")
             )));
         }
-        let in_force = u32::from(self.router.directory().behaviour);
-        if wanted < in_force {
-            return Err(ServeFault::Refused(format!(
-                "version {in_force} is in force, and no earlier one comes back"
+        let active = u32::from(self.router.directory().behaviour);
+        if target < active {
+            return Err(ServeError::Rejected(format!(
+                "version {active} is in force, and no earlier one comes back"
             )));
         }
-        if wanted == in_force {
+        if target == active {
             return Ok(());
         }
-        let version = u16::try_from(wanted).unwrap_or(u16::MAX);
+        let version = u16::try_from(target).unwrap_or(u16::MAX);
         self.router.change(&DirectoryChange::Behave { version }, deadline).await
     }
 }

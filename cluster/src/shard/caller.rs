@@ -2,11 +2,11 @@
 //!
 //! What is done inside the node has no caller.
 
-use super::books::grants::Asker;
+use super::books::grants::CallerEntry;
 use bytes::Bytes;
 use fen_access::day_sums::DaySum;
 use fen_access::principal::PrincipalKind;
-use fen_access::shard_grants::Askers;
+use fen_access::shard_grants::Requesters;
 use fen_access::{Operation, Principal};
 use fen_net::CertificateId;
 use std::future::Future;
@@ -14,9 +14,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// What naming a caller takes in an entry of the log, at most: a name or two, two heads, and what fills up to 16.
-pub(crate) const CALLER_ROOM: usize = 224;
+pub(crate) const CALLER_BYTES_MAX: usize = 224;
 /// The longest text that names a caller there.
-const WRITTEN_MAX: usize = 176;
+const LOGGED_NAME_BYTES_MAX: usize = 176;
 
 tokio::task_local! {
     /// Who asked for what this task does.
@@ -25,7 +25,7 @@ tokio::task_local! {
 
 /// What a command was allowed of somebody's day; see `gateway/day_sums.rs`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct AllowedMove {
+pub(crate) struct DailyAllowance {
     /// Whose day it is.
     pub(crate) person: Principal,
     /// Names the command.
@@ -33,44 +33,44 @@ pub(crate) struct AllowedMove {
     /// What each event adds to the sums.
     pub(crate) events: Vec<Vec<DaySum>>,
     /// Whether the same command was allowed before: what was done by then is counted.
-    pub(crate) is_repeated: bool,
+    pub(crate) is_retry: bool,
 }
 
 /// Who asks for something.
 #[derive(Debug)]
 pub(crate) struct Caller {
     /// Whom the node takes them for; `None` where nobody was named.
-    pub(crate) who: Option<Principal>,
+    pub(crate) principal: Option<Principal>,
     /// By what.
-    pub(crate) known_by: &'static str,
+    pub(crate) auth_method: &'static str,
     pub(crate) from: Option<IpAddr>,
     /// Whether a second person has released it: then it was judged.
-    pub(crate) is_released: bool,
+    pub(crate) is_approved: bool,
     /// The certificate that says so, by which a login that they make ends with it.
     pub(crate) certificate: Option<CertificateId>,
     /// Why they ask, in their words: for who may have to approve it.
     pub(crate) reason: String,
     /// What their command was allowed of a sum of the day.
-    allowed: Mutex<Option<AllowedMove>>,
+    allowance: Mutex<Option<DailyAllowance>>,
     /// As the books' log names them; not where it does not know callers yet.
-    written: Mutex<Option<Written>>,
-    notes: Mutex<Notes>,
+    logged_identity: Mutex<Option<LoggedIdentity>>,
+    details: Mutex<AuditDetails>,
 }
 
 /// Who asks, for the books' log.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Written {
+pub(crate) struct LoggedIdentity {
     /// Their name, and the second person's, where there is one.
     name: Arc<str>,
-    has_second: bool,
+    has_approver: bool,
     /// How many changes of the directory's grants were known where they were judged.
     grants: u32,
 }
 
-impl Written {
+impl LoggedIdentity {
     /// As a peer or history has it.
     pub(crate) fn new(name: Arc<str>, grants: u32) -> Self {
-        Self { name, has_second: false, grants }
+        Self { name, has_approver: false, grants }
     }
 
     /// As history has it.
@@ -85,95 +85,95 @@ impl Written {
 
     /// As an entry of the log says it.
     pub(crate) fn encode(&self) -> Bytes {
-        Asker::encode(self.grants, &self.name)
+        CallerEntry::encode(self.grants, &self.name)
     }
 }
 
 /// What is learned of a call on its way, for the audit stream.
 #[derive(Default, Debug)]
-pub(crate) struct Notes {
+pub(crate) struct AuditDetails {
     pub(crate) operation: Option<Operation>,
-    pub(crate) about: String,
-    pub(crate) why: String,
+    pub(crate) subject: String,
+    pub(crate) rejection_reason: String,
 }
 
 impl Caller {
-    pub(crate) fn new(who: Option<Principal>, known_by: &'static str, from: Option<IpAddr>) -> Self {
-        let (reason, allowed, written, notes) = Default::default();
-        Self { who, known_by, from, is_released: false, certificate: None, reason, allowed, written, notes }
+    pub(crate) fn new(principal: Option<Principal>, auth_method: &'static str, from: Option<IpAddr>) -> Self {
+        let (reason, allowance, logged_identity, details) = Default::default();
+        Self { principal, auth_method, from, is_approved: false, certificate: None, reason, allowance, logged_identity, details }
     }
 
     /// The same, to be named in the books' log, where that knows callers: then it says how many changes of the grants are known.
     /// A node is none: benches and tests ask with its certificate.
     pub(crate) fn named_in_log(self, grants: Option<u32>) -> Self {
-        let who = self.who.as_ref().filter(|who| who.kind() != PrincipalKind::Node);
-        let written = who.zip(grants).map(|(who, grants)| Written::new(Arc::from(who.to_string()), grants));
-        Self { written: Mutex::new(written), ..self }
+        let principal = self.principal.as_ref().filter(|principal| principal.kind() != PrincipalKind::Node);
+        let logged_identity = principal.zip(grants).map(|(principal, grants)| LoggedIdentity::new(Arc::from(principal.to_string()), grants));
+        Self { logged_identity: Mutex::new(logged_identity), ..self }
     }
 
     /// Somebody whom a certificate would name so; for callers within the process.
-    pub(crate) fn within(who: &Principal, grants: Option<u32>) -> Self {
-        Self::new(Some(who.clone()), "certificate", None).named_in_log(grants)
+    pub(crate) fn in_process(principal: &Principal, grants: Option<u32>) -> Self {
+        Self::new(Some(principal.clone()), "certificate", None).named_in_log(grants)
     }
 
     /// The same, who says why.
-    pub(crate) fn giving(self, reason: String) -> Self {
+    pub(crate) fn with_reason(self, reason: String) -> Self {
         Self { reason, ..self }
     }
 
     /// The same, known by this certificate.
-    pub(crate) fn certified(self, certificate: Option<CertificateId>) -> Self {
+    pub(crate) fn with_certificate(self, certificate: Option<CertificateId>) -> Self {
         Self { certificate, ..self }
     }
 
     /// Their next command was allowed so much of a sum of the day.
-    pub(crate) fn note_allowed(&self, allowed: Option<AllowedMove>) {
-        *self.allowed.lock().unwrap_or_else(PoisonError::into_inner) = allowed;
+    pub(crate) fn set_allowance(&self, allowance: Option<DailyAllowance>) {
+        *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
     }
 
     /// What that was, once.
-    pub(crate) fn take_allowed(&self) -> Option<AllowedMove> {
-        self.allowed.lock().unwrap_or_else(PoisonError::into_inner).take()
+    pub(crate) fn take_allowance(&self) -> Option<DailyAllowance> {
+        self.allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// The cluster itself, where somebody's asking has it do what they need not be allowed to.
     pub(crate) fn cluster() -> Self {
-        Self { is_released: true, ..Self::new(None, "", None) }
+        Self { is_approved: true, ..Self::new(None, "", None) }
     }
 
     /// The one who made a proposal, once somebody has released it.
-    pub(crate) fn of_proposal(who: &Principal, released_by: &Principal, grants: Option<u32>) -> Self {
+    pub(crate) fn from_proposal(principal: &Principal, approved_by: &Principal, grants: Option<u32>) -> Self {
         let caller =
-            Self { is_released: true, ..Self::new(Some(who.clone()), "proposal", None) }.named_in_log(grants);
-        caller.was_judged(grants.unwrap_or_default(), Some(released_by));
+            Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }.named_in_log(grants);
+        caller.record_authorisation(grants.unwrap_or_default(), Some(approved_by));
         caller
     }
 
     /// As a peer names them, which has judged what they ask for.
-    pub(crate) fn of_peer(written: Written) -> Self {
-        Self { is_released: true, written: Mutex::new(Some(written)), ..Self::new(None, "peer", None) }
+    pub(crate) fn from_peer(logged_identity: LoggedIdentity) -> Self {
+        Self { is_approved: true, logged_identity: Mutex::new(Some(logged_identity)), ..Self::new(None, "peer", None) }
     }
 
     /// What they ask for next was let in by so many changes of the grants, and by a second person, where one was needed.
-    pub(crate) fn was_judged(&self, grants: u32, released_by: Option<&Principal>) {
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(written) = &mut *written else { return };
-        written.grants = grants;
-        if released_by.is_some() || written.has_second {
-            let askers = Askers { who: self.who.clone(), released_by: released_by.cloned() };
-            (written.name, written.has_second) = (Arc::from(askers.to_string()), released_by.is_some());
+    pub(crate) fn record_authorisation(&self, grants: u32, approved_by: Option<&Principal>) {
+        let mut logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(logged_identity) = &mut *logged_identity else { return };
+        logged_identity.grants = grants;
+        if approved_by.is_some() || logged_identity.has_approver {
+            let requesters = Requesters { requester: self.principal.clone(), released_by: approved_by.cloned() };
+            (logged_identity.name, logged_identity.has_approver) = (Arc::from(requesters.to_string()), approved_by.is_some());
         }
     }
 
     /// Whether the connection itself says who they are.
-    pub(crate) fn holds_connection(&self) -> bool {
-        matches!(self.known_by, "" | "certificate")
+    pub(crate) fn is_identified_by_connection(&self) -> bool {
+        matches!(self.auth_method, "" | "certificate")
     }
 
     /// How the books' log names them, if it does.
-    pub(crate) fn written(&self) -> Option<Written> {
-        let written = self.written.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        written.filter(|written| written.name.len() <= WRITTEN_MAX)
+    pub(crate) fn logged_identity(&self) -> Option<LoggedIdentity> {
+        let logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        logged_identity.filter(|logged_identity| logged_identity.name.len() <= LOGGED_NAME_BYTES_MAX)
     }
 
     /// Who asked for what this task does, if somebody outside did.
@@ -182,47 +182,47 @@ impl Caller {
     }
 
     /// Does something as asked for by them.
-    pub(crate) async fn does<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
+    pub(crate) async fn scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
         CALLER.scope(self, work).await
     }
 
     /// What is known of the call so far.
-    pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn details(&self) -> MutexGuard<'_, AuditDetails> {
+        self.details.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What the call turned out to be.
-    pub(crate) fn note(&self, operation: Operation, about: impl FnOnce() -> String) {
-        let mut notes = self.notes();
-        if notes.operation.is_none() {
-            notes.operation = Some(operation);
-            let about = about();
-            if !about.is_empty() {
-                notes.about = about;
+    pub(crate) fn record_operation(&self, operation: Operation, subject: impl FnOnce() -> String) {
+        let mut details = self.details();
+        if details.operation.is_none() {
+            details.operation = Some(operation);
+            let subject = subject();
+            if !subject.is_empty() {
+                details.subject = subject;
             }
         }
     }
 
     /// Whether it is known what a question is about.
     pub(crate) fn has_subject(&self) -> bool {
-        !self.notes().about.is_empty()
+        !self.details().subject.is_empty()
     }
 
     /// What a question is about, unless that is known.
-    pub(crate) fn note_subject(&self, about: impl FnOnce() -> String) {
-        let mut notes = self.notes();
-        if notes.about.is_empty() {
-            notes.about = about();
+    pub(crate) fn record_subject(&self, subject: impl FnOnce() -> String) {
+        let mut details = self.details();
+        if details.subject.is_empty() {
+            details.subject = subject();
         }
     }
 
     /// What it is about, once that is known.
-    pub(crate) fn note_about(&self, about: String) {
-        self.notes().about = about;
+    pub(crate) fn set_subject(&self, subject: String) {
+        self.details().subject = subject;
     }
 
     /// Why it was refused, or would be.
-    pub(crate) fn note_refusal(&self, why: String) {
-        self.notes().why = why;
+    pub(crate) fn record_rejection(&self, rejection_reason: String) {
+        self.details().rejection_reason = rejection_reason;
     }
 }

@@ -6,28 +6,28 @@ use fen_book::{AccountOpening, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX, LimitChange
 
 /// What a command's body is made of.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RecordBytes {
+pub enum BodyLayout {
     /// Records of one length.
-    Each {
+    Fixed {
         /// The length.
         bytes: usize,
         /// At most so many.
-        most: usize,
+        count_max: usize,
     },
     /// What only the loan side reads, or agreements.
-    Any,
+    Opaque,
 }
 
 /// How long the records of a kind are, and how many a command takes; `None` for what this release does not know.
-pub fn record_bytes(kind: u16) -> Option<RecordBytes> {
-    let each = |bytes: usize, most: usize| Some(RecordBytes::Each { bytes, most });
+pub fn body_layout(kind: u16) -> Option<BodyLayout> {
+    let fixed = |bytes: usize, count_max: usize| Some(BodyLayout::Fixed { bytes, count_max });
     match kind {
-        PULSE => each(0, 0),
-        CREATE_ACCOUNTS | CREATE_TRANSFERS | CREATE_TRANSFERS_WITH_BALANCES => each(128, EVENTS_MAX),
-        OPEN_ACCOUNTS => each(size_of::<AccountOpening>(), EVENTS_MAX / 2),
-        SET_LIMITS => each(size_of::<LimitChange>(), EVENTS_MAX),
-        END_CHAINS => each(size_of::<ChainEnd>(), CHAIN_ENDS_MAX),
-        LOANS | AGREEMENTS => Some(RecordBytes::Any),
+        PULSE => fixed(0, 0),
+        CREATE_ACCOUNTS | CREATE_TRANSFERS | CREATE_TRANSFERS_WITH_BALANCES => fixed(128, EVENTS_MAX),
+        OPEN_ACCOUNTS => fixed(size_of::<AccountOpening>(), EVENTS_MAX / 2),
+        SET_LIMITS => fixed(size_of::<LimitChange>(), EVENTS_MAX),
+        END_CHAINS => fixed(size_of::<ChainEnd>(), CHAIN_ENDS_MAX),
+        LOANS | AGREEMENTS => Some(BodyLayout::Opaque),
         _unknown => None,
     }
 }

@@ -4,8 +4,8 @@
 //! leave, and a leader that is to leave hands over before. So a group never has fewer members with all entries than
 //! it had before.
 
-use crate::ask::Members;
-use crate::fault::ServeFault;
+use crate::peer_request::MembershipRequest;
+use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::wire;
 use fen_net::NodeId;
@@ -14,26 +14,26 @@ use prost::Message;
 use std::collections::BTreeSet;
 
 /// So many entries behind, a member has caught up.
-const CAUGHT_UP: u64 = 64;
+const CAUGHT_UP_LAG_MAX: u64 = 64;
 
 /// Answers what a group's leader is asked about its members.
 pub(crate) async fn serve<M: StateMachine>(
     group: &ReplicationGroup<M>,
-    asked: Members,
-) -> Result<Bytes, ServeFault> {
+    request: MembershipRequest,
+) -> Result<Bytes, ServeError> {
     let status = group.status();
-    if !status.leads {
-        return Err(ServeFault::NotLeader(status.leader));
+    if !status.is_leader {
+        return Err(ServeError::NotLeader(status.leader));
     }
-    match asked {
-        Members::Standing => return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec())),
-        Members::Invite(node) => group.invite(NodeId(node.id), Peer { address: node.peer_address }).await?,
-        Members::Voters(nodes) => group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?,
-        Members::Dismiss(nodes) => group.dismiss(nodes.ids.into_iter().map(NodeId).collect()).await?,
-        Members::HandOver(to) => {
+    match request {
+        MembershipRequest::Status => return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec())),
+        MembershipRequest::AddLearner(node) => group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?,
+        MembershipRequest::SetVoters(nodes) => group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?,
+        MembershipRequest::RemoveLearners(nodes) => group.remove_learners(nodes.ids.into_iter().map(NodeId).collect()).await?,
+        MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
             let to = to.filter(|to| status.voters.contains(to)).ok_or_else(|| {
-                ServeFault::Refused(format!("{} has no such voter to hand over to", group.id()))
+                ServeError::Rejected(format!("{} has no such voter to hand over to", group.id()))
             })?;
             group.transfer_leadership(to).await?;
         }
@@ -49,8 +49,8 @@ pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupSt
         leader: status.leader.map_or(0, |leader| leader.0),
         term: status.term,
         last_index: status.last_index.unwrap_or(0),
-        applied_index: status.applied.map_or(0, |place| place.index),
-        purged_index: status.purged.map_or(0, |place| place.index),
+        applied_index: status.applied.map_or(0, |position| position.index),
+        purged_index: status.purged.map_or(0, |position| position.index),
         voters: numbers(&status.voters),
         learners: numbers(&status.learners),
         lags: status
@@ -59,7 +59,7 @@ pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupSt
             .map(|(node, entries)| wire::Lag {
                 node: node.0,
                 entries: *entries,
-                is_unheard: status.unheard.contains(node),
+                is_unheard: status.unacknowledged.contains(node),
                 is_silent: false,
             })
             .collect(),
@@ -72,9 +72,9 @@ pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupSt
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum MembershipStep {
     /// It is as wanted.
-    Nothing,
+    Done,
     /// A node that shall vote is no member yet.
-    Invite(u64),
+    AddLearner(u64),
     /// A new member lacks entries.
     Wait {
         /// Which.
@@ -83,64 +83,64 @@ pub(crate) enum MembershipStep {
         entries: Option<u64>,
     },
     /// These vote from now on.
-    Voters(Vec<u64>),
+    SetVoters(Vec<u64>),
     /// The leader shall leave; this one takes over.
-    HandOver(u64),
+    TransferLeadership(u64),
     /// These get the log and shall not.
-    Dismiss(Vec<u64>),
+    RemoveLearners(Vec<u64>),
 }
 
 /// The next step from what is to what is wanted: these voters, and these others who get the log without a vote.
-pub(crate) fn next_step(now: &wire::GroupStatus, wanted: &[u64], readers: &[u64]) -> MembershipStep {
-    let wanted: BTreeSet<u64> = wanted.iter().copied().collect();
-    let voters: BTreeSet<u64> = now.voters.iter().copied().collect();
-    let is_member = |node: &u64| voters.contains(node) || now.learners.contains(node);
-    if wanted.is_empty() {
-        return MembershipStep::Nothing;
+pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: &[u64]) -> MembershipStep {
+    let desired: BTreeSet<u64> = desired.iter().copied().collect();
+    let voters: BTreeSet<u64> = current.voters.iter().copied().collect();
+    let is_member = |node: &u64| voters.contains(node) || current.learners.contains(node);
+    if desired.is_empty() {
+        return MembershipStep::Done;
     }
-    if let Some(stranger) = wanted.iter().chain(readers).find(|node| !is_member(node)) {
-        return MembershipStep::Invite(*stranger);
+    if let Some(missing) = desired.iter().chain(learners).find(|node| !is_member(node)) {
+        return MembershipStep::AddLearner(*missing);
     }
-    for node in wanted.difference(&voters) {
+    for node in desired.difference(&voters) {
         // Where the log is short, one that never answered lacks little, too.
-        let lag = now.lags.iter().find(|lag| lag.node == *node && !lag.is_unheard).map(|lag| lag.entries);
-        if lag.is_none_or(|entries| entries > CAUGHT_UP) {
+        let lag = current.lags.iter().find(|lag| lag.node == *node && !lag.is_unheard).map(|lag| lag.entries);
+        if lag.is_none_or(|entries| entries > CAUGHT_UP_LAG_MAX) {
             return MembershipStep::Wait { node: *node, entries: lag };
         }
     }
-    if !wanted.is_subset(&voters) {
-        return MembershipStep::Voters(voters.union(&wanted).copied().collect());
+    if !desired.is_subset(&voters) {
+        return MembershipStep::SetVoters(voters.union(&desired).copied().collect());
     }
-    if !wanted.contains(&now.leader) {
+    if !desired.contains(&current.leader) {
         let lag =
-            |node: &&u64| now.lags.iter().find(|lag| lag.node == **node).map_or(u64::MAX, |lag| lag.entries);
-        return wanted
+            |node: &&u64| current.lags.iter().find(|lag| lag.node == **node).map_or(u64::MAX, |lag| lag.entries);
+        return desired
             .iter()
             .min_by_key(lag)
-            .map_or(MembershipStep::Nothing, |node| MembershipStep::HandOver(*node));
+            .map_or(MembershipStep::Done, |node| MembershipStep::TransferLeadership(*node));
     }
-    if voters != wanted {
-        return MembershipStep::Voters(wanted.into_iter().collect());
+    if voters != desired {
+        return MembershipStep::SetVoters(desired.into_iter().collect());
     }
-    let odd: Vec<u64> = now.learners.iter().copied().filter(|node| !readers.contains(node)).collect();
-    if odd.is_empty() { MembershipStep::Nothing } else { MembershipStep::Dismiss(odd) }
+    let surplus: Vec<u64> = current.learners.iter().copied().filter(|node| !learners.contains(node)).collect();
+    if surplus.is_empty() { MembershipStep::Done } else { MembershipStep::RemoveLearners(surplus) }
 }
 
 impl MembershipStep {
     /// In words, for who watches; nothing where nothing is to be done.
-    pub(crate) fn words(&self, group: GroupId) -> Option<String> {
+    pub(crate) fn describe(&self, group: GroupId) -> Option<String> {
         let name =
             if group == GroupId::DIRECTORY { "directory".to_owned() } else { format!("shard {}", group.0) };
         Some(match self {
-            Self::Nothing => return None,
-            Self::Invite(node) => format!("{name}: node {node} is invited"),
+            Self::Done => return None,
+            Self::AddLearner(node) => format!("{name}: node {node} is invited"),
             Self::Wait { node, entries: Some(entries) } => {
                 format!("{name}: node {node} lacks {entries} entries")
             }
             Self::Wait { node, entries: None } => format!("{name}: node {node} has not answered yet"),
-            Self::Voters(nodes) => format!("{name}: nodes {nodes:?} become its voters"),
-            Self::Dismiss(nodes) => format!("{name}: nodes {nodes:?} get its log no longer"),
-            Self::HandOver(node) => format!("{name}: its leadership goes to node {node}"),
+            Self::SetVoters(nodes) => format!("{name}: nodes {nodes:?} become its voters"),
+            Self::RemoveLearners(nodes) => format!("{name}: nodes {nodes:?} get its log no longer"),
+            Self::TransferLeadership(node) => format!("{name}: its leadership goes to node {node}"),
         })
     }
 }
@@ -150,65 +150,65 @@ mod tests {
     use super::*;
 
     /// Takes every step as a group would, until nothing is left; the voters after each change.
-    fn walk(now: wire::GroupStatus, wanted: &[u64]) -> Vec<Vec<u64>> {
-        walk_with(now, wanted, &[])
+    fn converge(current: wire::GroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
+        converge_with_learners(current, desired, &[])
     }
 
-    fn walk_with(mut now: wire::GroupStatus, wanted: &[u64], readers: &[u64]) -> Vec<Vec<u64>> {
+    fn converge_with_learners(mut current: wire::GroupStatus, desired: &[u64], learners: &[u64]) -> Vec<Vec<u64>> {
         let mut voters = Vec::new();
         for _step in 0..20 {
-            match next_step(&now, wanted, readers) {
-                MembershipStep::Nothing => {
-                    assert_eq!(now.learners, readers, "nobody else gets the log");
+            match next_step(&current, desired, learners) {
+                MembershipStep::Done => {
+                    assert_eq!(current.learners, learners, "nobody else gets the log");
                     return voters;
                 }
-                MembershipStep::Dismiss(nodes) => now.learners.retain(|node| !nodes.contains(node)),
-                MembershipStep::Invite(node) => {
-                    now.learners.push(node);
-                    now.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });
+                MembershipStep::RemoveLearners(nodes) => current.learners.retain(|node| !nodes.contains(node)),
+                MembershipStep::AddLearner(node) => {
+                    current.learners.push(node);
+                    current.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });
                 }
                 MembershipStep::Wait { node, .. } => {
-                    let lag = now.lags.iter_mut().find(|lag| lag.node == node).unwrap();
+                    let lag = current.lags.iter_mut().find(|lag| lag.node == node).unwrap();
                     lag.is_unheard = false;
                 }
-                MembershipStep::Voters(nodes) => {
-                    assert!(nodes.contains(&now.leader), "a leader never votes itself out");
-                    now.learners.retain(|node| !nodes.contains(node));
-                    now.voters.clone_from(&nodes);
+                MembershipStep::SetVoters(nodes) => {
+                    assert!(nodes.contains(&current.leader), "a leader never votes itself out");
+                    current.learners.retain(|node| !nodes.contains(node));
+                    current.voters.clone_from(&nodes);
                     voters.push(nodes);
                 }
-                MembershipStep::HandOver(node) => {
-                    assert!(now.voters.contains(&node));
-                    now.leader = node;
+                MembershipStep::TransferLeadership(node) => {
+                    assert!(current.voters.contains(&node));
+                    current.leader = node;
                 }
             }
         }
-        panic!("it never ends: {now:?}");
+        panic!("it never ends: {current:?}");
     }
 
     #[test]
-    fn every_change_ends_and_never_drops_a_member_before_its_successor_votes() {
+    fn changes_converge_and_add_voters_before_removing_any() {
         let group = |leader, voters: &[u64]| wire::GroupStatus {
             group: 1,
             leader,
             voters: voters.to_vec(),
             ..wire::GroupStatus::default()
         };
-        assert_eq!(walk(group(1, &[1]), &[1, 2, 3]), [vec![1, 2, 3]]);
-        assert_eq!(walk(group(2, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(walk(group(1, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(walk(group(1, &[1]), &[2]), [vec![1, 2], vec![2]]);
-        assert_eq!(walk(group(1, &[1, 2, 3]), &[3, 2, 1]), Vec::<Vec<u64>>::new());
+        assert_eq!(converge(group(1, &[1]), &[1, 2, 3]), [vec![1, 2, 3]]);
+        assert_eq!(converge(group(2, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
+        assert_eq!(converge(group(1, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
+        assert_eq!(converge(group(1, &[1]), &[2]), [vec![1, 2], vec![2]]);
+        assert_eq!(converge(group(1, &[1, 2, 3]), &[3, 2, 1]), Vec::<Vec<u64>>::new());
         // A member that was invited and is not wanted any more goes; one that only reads stays.
-        let mut odd = group(1, &[1, 2, 3]);
-        odd.learners = vec![5, 6];
-        assert_eq!(walk_with(odd, &[1, 2, 3], &[6]), Vec::<Vec<u64>>::new());
-        assert_eq!(walk_with(group(1, &[1]), &[1], &[2]), Vec::<Vec<u64>>::new());
+        let mut with_surplus = group(1, &[1, 2, 3]);
+        with_surplus.learners = vec![5, 6];
+        assert_eq!(converge_with_learners(with_surplus, &[1, 2, 3], &[6]), Vec::<Vec<u64>>::new());
+        assert_eq!(converge_with_learners(group(1, &[1]), &[1], &[2]), Vec::<Vec<u64>>::new());
         // Stopped half-way, it goes on from there: 4 is invited already, then voted in already.
-        let mut half = group(1, &[1, 2, 3]);
-        half.learners = vec![4];
-        half.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
-        assert_eq!(walk(half, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(walk(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
+        let mut interrupted = group(1, &[1, 2, 3]);
+        interrupted.learners = vec![4];
+        interrupted.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
+        assert_eq!(converge(interrupted, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
+        assert_eq!(converge(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
     }
 }

@@ -7,11 +7,11 @@
 use crate::entry_batch::PackedCommand;
 use crate::shard::kind;
 use fen_book::Book;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAct, LoanOrder};
-use fen_book::receivables::order::ReceivableAct;
+use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::receivables::order::ReceivableAction;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ pub(crate) type NewId = (IdKind, u128);
 
 impl IdKind {
     /// Whether a book has one of this id, or had it until its customer went to another shard.
-    pub(crate) fn is_in(self, book: &Book, id: u128) -> bool {
+    pub(crate) fn exists_in(self, book: &Book, id: u128) -> bool {
         match self {
             Self::Loan => book.loans().whose(id, book.accounts()).is_some(),
             Self::Receivable => book.receivables().debtor_of(id).is_some(),
@@ -49,45 +49,45 @@ pub(crate) enum IdState {
 }
 
 impl IdState {
-    pub(crate) fn decode(answer: &[u8]) -> Option<Self> {
-        [Self::Free, Self::Announced, Self::Taken].into_iter().find(|state| answer == [*state as u8])
+    pub(crate) fn decode(response: &[u8]) -> Option<Self> {
+        [Self::Free, Self::Announced, Self::Taken].into_iter().find(|state| response == [*state as u8])
     }
 }
 
 /// The id of the loan that an order makes, unless that is there already.
 pub(crate) fn opened_loan(order: &LoanOrder) -> Option<u128> {
-    matches!(order.act, LoanAct::OpenLine(_) | LoanAct::Disburse(_)).then_some(order.loan_id)
+    matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
 }
 
 /// The id of the receivable that an order confirms.
 pub(crate) fn confirmed_receivable(order: &AgreementOrder) -> Option<u128> {
-    let AgreementAct::Receivable(claim) = &order.act else { return None };
-    matches!(claim.act, ReceivableAct::Confirm { .. }).then_some(claim.receivable_id)
+    let AgreementAction::Receivable(receivable) = &order.act else { return None };
+    matches!(receivable.act, ReceivableAction::Confirm { .. }).then_some(receivable.receivable_id)
 }
 
 /// The id of the decision that an order records.
 pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
-    let AgreementAct::Decide(decision) = &order.act else { return None };
+    let AgreementAction::Decide(decision) = &order.act else { return None };
     Some(decision.id)
 }
 
 /// What a command may make.
-pub(crate) fn made_by(command: &PackedCommand) -> Vec<NewId> {
+pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
     let loan = |order: &LoanOrder| opened_loan(order).map(|id| (IdKind::Loan, id));
-    let agreed = |order: &AgreementOrder| {
+    let from_agreement = |order: &AgreementOrder| {
         let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
         receivable.or(recorded_decision(order).map(|id| (IdKind::Decision, id)))
     };
-    let lent =
-        |lent: &DecidedLoan| loan(&lent.order).into_iter().chain([(IdKind::Decision, lent.decision.id)]);
+    let decided_loan =
+        |decided_loan: &DecidedLoan| loan(&decided_loan.order).into_iter().chain([(IdKind::Decision, decided_loan.decision.id)]);
     match command.kind {
         kind::LOANS => match LoanCommand::decode(&command.body) {
             Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(loan).collect(),
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Vec::new(),
         },
         kind::AGREEMENTS => match AgreementCommand::decode(&command.body) {
-            Ok(AgreementCommand::Orders(orders)) => orders.iter().filter_map(agreed).collect(),
-            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(lent).collect(),
+            Ok(AgreementCommand::Orders(orders)) => orders.iter().filter_map(from_agreement).collect(),
+            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(decided_loan).collect(),
             Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
         },
         _other => Vec::new(),
@@ -100,7 +100,7 @@ pub(crate) struct AnnouncedIds(Arc<Mutex<BTreeMap<NewId, usize>>>);
 
 /// Keeps ids announced until it is dropped.
 pub(crate) struct Announcement {
-    all: AnnouncedIds,
+    announced: AnnouncedIds,
     ids: Vec<NewId>,
 }
 
@@ -110,24 +110,24 @@ impl AnnouncedIds {
     }
 
     pub(crate) fn announce(&self, ids: Vec<NewId>) -> Announcement {
-        let mut all = self.locked();
+        let mut announced = self.locked();
         for id in &ids {
-            *all.entry(*id).or_default() += 1;
+            *announced.entry(*id).or_default() += 1;
         }
-        Announcement { all: self.clone(), ids }
+        Announcement { announced: self.clone(), ids }
     }
 
-    pub(crate) fn has_one_of(&self, id_kind: IdKind, ids: &[u128]) -> bool {
-        let all = self.locked();
-        ids.iter().any(|id| all.contains_key(&(id_kind, *id)))
+    pub(crate) fn contains_any(&self, id_kind: IdKind, ids: &[u128]) -> bool {
+        let announced = self.locked();
+        ids.iter().any(|id| announced.contains_key(&(id_kind, *id)))
     }
 }
 
 impl Drop for Announcement {
     fn drop(&mut self) {
-        let mut all = self.all.locked();
+        let mut announced = self.announced.locked();
         for id in &self.ids {
-            if let Entry::Occupied(mut count) = all.entry(*id) {
+            if let Entry::Occupied(mut count) = announced.entry(*id) {
                 *count.get_mut() -= 1;
                 if *count.get() == 0 {
                     count.remove();

@@ -6,28 +6,28 @@
 
 mod audit;
 mod clearing;
-mod crossed;
+mod cross_shard_turnover;
 mod past;
-mod pieces;
+mod chunks;
 mod proofs;
 mod reports;
 mod search;
 
-pub(crate) use audit::AddedUp;
-pub(crate) use pieces::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
+pub(crate) use audit::AuditCache;
+pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
-use crate::ask::{Ask, ShardQuestion};
-use crate::fault::ServeFault;
-use crate::shard::books::ShardBooks;
-use crate::shard::crossing::orders::Verdict;
-use crate::shard::crossing::submit;
+use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::error::ServeError;
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::steps::LegDecision;
+use crate::shard::cross_shard_transfer::submit;
 use crate::shard::new_ids::{IdKind, IdState};
 use crate::shard::proposer::Proposer;
 use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
 use fen_access::Principal;
 use fen_api::{records, wire};
-use fen_book::clearing::{Step, as_asked, is_clearing, step_id};
+use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
 use fen_book::home::{Home, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Account, AccountId, Amount, Book, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
@@ -52,7 +52,7 @@ enum ReadFrom {
     /// The leader, once a majority has confirmed that it leads: everything answered before the read is in it.
     Leader,
     /// This member, as it is.
-    Member,
+    Replica,
 }
 
 /// A shard's desk for reads.
@@ -63,37 +63,37 @@ struct ShardReader<'a> {
 
 impl Proposer {
     /// Answers one question: commands and the leader's reads only where this node leads the shard.
-    pub fn serve(&self, ask: Ask) -> BoxFuture<'_, Result<Bytes, ServeFault>> {
-        self.answer(ask).boxed()
+    pub fn serve(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, ServeError>> {
+        self.handle_request(request).boxed()
     }
 
-    async fn answer(&self, ask: Ask) -> Result<Bytes, ServeFault> {
-        match ask {
-            Ask::Submit(command) => self.submit(command).await,
-            Ask::Cross(batch) => submit::cross(self, self.board(), batch).await,
-            Ask::Follow(entries) => self.follow(entries).await,
-            Ask::ReadIndex => {
+    async fn handle_request(&self, request: PeerRequest) -> Result<Bytes, ServeError> {
+        match request {
+            PeerRequest::Submit(command) => self.submit(command).await,
+            PeerRequest::CrossShard(batch) => submit::submit_cross_shard(self, self.outcomes(), batch).await,
+            PeerRequest::Follow(entries) => self.follow(entries).await,
+            PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;
                 Ok(Bytes::copy_from_slice(&index.to_le_bytes()))
             }
-            Ask::Change(_)
-            | Ask::Plan
-            | Ask::Release
-            | Ask::Report
-            | Ask::Texts(_)
-            | Ask::Console(_)
-            | Ask::Customers(_)
-            | Ask::Batch(_)
-            | Ask::Batches(_)
-            | Ask::Standing(_) => Err(ServeFault::Refused("a shard is not the directory".to_owned())),
-            Ask::For(..) => Err(ServeFault::Refused("a question within a question".to_owned())),
-            Ask::IsHere => Ok(Bytes::new()),
-            Ask::Members(members) => membership::serve(self.group(), members).await,
-            Ask::Snapshot(asked) => self.snapshot_leader().serve(self.group(), asked).await,
-            Ask::Read(read) => ShardReader { proposer: self, from: ReadFrom::Leader }.answer(read).await,
+            PeerRequest::Change(_)
+            | PeerRequest::Plan
+            | PeerRequest::Release
+            | PeerRequest::Report
+            | PeerRequest::Texts(_)
+            | PeerRequest::Console(_)
+            | PeerRequest::Customers(_)
+            | PeerRequest::Batch(_)
+            | PeerRequest::Batches(_)
+            | PeerRequest::StandingInstructions(_) => Err(ServeError::Rejected("a shard is not the directory".to_owned())),
+            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected("a question within a question".to_owned())),
+            PeerRequest::HostsShard => Ok(Bytes::new()),
+            PeerRequest::Membership(membership_request) => membership::serve(self.group(), membership_request).await,
+            PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
+            PeerRequest::Read(read) => ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch(read).await,
             // Whether it has caught up, the router has seen to.
-            Ask::StaleRead(read) | Ask::FollowerRead(read) => {
-                ShardReader { proposer: self, from: ReadFrom::Member }.answer(read).await
+            PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
+                ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch(read).await
             }
         }
     }
@@ -101,7 +101,7 @@ impl Proposer {
 
 impl ShardReader<'_> {
     /// Each boxed: one future that can be any of them is so large that it takes a fifth of the time in which this crate is compiled.
-    fn answer(&self, read: ShardQuestion) -> BoxFuture<'_, Result<Bytes, ServeFault>> {
+    fn dispatch(&self, read: ShardQuestion) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         match read {
             ShardQuestion::Accounts(ids) => self.accounts(ids).boxed(),
             ShardQuestion::Transfers(ids) => self.transfers(ids).boxed(),
@@ -121,154 +121,154 @@ impl ShardReader<'_> {
             ShardQuestion::LoansOf(ids) => self.loans_of(ids).boxed(),
             ShardQuestion::Verdicts(ids) => self.verdicts(ids).boxed(),
             ShardQuestion::Moved(query) => self.moved(query).boxed(),
-            ShardQuestion::Totals => self.told(|machine| totals(machine.books())).boxed(),
+            ShardQuestion::Totals => self.read_encoded(|machine| totals(machine.books())).boxed(),
             ShardQuestion::Audit => self.audit(None).boxed(),
             ShardQuestion::AuditBehind(index) => self.audit(Some(index)).boxed(),
             ShardQuestion::AuditHistory => self.audit_history().boxed(),
-            ShardQuestion::AuditLives(asked) => {
-                self.told(move |shard| audit::lives(shard.books(), asked.first)).boxed()
+            ShardQuestion::AuditLives(request) => {
+                self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
             ShardQuestion::BusinessDate => self.business_date().boxed(),
-            ShardQuestion::Statement(asked) => self.statement(asked).boxed(),
-            ShardQuestion::LoanStatement(asked) => self.loan_statement(asked).boxed(),
-            ShardQuestion::AskedBy(ids) => self.asked_by(ids).boxed(),
+            ShardQuestion::Statement(request) => self.statement(request).boxed(),
+            ShardQuestion::LoanStatement(request) => self.loan_statement(request).boxed(),
+            ShardQuestion::AskedBy(ids) => self.submitted_by(ids).boxed(),
             ShardQuestion::OpenedBy(ids) => self.opened_by(ids).boxed(),
             ShardQuestion::AllowedToday(person) => self.allowed_today(person).boxed(),
             ShardQuestion::Details(orders) => self.details(orders).boxed(),
             ShardQuestion::Reservations(ids) => self.reservations(ids).boxed(),
-            ShardQuestion::GeneralLedger(asked) => self.general_ledger(asked).boxed(),
+            ShardQuestion::GeneralLedger(request) => self.general_ledger(request).boxed(),
             ShardQuestion::Portfolio => self.portfolio().boxed(),
             ShardQuestion::DayEndStatus => self.day_end_status().boxed(),
-            ShardQuestion::Feed(asked) => self.feed(asked).boxed(),
+            ShardQuestion::Feed(request) => self.feed(request).boxed(),
             ShardQuestion::Clearing => self.clearing().boxed(),
             ShardQuestion::SearchTransfers(search) => self.search_transfers(search).boxed(),
             ShardQuestion::SearchAccounts(search) => self.search_accounts(search).boxed(),
-            ShardQuestion::Turnover(asked) => self.turnover(asked).boxed(),
-            ShardQuestion::Export(asked) => self.export(asked).boxed(),
-            ShardQuestion::Head(asked) => self.head(asked).boxed(),
-            ShardQuestion::Inclusion(asked) => self.inclusion(asked).boxed(),
-            ShardQuestion::Consistency(asked) => self.consistency(asked).boxed(),
-            ShardQuestion::Archive(asked) => self.archive(asked.before, None).boxed(),
-            ShardQuestion::ArchiveTo(asked) => self.archive(asked.before, Some(asked.to)).boxed(),
-            ShardQuestion::StateSnapshotPiece(asked) => self.state_snapshot_piece(asked).boxed(),
-            ShardQuestion::SegmentPiece(asked) => self.segment_piece(asked).boxed(),
-            ShardQuestion::BackupPiece(asked) => self.backup_piece(asked).boxed(),
+            ShardQuestion::Turnover(request) => self.turnover(request).boxed(),
+            ShardQuestion::Export(request) => self.export(request).boxed(),
+            ShardQuestion::Head(request) => self.head(request).boxed(),
+            ShardQuestion::Inclusion(request) => self.inclusion(request).boxed(),
+            ShardQuestion::Consistency(request) => self.consistency(request).boxed(),
+            ShardQuestion::Archive(request) => self.archive(request.before, None).boxed(),
+            ShardQuestion::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
+            ShardQuestion::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
+            ShardQuestion::SegmentPiece(request) => self.segment_chunk(request).boxed(),
+            ShardQuestion::BackupPiece(request) => self.backup_piece(request).boxed(),
         }
     }
 
     /// What is found at once, as its message.
-    async fn told<T: Message + 'static>(
+    async fn read_encoded<T: Message + 'static>(
         &self,
-        look: impl FnOnce(&ShardMachine) -> T + Send + 'static,
-    ) -> Result<Bytes, ServeFault> {
-        Ok(encoded(&self.look(look).await?))
+        read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
+    ) -> Result<Bytes, ServeError> {
+        Ok(encoded(&self.read_state(read).await?))
     }
 
-    async fn receivable_payments(&self) -> Result<Bytes, ServeFault> {
+    async fn receivable_payments(&self) -> Result<Bytes, ServeError> {
         let payments = |book: &Book| {
             let mut payments = book.rest_payments(PAYMENTS_MAX);
             payments.extend(book.receivable_payments(PAYMENTS_MAX));
             payments
         };
-        self.told(move |shard| transfer_list(&payments(shard.shard().book()))).await
+        self.read_encoded(move |shard| transfer_list(&payments(shard.shard().book()))).await
     }
 
-    async fn allowed_today(&self, person: wire::Command) -> Result<Bytes, ServeFault> {
+    async fn allowed_today(&self, person: wire::Command) -> Result<Bytes, ServeError> {
         let now = self.proposer.now();
-        let sums = self.look(move |shard| {
-            let (grants, day) = (shard.books().grants(), shard.books().day_of_sums(now));
+        let sums = self.read_state(move |shard| {
+            let (grants, day) = (shard.books().grants(), shard.books().totals_day(now));
             person
                 .json
                 .parse::<Principal>()
                 .map_or_else(|_| Vec::new(), |person| grants.allowed(&person, day).to_vec())
         });
-        in_json(&sums.await?)
+        encode_json(&sums.await?)
     }
 
-    async fn details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeFault> {
+    async fn details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
-            return Err(ServeFault::Refused("these are no loan events".to_owned()));
+            return Err(ServeError::Rejected("these are no loan events".to_owned()));
         };
-        in_json(&self.look(move |shard| shard.books().details(&orders)).await?)
+        encode_json(&self.read_state(move |shard| shard.books().details(&orders)).await?)
     }
 
-    async fn reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids: Vec<TransferId> = wide_ids(&ids)?.into_iter().map(TransferId::new).collect();
-        in_json(&self.look(move |shard| shard.books().reservations(&ids)).await?)
+    async fn reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
+        encode_json(&self.read_state(move |shard| shard.books().reservations(&ids)).await?)
     }
 
-    async fn business_date(&self) -> Result<Bytes, ServeFault> {
-        let date = self.look(|shard| shard.shard().book().loans().business_date()).await?;
+    async fn business_date(&self) -> Result<Bytes, ServeError> {
+        let date = self.read_state(|shard| shard.shard().book().loans().business_date()).await?;
         Ok(date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes())))
     }
 
-    async fn backup_piece(&self, asked: wire::BackupPieceRequest) -> Result<Bytes, ServeFault> {
-        let read =
-            self.proposer.executor().aside(self.proposer.snapshot_leader().reader(asked)?).await.flatten();
-        read.map(|piece| encoded(&piece)).map_err(|error| {
+    async fn backup_piece(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
+        let result =
+            self.proposer.executor().run_blocking(self.proposer.snapshot_leader().reader(request)?).await.flatten();
+        result.map(|chunk| encoded(&chunk)).map_err(|error| {
             // Asking again brings no disk back.
             if error.kind() == std::io::ErrorKind::NotFound {
-                ServeFault::Refused(error.to_string())
+                ServeError::Rejected(error.to_string())
             } else {
-                ServeFault::Unavailable(error.to_string())
+                ServeError::Unavailable(error.to_string())
             }
         })
     }
 
-    async fn verdicts(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids: Vec<TransferId> = wide_ids(&ids)?.into_iter().map(TransferId::new).collect();
-        let verdicts = self.look(move |machine| {
+    async fn verdicts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
+        let verdicts = self.read_state(move |machine| {
             let verdict = |id: &TransferId| {
-                let verdict = machine.books().verdict(*id, step_id(*id, Step::Leg))?;
+                let verdict = machine.books().leg_decision(*id, step_id(*id, Step::Leg))?;
                 // A verdict without an id: the leg never came.
-                let none = || Verdict::new(TransferId::ZERO, CreateTransferStatus::Created, Amount::ZERO);
+                let none = || LegDecision::new(TransferId::ZERO, CreateTransferStatus::Created, Amount::ZERO);
                 Ok(verdict.unwrap_or_else(none))
             };
-            ids.iter().map(verdict).collect::<std::io::Result<Vec<Verdict>>>()
+            ids.iter().map(verdict).collect::<std::io::Result<Vec<LegDecision>>>()
         });
-        let verdicts = verdicts.await?.map_err(|fault| ServeFault::Refused(fault.to_string()))?;
+        let verdicts = verdicts.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;
         Ok(Bytes::copy_from_slice(verdicts.as_bytes()))
     }
 
-    async fn look<T: Send + 'static>(
+    async fn read_state<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&ShardMachine) -> T + Send + 'static,
-    ) -> Result<T, ServeFault> {
+        read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
+    ) -> Result<T, ServeError> {
         let group = self.proposer.group();
         Ok(match self.from {
             ReadFrom::Leader => {
-                self.proposer.let_time_pass().await?;
-                group.read(|machine| look(machine)).await?
+                self.proposer.release_expired().await?;
+                group.read(|machine| read(machine)).await?
             }
-            ReadFrom::Member => group.peek(|machine| look(machine)).await?,
+            ReadFrom::Replica => group.read_local(|machine| read(machine)).await?,
         })
     }
 
     /// As [`ShardReader::look`], at books that answer for these accounts.
-    async fn look_for<T: Send + 'static>(
+    async fn read_for_accounts<T: Send + 'static>(
         &self,
         accounts: Vec<AccountId>,
-        look: impl FnOnce(&ShardBooks, &[AccountId]) -> T + Send + 'static,
-    ) -> Result<T, ServeFault> {
-        let looked = self.look(move |machine| {
+        read: impl FnOnce(&ShardLedger, &[AccountId]) -> T + Send + 'static,
+    ) -> Result<T, ServeError> {
+        let result = self.read_state(move |machine| {
             let books = machine.books();
-            books.answers(&accounts).then(|| look(books, &accounts))
+            books.serves_queries(&accounts).then(|| read(books, &accounts))
         });
-        looked.await?.ok_or(ServeFault::Busy)
+        result.await?.ok_or(ServeError::Busy)
     }
 
     /// Whether what was just read of an account is this shard's to tell: asked afterwards, as its customer may have gone in
     /// the meantime.
-    async fn still_answers(&self, account: AccountId) -> Result<(), ServeFault> {
-        let answers = self.proposer.group().peek(move |machine| machine.books().answers(&[account])).await?;
-        if answers { Ok(()) } else { Err(ServeFault::Busy) }
+    async fn check_still_served(&self, account: AccountId) -> Result<(), ServeError> {
+        let is_served = self.proposer.group().read_local(move |machine| machine.books().serves_queries(&[account])).await?;
+        if is_served { Ok(()) } else { Err(ServeError::Busy) }
     }
 
-    async fn accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids = wide_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.look_for(ids, |books, ids| {
+    async fn accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
+        let found = self.read_for_accounts(ids, |books, ids| {
             let account =
-                |id: &AccountId| books.shard().book().account(*id).map(|account| books.told(account));
+                |id: &AccountId| books.shard().book().account(*id).map(|account| books.account_view(account));
             let found = ids.iter().map(account);
             let message = |found: Option<Account>| wire::FoundAccount {
                 account: found.as_ref().map(records::account_message),
@@ -278,16 +278,16 @@ impl ShardReader<'_> {
         Ok(encoded(&found.await?))
     }
 
-    async fn positions(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids = wide_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.look_for(ids, |books, ids| {
+    async fn positions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
+        let found = self.read_for_accounts(ids, |books, ids| {
             let position = |id: &AccountId| {
                 let mut position = books.shard().book().position(*id)?;
-                position.account = books.told(position.account);
+                position.account = books.account_view(position.account);
                 // Another shard tells of those that it decides.
                 let pendings = books.shard().book().pendings();
-                let is_ours = |id| pendings.get(id).is_some_and(|pending| pendings.decides(pending));
-                position.pendings.retain(|open| is_ours(open.id));
+                let is_decided_here = |id| pendings.get(id).is_some_and(|pending| pendings.decides(pending));
+                position.pendings.retain(|open| is_decided_here(open.id));
                 Some(position)
             };
             ids.iter().map(position).collect::<Vec<_>>()
@@ -298,14 +298,14 @@ impl ShardReader<'_> {
         Ok(encoded(&wire::Positions { found: found.await?.iter().map(message).collect() }))
     }
 
-    async fn reserved_for(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let accounts: Vec<AccountId> = wide_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        self.told(move |machine| {
+    async fn reserved_for(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
+        self.read_encoded(move |machine| {
             let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPending>> = BTreeMap::new();
-            for open in machine.books().crossings().iter().filter(|open| open.is_reservation()) {
-                reserved.entry(open.asked.credit_account_id).or_default().push(wire::OpenPending {
-                    id: records::halves(open.asked.id.get()),
-                    amount: records::halves(open.asked.amount.get()),
+            for open in machine.books().cross_shard_transfers().iter().filter(|open| open.is_reservation()) {
+                reserved.entry(open.transfer.credit_account_id).or_default().push(wire::OpenPending {
+                    id: records::halves(open.transfer.id.get()),
+                    amount: records::halves(open.transfer.amount.get()),
                     expires_at: open.expires_at,
                 });
             }
@@ -318,14 +318,14 @@ impl ShardReader<'_> {
         .await
     }
 
-    async fn transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids: Vec<TransferId> = wide_ids(&ids)?.into_iter().map(TransferId::new).collect();
+    async fn transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         let tail = |machine: &ShardMachine| {
             let found = history::tail_lookup(machine.shard().book(), &ids);
             (found, machine.shard().journal().clone(), ids)
         };
-        let (found, journal, ids) = self.look(tail).await?;
-        let found = self.proposer.behind(move || history::lookup_transfers(&journal, &ids, found)).await?;
+        let (found, journal, ids) = self.read_state(tail).await?;
+        let found = self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
         let found = history::only_transfers(found);
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
             transfer: record.as_ref().map(records::transfer_message),
@@ -333,81 +333,81 @@ impl ShardReader<'_> {
         Ok(encoded(&wire::Transfers { found: found.iter().map(message).collect() }))
     }
 
-    async fn account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeFault> {
-        let mut filter = records::account_filter(&filter).map_err(ServeFault::Refused)?;
+    async fn account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
+        let mut filter = records::account_filter(&filter).map_err(ServeError::Rejected)?;
         if home(filter.account_id) == Home::Everywhere {
-            filter.timestamp_min = filter.timestamp_min.max(self.own_history().await?);
+            filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         }
         let tail = move |machine: &ShardMachine| {
             (history::tail_transfers(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
-        let (part, journal) = self.look(tail).await?;
+        let (part, journal) = self.read_state(tail).await?;
         let Some(part) = part else {
-            return self.still_answers(filter.account_id).await.map(|()| Bytes::new());
+            return self.check_still_served(filter.account_id).await.map(|()| Bytes::new());
         };
         let transfers =
-            self.proposer.behind(move || history::account_transfers(&journal, part, &filter)).await?;
-        self.still_answers(filter.account_id).await?;
-        Ok(encoded(&transfer_list(&told_to(filter.account_id, transfers))))
+            self.proposer.read_journal(move || history::account_transfers(&journal, part, &filter)).await?;
+        self.check_still_served(filter.account_id).await?;
+        Ok(encoded(&transfer_list(&client_view(filter.account_id, transfers))))
     }
 
-    async fn balances(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeFault> {
-        let filter = records::account_filter(&filter).map_err(ServeFault::Refused)?;
+    async fn balances(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
+        let filter = records::account_filter(&filter).map_err(ServeError::Rejected)?;
         let tail = move |machine: &ShardMachine| {
             (history::tail_balances(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
-        let (part, journal) = self.look(tail).await?;
+        let (part, journal) = self.read_state(tail).await?;
         let Some(part) = part else {
-            return self.still_answers(filter.account_id).await.map(|()| Bytes::new());
+            return self.check_still_served(filter.account_id).await.map(|()| Bytes::new());
         };
-        let lines = self.proposer.behind(move || history::account_balances(&journal, part, &filter)).await?;
-        self.still_answers(filter.account_id).await?;
+        let lines = self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
+        self.check_still_served(filter.account_id).await?;
         let lines = lines.iter().map(records::balance_message).collect();
         Ok(encoded(&wire::BalanceLines { lines }))
     }
 
-    async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeFault> {
-        let filter = records::query_filter(&filter).map_err(ServeFault::Refused)?;
-        let accounts = self.look(move |machine| {
+    async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
+        let filter = records::query_filter(&filter).map_err(ServeError::Rejected)?;
+        let accounts = self.read_state(move |machine| {
             let books = machine.books();
             let found = books.shard().book().query_accounts(&filter).into_iter();
-            found.map(|account| books.told(account)).collect::<Vec<_>>()
+            found.map(|account| books.account_view(account)).collect::<Vec<_>>()
         });
         let message = |account| wire::FoundAccount { account: Some(records::account_message(account)) };
         Ok(encoded(&wire::Accounts { found: accounts.await?.iter().map(message).collect() }))
     }
 
-    async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeFault> {
-        let mut filter = records::query_filter(&filter).map_err(ServeFault::Refused)?;
-        filter.timestamp_min = filter.timestamp_min.max(self.own_history().await?);
+    async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
+        let mut filter = records::query_filter(&filter).map_err(ServeError::Rejected)?;
+        filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         let tail = move |machine: &ShardMachine| {
             (history::tail_query(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
-        let (tail, journal) = self.look(tail).await?;
+        let (tail, journal) = self.read_state(tail).await?;
         let lookup = self.proposer.lookup();
         let query = move || history::query_transfers(&journal, lookup.as_deref(), tail, &filter);
-        let transfers = self.proposer.behind(query).await?;
-        Ok(encoded(&transfer_list(&told_to(AccountId::ZERO, transfers))))
+        let transfers = self.proposer.read_journal(query).await?;
+        Ok(encoded(&transfer_list(&client_view(AccountId::ZERO, transfers))))
     }
 
-    async fn loans(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        self.answers(Report::Loans(wide_ids(&ids)?)).await
+    async fn loans(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        self.run_report(Report::Loans(decode_ids(&ids)?)).await
     }
 
-    async fn loans_of(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let accounts = wide_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.look_for(accounts, |books, accounts| {
+    async fn loans_of(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let accounts = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
+        let found = self.read_for_accounts(accounts, |books, accounts| {
             let book = books.shard().book();
-            let of = |account: &AccountId| book.loans().of_account(*account, book.accounts());
-            accounts.iter().flat_map(of).collect::<Vec<_>>()
+            let account_loans = |account: &AccountId| book.loans().of_account(*account, book.accounts());
+            accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
         });
         let ids = found.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
         Ok(encoded(&wire::Ids { ids }))
     }
 
-    async fn moved(&self, query: wire::MovedQuery) -> Result<Bytes, ServeFault> {
+    async fn moved(&self, query: wire::MovedQuery) -> Result<Bytes, ServeError> {
         let loan = records::wide(query.loan);
-        let view = self.look(move |shard| {
+        let view = self.read_state(move |shard| {
             let book = shard.shard().book();
             book.loans().view(loan, book.accounts())
         });
@@ -425,12 +425,12 @@ impl ShardReader<'_> {
         }))
     }
 
-    async fn id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let ids = wide_ids(&ids)?;
+    async fn id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let ids = decode_ids(&ids)?;
         // First: what is announced no more by now is in the books, or never will be.
-        let is_announced = self.proposer.announced().has_one_of(id_kind, &ids);
+        let is_announced = self.proposer.announced().contains_any(id_kind, &ids);
         let is_taken =
-            self.look(move |machine| ids.iter().any(|id| id_kind.is_in(machine.shard().book(), *id)));
+            self.read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
         let state = match (is_taken.await?, is_announced) {
             (true, _) => IdState::Taken,
             (false, true) => IdState::Announced,
@@ -439,19 +439,19 @@ impl ShardReader<'_> {
         Ok(Bytes::copy_from_slice(&[state as u8]))
     }
 
-    async fn loans_here(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
-        let asked = wide_ids(&ids)?;
-        let here = self.look(move |shard| {
+    async fn loans_here(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let requested_ids = decode_ids(&ids)?;
+        let local_ids = self.read_state(move |shard| {
             let loans = shard.shard().book().loans();
-            asked.into_iter().filter(|id| loans.holds(*id) || loans.holds_event(*id)).collect::<Vec<_>>()
+            requested_ids.into_iter().filter(|id| loans.holds(*id) || loans.holds_event(*id)).collect::<Vec<_>>()
         });
-        let ids = here.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
+        let ids = local_ids.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
         Ok(encoded(&wire::Ids { ids }))
     }
 }
 
-fn in_json(told: &impl Serialize) -> Result<Bytes, ServeFault> {
-    serde_json::to_vec(told).map(Bytes::from).map_err(|error| ServeFault::Unavailable(error.to_string()))
+fn encode_json(value: &impl Serialize) -> Result<Bytes, ServeError> {
+    serde_json::to_vec(value).map(Bytes::from).map_err(|error| ServeError::Unavailable(error.to_string()))
 }
 
 fn encoded(message: &impl Message) -> Bytes {
@@ -459,10 +459,10 @@ fn encoded(message: &impl Message) -> Bytes {
 }
 
 /// Records as who looks at an account knows them: from payer to payee. The clearing accounts' own tell what lies in them.
-fn told_to(account: AccountId, mut records: Vec<Transfer>) -> Vec<Transfer> {
+fn client_view(account: AccountId, mut records: Vec<Transfer>) -> Vec<Transfer> {
     if !is_clearing(account) {
         for record in &mut records {
-            *record = as_asked(record);
+            *record = as_submitted(record);
         }
     }
     records
@@ -474,19 +474,19 @@ fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
 }
 
 /// Adds up every account of the shard, ledger by ledger.
-fn totals(books: &ShardBooks) -> wire::TrialBalance {
+fn totals(books: &ShardLedger) -> wire::TrialBalance {
     let mut ledgers: BTreeMap<u32, (LedgerTotals, u64)> = BTreeMap::new();
     for account in books.accounts() {
-        let (totals, own) = ledgers.entry(account.ledger.get()).or_default();
+        let (totals, internal_accounts) = ledgers.entry(account.ledger.get()).or_default();
         totals.accounts += 1;
-        *own += u64::from(home(account.id) == Home::Everywhere);
+        *internal_accounts += u64::from(home(account.id) == Home::Everywhere);
         let add = |total: &mut fen_ledger::Total, amount: Amount| total.add(amount);
         add(&mut totals.debits_posted, account.debits_posted);
         add(&mut totals.credits_posted, account.credits_posted);
         add(&mut totals.debits_pending, account.debits_pending);
         add(&mut totals.credits_pending, account.credits_pending);
     }
-    let message = |(ledger, (totals, own)): (u32, (LedgerTotals, u64))| totals_message(ledger, &totals, own);
+    let message = |(ledger, (totals, internal_accounts)): (u32, (LedgerTotals, u64))| totals_message(ledger, &totals, internal_accounts);
     wire::TrialBalance { ledgers: ledgers.into_iter().map(message).collect() }
 }
 
@@ -494,9 +494,9 @@ fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire
     wire::LedgerTotals { own_accounts, ..fen_api::proofs::totals_message(ledger, totals) }
 }
 
-fn wide_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeFault> {
+fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
     if ids.ids.len() > IDS_MAX {
-        return Err(ServeFault::Refused(format!(
+        return Err(ServeError::Rejected(format!(
             "{} ids; the most in one call are {IDS_MAX}",
             ids.ids.len()
         )));

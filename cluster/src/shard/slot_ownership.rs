@@ -12,7 +12,7 @@
 
 use bytes::Bytes;
 use fen_book::home::{Home, Slot, Slots, home};
-use fen_book::{Account, AccountId, Amount, Balances, Stamp};
+use fen_book::{Account, AccountId, Amount, Balances, Timestamp};
 use fen_ledger::FeedPosition;
 use fen_store::checkpoint::PAGE_BYTES;
 use serde::de::DeserializeOwned;
@@ -27,7 +27,7 @@ pub const TABLE: u16 = 257;
 pub(crate) struct Leaving {
     /// Which shard's.
     pub(crate) to: u32,
-    #[serde(with = "bits")]
+    #[serde(with = "hex_slots")]
     pub(crate) slots: Slots,
     /// Whether they are not answered for any more, even when they only ask.
     pub(crate) is_closed: bool,
@@ -49,21 +49,21 @@ pub(crate) struct ShardSplit {
 impl ShardSplit {
     /// Where a reader of its changes begins.
     pub(crate) fn position(&self) -> FeedPosition {
-        FeedPosition::behind(self.records, self.accounts, Stamp::new(self.last_stamp))
+        FeedPosition::behind(self.records, self.accounts, Timestamp::new(self.last_stamp))
     }
 }
 
 /// What of one of the bank's own accounts others tell: debits pending and posted, credits pending and posted.
-pub(crate) type Apart = (u128, [u128; 4]);
+pub(crate) type ExcludedBalances = (u128, [u128; 4]);
 
 /// What the books tell from a stamp on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Epoch {
     pub(crate) since: u64,
-    #[serde(with = "bits")]
+    #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
     /// By account.
-    pub(crate) apart: Vec<Apart>,
+    pub(crate) apart: Vec<ExcludedBalances>,
 }
 
 /// See the module.
@@ -72,7 +72,7 @@ pub struct SlotOwnership {
     /// Whose log wrote this.
     pub(crate) shard: u32,
     /// The slots of its customers, those who are leaving among them until they are told elsewhere.
-    #[serde(with = "bits")]
+    #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
     pub(crate) leaving: Option<Leaving>,
     /// Where its own history begins, if another shard tells what came before.
@@ -84,18 +84,18 @@ pub struct SlotOwnership {
     pub(crate) parted_from: u32,
 }
 
-mod bits {
+mod hex_slots {
     use super::{FromBytes, IntoBytes, Slots};
     use data_encoding::HEXLOWER;
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(slots: &Slots, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&HEXLOWER.encode(slots.as_bytes()))
+    pub(super) fn serialize<S: Serializer>(slots: &Slots, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&HEXLOWER.encode(slots.as_bytes()))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Slots, D::Error> {
-        let text = String::deserialize(from)?;
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Slots, D::Error> {
+        let text = String::deserialize(deserializer)?;
         let bytes = HEXLOWER.decode(text.as_bytes()).map_err(|_| D::Error::custom("slots are in hex"))?;
         Slots::read_from_bytes(&bytes).map_err(|_| D::Error::custom("slots of another number"))
     }
@@ -103,10 +103,10 @@ mod bits {
 
 impl SlotOwnership {
     /// Of a shard that serves all these, and was never split.
-    pub(crate) fn whole(shard: u32, some: &Slots, others: &Slots) -> Self {
+    pub(crate) fn unsplit(shard: u32, staying: &Slots, moving: &Slots) -> Self {
         Self {
             shard,
-            served: some.with(others),
+            served: staying.with(moving),
             leaving: None,
             shard_split: None,
             epochs: Vec::new(),
@@ -115,19 +115,19 @@ impl SlotOwnership {
     }
 
     /// Whether a customer may change something here.
-    pub(crate) fn takes(&self, account: AccountId) -> bool {
+    pub(crate) fn accepts_writes(&self, account: AccountId) -> bool {
         match home(account) {
-            Home::Slot(slot) => self.takes_slot(slot),
+            Home::Slot(slot) => self.accepts_writes_in_slot(slot),
             Home::Everywhere | Home::Inherited => true,
         }
     }
 
-    pub(crate) fn takes_slot(&self, slot: Slot) -> bool {
+    pub(crate) fn accepts_writes_in_slot(&self, slot: Slot) -> bool {
         self.served.has(slot) && !self.leaving.as_ref().is_some_and(|leaving| leaving.slots.has(slot))
     }
 
     /// Whether a customer's questions are answered here.
-    pub(crate) fn answers(&self, account: AccountId) -> bool {
+    pub(crate) fn serves_reads(&self, account: AccountId) -> bool {
         match home(account) {
             Home::Slot(slot) => self.served.has(slot),
             Home::Everywhere | Home::Inherited => true,
@@ -135,12 +135,12 @@ impl SlotOwnership {
     }
 
     /// The slots whose reservations are decided here.
-    pub(crate) fn deciding(&self) -> Slots {
+    pub(crate) fn deciding_slots(&self) -> Slots {
         self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
     }
 
     /// Whether an account is told here as of a stamp.
-    pub(crate) fn tells(&self, account: AccountId, at: Stamp) -> bool {
+    pub(crate) fn reports(&self, account: AccountId, at: Timestamp) -> bool {
         if self.shard_split.is_some_and(|shard_split| at.get() < shard_split.since) {
             return false;
         }
@@ -150,16 +150,16 @@ impl SlotOwnership {
         }
     }
 
-    fn epoch(&self, at: Stamp) -> Option<&Epoch> {
+    fn epoch(&self, at: Timestamp) -> Option<&Epoch> {
         self.epochs.iter().rev().find(|epoch| epoch.since <= at.get())
     }
 
     /// What of an account's balances is this shard's to tell.
-    pub(crate) fn part(&self, account: AccountId, at: Stamp, balances: Balances) -> Balances {
-        let apart = self.epoch(at).map_or(&[][..], |epoch| &epoch.apart);
-        let Ok(place) = apart.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
+    pub(crate) fn own_share(&self, account: AccountId, at: Timestamp, balances: Balances) -> Balances {
+        let excluded = self.epoch(at).map_or(&[][..], |epoch| &epoch.apart);
+        let Ok(index) = excluded.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
         let [debits_pending, debits_posted, credits_pending, credits_posted] =
-            apart[place].1.map(Amount::new);
+            excluded[index].1.map(Amount::new);
         Balances {
             debits_pending: balances.debits_pending.saturating_sub(debits_pending),
             debits_posted: balances.debits_posted.saturating_sub(debits_posted),
@@ -169,18 +169,18 @@ impl SlotOwnership {
     }
 
     /// An account as this shard tells it.
-    pub(crate) fn told(&self, account: Account, at: Stamp) -> Account {
+    pub(crate) fn reported_account(&self, account: Account, at: Timestamp) -> Account {
         if home(account.id) != Home::Everywhere {
             return account;
         }
         let Balances { debits_pending, debits_posted, credits_pending, credits_posted } =
-            self.part(account.id, at, account.balances());
+            self.own_share(account.id, at, account.balances());
         Account { debits_pending, debits_posted, credits_pending, credits_posted, ..account }
     }
 
     /// As pages of a checkpoint.
     pub(crate) fn pages(&self) -> Vec<Vec<u8>> {
-        in_pages(&self.bytes())
+        to_pages(&self.bytes())
     }
 
     /// Equal on all members.
@@ -190,11 +190,11 @@ impl SlotOwnership {
 }
 
 /// Bytes of any number as pages of a checkpoint: each begins with how many of its bytes count.
-pub(crate) fn in_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
-    let page = |part: &[u8]| {
+pub(crate) fn to_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let page = |chunk: &[u8]| {
         let mut page = Vec::with_capacity(PAGE_BYTES);
-        page.extend_from_slice(&(part.len() as u64).to_le_bytes());
-        page.extend_from_slice(part);
+        page.extend_from_slice(&(chunk.len() as u64).to_le_bytes());
+        page.extend_from_slice(chunk);
         page.resize(PAGE_BYTES, 0);
         page
     };
@@ -207,7 +207,7 @@ pub(crate) struct OwnershipPages(Vec<u8>);
 
 impl OwnershipPages {
     /// Takes the next page; in words, why it is none.
-    pub(crate) fn take(&mut self, page: &[u8]) -> Result<(), String> {
+    pub(crate) fn push_page(&mut self, page: &[u8]) -> Result<(), String> {
         let (count, rest) = page.split_first_chunk::<8>().ok_or("a page without its size")?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
         self.0.extend_from_slice(rest.get(..count).ok_or("a page that does not hold what it says")?);
@@ -215,10 +215,10 @@ impl OwnershipPages {
     }
 
     /// What they are; none where there were no pages.
-    pub(crate) fn read<T: DeserializeOwned>(self, what: &str) -> Result<Option<T>, String> {
+    pub(crate) fn decode<T: DeserializeOwned>(self, name: &str) -> Result<Option<T>, String> {
         if self.0.is_empty() {
             return Ok(None);
         }
-        serde_json::from_slice(&self.0).map(Some).map_err(|error| format!("{what}: {error}"))
+        serde_json::from_slice(&self.0).map(Some).map_err(|error| format!("{name}: {error}"))
     }
 }

@@ -28,61 +28,61 @@ mod cut;
 pub(crate) mod install;
 mod leader;
 
-pub(crate) use contents::{Contents, HEAD_BYTES, PagePart, SegmentPart, length_of, number_of};
+pub(crate) use contents::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of, pack_page_id};
 pub(crate) use cut::ClearingSlots;
 pub(crate) use leader::SnapshotLeader;
 
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
-use fen_raft::{LogPlace, SnapshotPart, StateSnapshotContent};
+use fen_raft::{LogPosition, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
-use fen_store::segment::{JournalFault, Segment};
+use fen_store::segment::{JournalError, Segment};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{io, iter};
 use tokio::sync::watch;
 
 /// The longest piece.
-pub(crate) const PIECE_BYTES_MAX: usize = 2 << 20;
+pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
 
 /// How far the machine is with a checkpoint that was asked for.
 pub(crate) enum Stage {
-    Asked,
+    Requested,
     /// What is applied from now on is not in it.
-    Begun,
+    Started,
     /// With what it has of money between shards.
-    Whole(Arc<Snapshot>, Arc<wire::PictureCut>),
+    Complete(Arc<Snapshot>, Arc<wire::PictureCut>),
 }
 
 /// A checkpoint that the machine is asked for: see [`crate::shard::ShardMachine`].
-pub(crate) struct Sought {
+pub(crate) struct CheckpointRequest {
     from: u64,
-    place: Option<LogPlace>,
+    position: Option<LogPosition>,
     stage: watch::Sender<Stage>,
 }
 
-impl Sought {
+impl CheckpointRequest {
     pub(crate) fn new(from: u64) -> (Self, watch::Receiver<Stage>) {
-        let (stage, seen) = watch::channel(Stage::Asked);
-        (Self { from, place: None, stage }, seen)
+        let (stage, receiver) = watch::channel(Stage::Requested);
+        (Self { from, position: None, stage }, receiver)
     }
 
     /// A checkpoint begins at this place of the log.
-    pub(crate) fn begins(&mut self, place: Option<LogPlace>) {
-        if self.place.is_none() && place.is_some_and(|place| place.index >= self.from) {
-            self.place = place;
-            self.stage.send_replace(Stage::Begun);
+    pub(crate) fn on_checkpoint_started(&mut self, position: Option<LogPosition>) {
+        if self.position.is_none() && position.is_some_and(|position| position.index >= self.from) {
+            self.position = position;
+            self.stage.send_replace(Stage::Started);
         }
     }
 
     /// Whether it is this checkpoint that was begun.
-    pub(crate) fn is(&self, place: Option<LogPlace>) -> bool {
-        self.place.is_some() && self.place == place
+    pub(crate) fn matches_position(&self, position: Option<LogPosition>) -> bool {
+        self.position.is_some() && self.position == position
     }
 
     pub(crate) fn finish(self, snapshot: Snapshot, cut: Arc<wire::PictureCut>) {
-        self.stage.send_replace(Stage::Whole(Arc::new(snapshot), cut));
+        self.stage.send_replace(Stage::Complete(Arc::new(snapshot), cut));
     }
 }
 
@@ -94,14 +94,14 @@ pub(crate) struct Snapshot {
     generation: Arc<Generation>,
     journal: Arc<Journal>,
     /// How many segments the checkpoint stands on.
-    chunks: u32,
+    segment_count: u32,
     disk: Arc<dyn Disk>,
     /// Listed when somebody asks, as most snapshots are never looked at.
-    listed: Mutex<Option<Arc<Listed>>>,
+    listing: Mutex<Option<Arc<Listing>>>,
 }
 
 /// What a snapshot consists of.
-struct Listed {
+struct Listing {
     bytes: Bytes,
     contents: Contents,
 }
@@ -110,87 +110,87 @@ impl Snapshot {
     pub(crate) fn new(
         generation: Arc<Generation>,
         journal: Arc<Journal>,
-        chunks: u32,
+        segment_count: u32,
         disk: Arc<dyn Disk>,
     ) -> Self {
-        Self { generation, journal, chunks, disk, listed: Mutex::default() }
+        Self { generation, journal, segment_count, disk, listing: Mutex::default() }
     }
 
-    fn listed(&self) -> io::Result<Arc<Listed>> {
-        let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(listed) = &*listed {
-            return Ok(listed.clone());
+    fn listing(&self) -> io::Result<Arc<Listing>> {
+        let mut listing = self.listing.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(listing) = &*listing {
+            return Ok(listing.clone());
         }
         let mut segments = Vec::new();
         for (number, hash) in self.journal.segment_hashes() {
-            if number < self.chunks {
+            if number < self.segment_count {
                 let size = self.segment(number)?.size();
                 segments.push(SegmentPart { number, hash, size });
             }
         }
-        let pages = self.generation.pages().map(|(id, placed)| PagePart { id, hash: placed.hash }).collect();
+        let pages = self.generation.pages().map(|(id, location)| PagePart { id, hash: location.hash }).collect();
         let header = Bytes::copy_from_slice(self.generation.header());
         let contents = Contents { header, segments, pages };
-        Ok(listed.insert(Arc::new(Listed { bytes: contents.encode(), contents })).clone())
+        Ok(listing.insert(Arc::new(Listing { bytes: contents.encode(), contents })).clone())
     }
 
     fn read_page(&self, id: PageId, page: &mut [u8]) -> io::Result<()> {
-        let is_there = self.generation.read(id, page).map_err(io::Error::other)?;
-        if is_there { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+        let exists = self.generation.read(id, page).map_err(io::Error::other)?;
+        if exists { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
     /// Reads from a segment where it lies by now: it may have been moved to the archive.
-    fn read_segment(&self, number: u32, piece: &mut [u8], offset: u64) -> io::Result<()> {
+    fn read_segment(&self, number: u32, read_chunk: &mut [u8], offset: u64) -> io::Result<()> {
         let segment = self.segment(number)?;
-        let named = |error: io::Error| {
+        let with_path = |error: io::Error| {
             let path = segment.path().display();
             io::Error::new(
                 error.kind(),
                 format!("{path}: {error}; if it is on a disk of its own, is that there?"),
             )
         };
-        self.disk.open(segment.path()).map_err(named)?.read_at(piece, offset)
+        self.disk.open(segment.path()).map_err(with_path)?.read_at(read_chunk, offset)
     }
 
     /// One that is away, with the disk of the archive, is [`io::ErrorKind::NotFound`].
     fn segment(&self, number: u32) -> io::Result<Arc<Segment>> {
-        self.journal.segment(number).map_err(|fault| {
-            let is_away = matches!(fault, JournalFault::Missing { .. });
-            io::Error::new(if is_away { io::ErrorKind::NotFound } else { io::ErrorKind::Other }, fault)
+        self.journal.segment(number).map_err(|error| {
+            let is_missing = matches!(error, JournalError::Missing { .. });
+            io::Error::new(if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other }, error)
         })
     }
 
-    fn piece(&self, what: &What) -> io::Result<wire::BackupPiece> {
-        let end = || io::Error::from(io::ErrorKind::UnexpectedEof);
+    fn read_chunk(&self, selector: &What) -> io::Result<wire::BackupPiece> {
+        let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let length = |offset: u64, size: u64| {
-            let rest = size.checked_sub(offset).ok_or_else(end)?;
+            let rest = size.checked_sub(offset).ok_or_else(eof)?;
             Ok::<_, io::Error>(
-                usize::try_from(rest).map_or(PIECE_BYTES_MAX, |rest| rest.min(PIECE_BYTES_MAX)),
+                usize::try_from(rest).map_or(CHUNK_BYTES_MAX, |rest| rest.min(CHUNK_BYTES_MAX)),
             )
         };
-        let (content, size) = match what {
+        let (content, size) = match selector {
             What::ContentsFrom(offset) => {
-                let contents = &self.listed()?.bytes;
+                let contents = &self.listing()?.bytes;
                 let size = contents.len() as u64;
-                let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| end())?);
+                let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| eof())?);
                 (contents[start..start + bytes].to_vec(), size)
             }
-            What::Pages(asked) => {
-                if asked.ids.len() > PIECE_BYTES_MAX / PAGE_BYTES {
+            What::Pages(request) => {
+                if request.ids.len() > CHUNK_BYTES_MAX / PAGE_BYTES {
                     return Err(io::Error::other("more pages than go into one piece"));
                 }
-                let mut pages = vec![0; asked.ids.len() * PAGE_BYTES];
-                for (id, page) in asked.ids.iter().zip(pages.chunks_exact_mut(PAGE_BYTES)) {
-                    self.read_page(contents::page_of(*id).ok_or_else(end)?, page)?;
+                let mut pages = vec![0; request.ids.len() * PAGE_BYTES];
+                for (id, page) in request.ids.iter().zip(pages.chunks_exact_mut(PAGE_BYTES)) {
+                    self.read_page(contents::unpack_page_id(*id).ok_or_else(eof)?, page)?;
                 }
                 let size = pages.len() as u64;
                 (pages, size)
             }
-            What::Segment(asked) => {
-                let size = self.segment(asked.number)?.size();
-                let mut piece = vec![0; length(asked.offset, size)?];
-                self.read_segment(asked.number, &mut piece, asked.offset)?;
-                (piece, size)
+            What::Segment(request) => {
+                let size = self.segment(request.number)?.size();
+                let mut read_chunk = vec![0; length(request.offset, size)?];
+                self.read_segment(request.number, &mut read_chunk, request.offset)?;
+                (read_chunk, size)
             }
         };
         Ok(wire::BackupPiece { content, size })
@@ -199,30 +199,30 @@ impl Snapshot {
 
 impl StateSnapshotContent for Snapshot {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>> {
-        let listed = self.listed()?;
-        Ok(iter::once(SnapshotPart::of(&listed.bytes)).chain(listed.contents.parts()).collect())
+        let listing = self.listing()?;
+        Ok(iter::once(SnapshotPart::of(&listing.bytes)).chain(listing.contents.parts()).collect())
     }
 
     fn size(&self) -> io::Result<u64> {
-        let listed = self.listed()?;
-        let parts: u64 = listed.contents.parts().map(|part| part.bytes).sum();
-        Ok(listed.bytes.len() as u64 + parts)
+        let listing = self.listing()?;
+        let parts: u64 = listing.contents.parts().map(|part| part.bytes).sum();
+        Ok(listing.bytes.len() as u64 + parts)
     }
 
     fn read(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
-        let listed = self.listed()?;
-        let (head, page_bytes) = (listed.bytes.len() as u64, PAGE_BYTES as u64);
-        let pages_end = head + listed.contents.pages.len() as u64 * page_bytes;
-        let place = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
+        let listing = self.listing()?;
+        let (head, page_bytes) = (listing.bytes.len() as u64, PAGE_BYTES as u64);
+        let pages_end = head + listing.contents.pages.len() as u64 * page_bytes;
+        let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
         while !buffer.is_empty() {
             let read = if offset < head {
-                let rest = &listed.bytes[place(offset)?..];
+                let rest = &listing.bytes[to_index(offset)?..];
                 let bytes = rest.len().min(buffer.len());
                 buffer[..bytes].copy_from_slice(&rest[..bytes]);
                 bytes
             } else if offset < pages_end {
-                let (page, within) = ((offset - head) / page_bytes, place((offset - head) % page_bytes)?);
-                let id = listed.contents.pages[place(page)?].id;
+                let (page, within) = ((offset - head) / page_bytes, to_index((offset - head) % page_bytes)?);
+                let id = listing.contents.pages[to_index(page)?].id;
                 let bytes = (PAGE_BYTES - within).min(buffer.len());
                 if bytes == PAGE_BYTES {
                     self.read_page(id, &mut buffer[..bytes])?;
@@ -233,8 +233,8 @@ impl StateSnapshotContent for Snapshot {
                 }
                 bytes
             } else {
-                let (segment, within) = listed.contents.segment_at(offset - pages_end)?;
-                let bytes = place(segment.size - within)?.min(buffer.len());
+                let (segment, within) = listing.contents.segment_at(offset - pages_end)?;
+                let bytes = to_index(segment.size - within)?.min(buffer.len());
                 self.read_segment(segment.number, &mut buffer[..bytes], within)?;
                 bytes
             };

@@ -6,14 +6,14 @@
 //! who have moved settle elsewhere what they began.
 
 use fen_book::clearing::{Step, step_id};
-use fen_book::{AccountId, Amount, Stamp, Transfer, TransferFlags, TransferId};
+use fen_book::{AccountId, Amount, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_ledger::Cursor;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Which shards an account is between.
-pub(crate) fn pair(account: u128) -> (u32, u32) {
+pub(crate) fn shard_pair(account: u128) -> (u32, u32) {
     let part = |shift: u32| u32::try_from(account >> shift & 0xfff).unwrap_or(0);
     (part(20), part(8))
 }
@@ -27,9 +27,9 @@ pub(crate) struct SettledSum {
 
 impl SettledSum {
     /// Takes in what another shard has told.
-    pub(crate) fn add_told(&mut self, count: u64, mark: &[u8]) {
+    pub(crate) fn add_reported(&mut self, count: u64, checksum: &[u8]) {
         self.count += count;
-        for (sum, half) in self.halves.iter_mut().zip(mark.chunks_exact(16)) {
+        for (sum, half) in self.halves.iter_mut().zip(checksum.chunks_exact(16)) {
             *sum = sum.wrapping_add(half.first_chunk().map_or(0, |half| u128::from_le_bytes(*half)));
         }
     }
@@ -48,28 +48,28 @@ impl SettledSum {
 
     /// What a record of a clearing account settles, if it does: on both sides a payment under its own id; of what was reserved on the source
     /// a post, on the target a leg, or the post of one that reserved.
-    pub(crate) fn take(&mut self, record: &Transfer, is_source: bool) {
+    pub(crate) fn add_record(&mut self, record: &Transfer, is_source: bool) {
         if record.flags.intersects(TransferFlags::ELSEWHERE) {
             return self.add(record.id, record.amount);
         }
         let posts = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let moves = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
+        let non_settling = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
         match (is_source, posts) {
             (true, true) => self.add(step_id(record.pending_id, Step::Leg), record.amount),
             (false, true) => self.add(record.pending_id, record.amount),
-            (false, false) if !record.flags.intersects(moves) => self.add(record.id, record.amount),
+            (false, false) if !record.flags.intersects(non_settling) => self.add(record.id, record.amount),
             (true | false, false) => {}
         }
     }
 
-    pub(crate) fn mark(&self) -> Vec<u8> {
+    pub(crate) fn checksum(&self) -> Vec<u8> {
         self.halves.iter().flat_map(|half| half.to_le_bytes()).collect()
     }
 }
 
 /// What a clearing account's entries come to, up to one of them.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Reckoned {
+pub(crate) struct AccountTotals {
     pub(crate) sent: SettledSum,
     pub(crate) arrived: SettledSum,
     /// The last of them.
@@ -77,7 +77,7 @@ pub(crate) struct Reckoned {
 }
 
 /// The sums of one account, since its history begins.
-type ClearingSums = BTreeMap<(AccountId, Stamp), Reckoned>;
+type ClearingSums = BTreeMap<(AccountId, Timestamp), AccountTotals>;
 
 /// How far each clearing account was added up, with the stamp that its history begins at. Records do not change, so the next
 /// caller waits only for those that are new; that none has rotted is for the audit to say.
@@ -98,10 +98,10 @@ mod tests {
     use fen_book::clearing::clearing_account;
 
     #[test]
-    fn both_sides_of_a_transfer_have_one_mark() {
+    fn both_sides_of_a_transfer_have_the_same_checksum() {
         let account = clearing_account(3, 7, LedgerCode::new(156)).unwrap();
-        assert_eq!(pair(account.get()), (3, 7));
-        let (one, other) = (TransferId::new(11), TransferId::new(12));
+        assert_eq!(shard_pair(account.get()), (3, 7));
+        let (first, second) = (TransferId::new(11), TransferId::new(12));
         let record = |id, pending_id, amount, flags| Transfer {
             id,
             pending_id,
@@ -111,20 +111,20 @@ mod tests {
         };
         let (pending, post) = (TransferFlags::PENDING, TransferFlags::POST_PENDING_TRANSFER);
         let (mut source, mut target) = (SettledSum::default(), SettledSum::default());
-        for id in [one, other] {
-            source.take(&record(id, TransferId::ZERO, 5, pending), true);
+        for id in [first, second] {
+            source.add_record(&record(id, TransferId::ZERO, 5, pending), true);
         }
-        source.take(&record(step_id(one, Step::Settle), one, 5, post), true);
+        source.add_record(&record(step_id(first, Step::Settle), first, 5, post), true);
         assert_eq!(source.count, 1);
         // What crossed at once, and what was reserved and posted in part.
-        source.take(&record(TransferId::new(99), other, 2, post), true);
-        let (leg, reserved) = (step_id(one, Step::Leg), step_id(other, Step::Leg));
-        target.take(&record(reserved, TransferId::ZERO, 5, pending), false);
-        target.take(&record(step_id(other, Step::LegEnd), reserved, 2, post), false);
-        assert_ne!(target.mark(), source.mark());
-        target.take(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
+        source.add_record(&record(TransferId::new(99), second, 2, post), true);
+        let (leg, reserved) = (step_id(first, Step::Leg), step_id(second, Step::Leg));
+        target.add_record(&record(reserved, TransferId::ZERO, 5, pending), false);
+        target.add_record(&record(step_id(second, Step::LegEnd), reserved, 2, post), false);
+        assert_ne!(target.checksum(), source.checksum());
+        target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
         assert_eq!(target, source, "in any order");
-        target.take(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
-        assert_ne!(target.mark(), source.mark(), "twice is not once");
+        target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
+        assert_ne!(target.checksum(), source.checksum(), "twice is not once");
     }
 }

@@ -8,9 +8,9 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, LedgerCode,
     Transfer, TransferId,
 };
-use fen_cluster::config::{Advertised, AuditConfig, ClientLimits};
-use fen_cluster::{Certificates, Config, Environment, Limits, Node, NodeFault, SecurityConfig, TempoConfig};
-use fen_net::{Authority, NODES_NAME, NetFault, NodeId, Release, node_name};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, ClientLimits};
+use fen_cluster::{Certificates, Config, Environment, Limits, Node, NodeError, SecurityConfig, TimingConfig};
+use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, Release, node_name};
 use fen_store::disk::{MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -42,26 +42,26 @@ pub struct TestCluster {
     /// What each node's binary knows, from its next start on.
     pub releases: Vec<Release>,
     pub client: Client,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
 }
 
 impl TestCluster {
-    pub async fn found(shards: u32, authority: Option<&Authority>) -> Self {
-        Self::found_with(shards, authority, &Limits::default()).await
+    pub async fn bootstrap(shards: u32, ca: Option<&CertificateAuthority>) -> Self {
+        Self::bootstrap_with(shards, ca, &Limits::default()).await
     }
 
-    pub async fn found_with(shards: u32, authority: Option<&Authority>, limits: &Limits) -> Self {
-        Self::found_on(Vec::new(), shards, authority, limits).await
+    pub async fn bootstrap_with(shards: u32, ca: Option<&CertificateAuthority>, limits: &Limits) -> Self {
+        Self::bootstrap_on(Vec::new(), shards, ca, limits).await
     }
 
     /// The same with the nodes' data on disks in memory, as far as there are any.
-    pub async fn found_on(
+    pub async fn bootstrap_on(
         disks: Vec<Arc<MemoryDisk>>,
         shards: u32,
-        authority: Option<&Authority>,
+        ca: Option<&CertificateAuthority>,
         limits: &Limits,
     ) -> Self {
-        let test_cluster = Self::started(disks, authority, limits, |_configs| {}).await;
+        let test_cluster = Self::start_uninitialised(disks, ca, limits, |_configs| {}).await;
         let entries = test_cluster.configs.iter().map(|config| wire::Node {
             id: config.node,
             peer_address: config.peer_address.to_string(),
@@ -72,31 +72,31 @@ impl TestCluster {
     }
 
     /// Nodes that run and were not founded; `prepare` may lay data down for them before.
-    pub async fn started(
+    pub async fn start_uninitialised(
         disks: Vec<Arc<MemoryDisk>>,
-        authority: Option<&Authority>,
+        ca: Option<&CertificateAuthority>,
         limits: &Limits,
         prepare: impl FnOnce(&mut [Config]),
     ) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let addresses = addresses();
         let mut configs = Vec::new();
         for (node, pair) in (1_u64..).zip(addresses.chunks_exact(2)) {
-            let security = match authority {
+            let security = match ca {
                 None => SecurityConfig { plaintext: true, ..SecurityConfig::default() },
-                Some(authority) => certificates(folder.path(), node, authority),
+                Some(ca) => certificates(directory.path(), node, ca),
             };
             configs.push(Config {
                 cluster: "c0ffee".to_owned(),
                 node,
-                data: folder.path().join(format!("node-{node}")),
+                data: directory.path().join(format!("node-{node}")),
                 peer_address: pair[0],
                 client_address: pair[1],
                 watch_address: None,
                 security,
                 limits: limits.clone(),
-                tempo: TempoConfig::default(),
-                advertise: Advertised::default(),
+                tempo: TimingConfig::default(),
+                advertise: AdvertiseConfig::default(),
                 clients: ClientLimits::default(),
                 archive: None,
                 audit: AuditConfig::default(),
@@ -106,7 +106,7 @@ impl TestCluster {
         let (mut nodes, mut runtimes) = (Vec::new(), Vec::new());
         for (index, config) in configs.iter().enumerate() {
             let runtime = runtime();
-            nodes.push(Some(start_on(&runtime, config, disks.get(index), Release::THIS).await.unwrap()));
+            nodes.push(Some(start_on(&runtime, config, disks.get(index), Release::CURRENT).await.unwrap()));
             runtimes.push(Some(runtime));
         }
         let clients: Vec<String> = configs.iter().map(|config| config.client_address.to_string()).collect();
@@ -116,8 +116,8 @@ impl TestCluster {
             options.security = Some(pem.client_security());
         }
         let client = Client::new(&clients, options).unwrap();
-        let releases = vec![Release::THIS; configs.len()];
-        Self { configs, nodes, runtimes, disks, releases, client, _folder: folder }
+        let releases = vec![Release::CURRENT; configs.len()];
+        Self { configs, nodes, runtimes, disks, releases, client, _directory: directory }
     }
 
     /// Stops a node, and waits until none of its threads writes any more: its folder may be looked into, and changed.
@@ -146,9 +146,9 @@ impl TestCluster {
             match start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await
             {
                 Ok(node) => break (node, runtime),
-                Err(fault) => {
+                Err(error) => {
                     runtime.shutdown_background();
-                    assert!(tokio::time::Instant::now() < deadline, "{fault}");
+                    assert!(tokio::time::Instant::now() < deadline, "{error}");
                 }
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -157,12 +157,12 @@ impl TestCluster {
     }
 
     /// Why a node does not start, or stops as soon as its peers have heard of it: on a busy machine that takes longer than they are waited for.
-    pub async fn refuses_to_run(&self, index: usize) -> String {
+    pub async fn startup_error(&self, index: usize) -> String {
         loop {
             let runtime = runtime();
-            let started =
+            let start_uninitialised =
                 start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await;
-            let fault = match started {
+            let fault = match start_uninitialised {
                 Ok(node) => {
                     let failed = tokio::time::timeout(Duration::from_mins(1), node.failed()).await;
                     node.stop().await;
@@ -173,7 +173,7 @@ impl TestCluster {
             };
             runtime.shutdown_background();
             // The listening sockets of the one before go when its last task has ended.
-            let NodeFault::Net(NetFault::Io(error)) = &fault else { return fault.to_string() };
+            let NodeError::Net(NetError::Io(error)) = &fault else { return fault.to_string() };
             if error.kind() != ErrorKind::AddrInUse {
                 return fault.to_string();
             }
@@ -183,13 +183,13 @@ impl TestCluster {
 
     /// How the first shard stands on a node.
     pub fn shard_status(&self, index: usize) -> wire::GroupStatus {
-        let groups = self.nodes[index].as_ref().unwrap().office().status().groups;
+        let groups = self.nodes[index].as_ref().unwrap().context().status().groups;
         groups.into_iter().find(|status| status.group == 1).unwrap()
     }
 
     pub fn leader_of(&self, group: u32) -> Option<usize> {
         let running = self.nodes.iter().flatten();
-        let leaders = running.flat_map(|node| node.office().status().groups);
+        let leaders = running.flat_map(|node| node.context().status().groups);
         let leader = leaders.filter(|status| status.group == group).map(|status| status.leader).max()?;
         self.configs.iter().position(|config| config.node == leader)
     }
@@ -213,34 +213,34 @@ impl TestCluster {
     }
 
     /// Everybody had a thousand: a transfer that was answered as done is there once, and no other is.
-    pub async fn check_payments(&self, customers: u64, done: &[(Transfer, CreateTransferStatus)]) {
+    pub async fn check_payments(&self, customers: u64, acknowledged: &[(Transfer, CreateTransferStatus)]) {
         let mut expected: BTreeMap<_, i128> =
             (1..=customers).map(|number| (customer(number), 1_000)).collect();
-        for (transfer, status) in done {
+        for (transfer, status) in acknowledged {
             if matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
                 let amount = i128::try_from(transfer.amount.get()).unwrap();
                 *expected.get_mut(&transfer.debit_account_id).unwrap() -= amount;
                 *expected.get_mut(&transfer.credit_account_id).unwrap() += amount;
             } else {
-                let cover = matches!(
+                let is_insufficient_funds = matches!(
                     status,
                     CreateTransferStatus::ExceedsCredits | CreateTransferStatus::IdAlreadyFailed
                 );
-                assert!(cover, "{status} to {transfer:?}");
+                assert!(is_insufficient_funds, "{status} to {transfer:?}");
             }
         }
         for (account, balance) in expected {
             assert_eq!(i128::try_from(self.balance(account).await).unwrap(), balance, "{account:?}");
         }
-        for some in done.chunks(500) {
-            let ids: Vec<TransferId> = some.iter().map(|(transfer, _)| transfer.id).collect();
-            for (found, (asked, status)) in
-                self.client.lookup_transfers(&ids).await.unwrap().into_iter().zip(some)
+        for chunk in acknowledged.chunks(500) {
+            let ids: Vec<TransferId> = chunk.iter().map(|(transfer, _)| transfer.id).collect();
+            for (bootstrap, (request, status)) in
+                self.client.lookup_transfers(&ids).await.unwrap().into_iter().zip(chunk)
             {
                 assert_eq!(
-                    found.is_some(),
+                    bootstrap.is_some(),
                     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists),
-                    "{asked:?}"
+                    "{request:?}"
                 );
             }
         }
@@ -268,7 +268,7 @@ async fn start_on(
     config: &Config,
     disk: Option<&Arc<MemoryDisk>>,
     release: Release,
-) -> Result<Node, NodeFault> {
+) -> Result<Node, NodeError> {
     let environment = Environment { release, ..Environment::machine(config)? };
     let environment = match disk {
         Some(disk) => Environment { disk: disk.clone(), ..environment },
@@ -277,16 +277,16 @@ async fn start_on(
     runtime.spawn(Node::start_in(environment, config.clone())).await.unwrap()
 }
 
-fn certificates(folder: &Path, node: u64, authority: &Authority) -> SecurityConfig {
-    let (certificate, key) = authority.issue(&[node_name(NodeId(node)), NODES_NAME.to_owned()]).unwrap();
+fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> SecurityConfig {
+    let (certificate, key) = ca.issue(&[node_name(NodeId(node)), NODES_NAME.to_owned()]).unwrap();
     let write = |name: String, text: &str| {
-        let path = folder.join(name);
+        let path = directory.join(name);
         std::fs::write(&path, text).unwrap();
         Some(path)
     };
     SecurityConfig {
         plaintext: false,
-        authority: write("authority.pem".to_owned(), authority.certificate()),
+        authority: write("authority.pem".to_owned(), ca.certificate()),
         certificate: write(format!("{node}.pem"), &certificate),
         key: write(format!("{node}.key"), &key),
         revoked: None,
@@ -316,7 +316,7 @@ pub const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_ra
     "rounding":{"mode":"half_even","to":"1"}}"#;
 
 /// The name of what became of a command.
-pub async fn ask(client: &Client, json: &str) -> String {
+pub async fn execute_status(client: &Client, json: &str) -> String {
     let reply = client.execute(json).await.unwrap();
     let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
     reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
@@ -327,25 +327,25 @@ pub async fn post(client: &Client, transfer: Transfer) -> CreateTransferStatus {
 }
 
 /// Pays to and fro until told to stop; what was acknowledged, and with which status.
-pub async fn keep_paying(
+pub async fn pay_until_stopped(
     client: Client,
     (number, customers): (u64, u64),
     stop: tokio::sync::watch::Receiver<bool>,
 ) -> Vec<(Transfer, CreateTransferStatus)> {
-    let mut done = Vec::new();
-    let mut word = number;
+    let mut acknowledged = Vec::new();
+    let mut random = number;
     while !*stop.borrow() {
         let batch: Vec<Transfer> = (0..8)
             .map(|_| {
-                word = word.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-                let debit = (word >> 33) % customers;
-                let credit = (debit + 1 + (word >> 45) % (customers - 1)) % customers;
-                let id = u128::from(number) << 64 | u128::from(word);
-                pay(id, customer(debit + 1), customer(credit + 1), u128::from((word >> 20) % 300))
+                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+                let debit = (random >> 33) % customers;
+                let credit = (debit + 1 + (random >> 45) % (customers - 1)) % customers;
+                let id = u128::from(number) << 64 | u128::from(random);
+                pay(id, customer(debit + 1), customer(credit + 1), u128::from((random >> 20) % 300))
             })
             .collect();
         let outcomes = client.create_transfers(&batch).await.unwrap();
-        done.extend(batch.into_iter().zip(outcomes.into_iter().map(|outcome| outcome.status)));
+        acknowledged.extend(batch.into_iter().zip(outcomes.into_iter().map(|outcome| outcome.status)));
     }
-    done
+    acknowledged
 }

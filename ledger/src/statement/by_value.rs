@@ -6,9 +6,9 @@
 //! What was booked since the first day may count in the period, before or after it. So a page reads all entries since then, which costs
 //! more than one by booking dates.
 
-use super::{LINES_MAX, Period, Statement, StatementAsked, StatementLine, statement};
+use super::{LINES_MAX, Period, Statement, StatementQuery, StatementLine, statement};
 use crate::cursor::{Cursor, Direction};
-use crate::fault::{Answer, each_once};
+use crate::error::{LedgerResult, dedup_messages};
 use crate::past::Past;
 use fen_book::{Amount, Balances, BusinessDate};
 use fen_terms::Day;
@@ -16,28 +16,28 @@ use std::collections::VecDeque;
 
 /// How much each of the four balances changed.
 #[derive(Clone, Copy, Default)]
-struct Change([i128; 4]);
+struct BalanceDelta([i128; 4]);
 
-fn figures(balances: &Balances) -> [i128; 4] {
+fn to_signed(balances: &Balances) -> [i128; 4] {
     let signed = |amount: Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let Balances { debits_pending, debits_posted, credits_pending, credits_posted } = *balances;
     [debits_pending, debits_posted, credits_pending, credits_posted].map(signed)
 }
 
-impl Change {
+impl BalanceDelta {
     fn between(before: &Balances, after: &Balances) -> Self {
-        let (before, after) = (figures(before), figures(after));
-        Self(core::array::from_fn(|at| after[at].saturating_sub(before[at])))
+        let (before, after) = (to_signed(before), to_signed(after));
+        Self(core::array::from_fn(|index| after[index].saturating_sub(before[index])))
     }
 
     fn add(&mut self, other: Self) {
-        self.0 = core::array::from_fn(|at| self.0[at].saturating_add(other.0[at]));
+        self.0 = core::array::from_fn(|index| self.0[index].saturating_add(other.0[index]));
     }
 
-    fn on(self, balances: &Balances) -> Balances {
-        let before = figures(balances);
-        let [debits_pending, debits_posted, credits_pending, credits_posted] = core::array::from_fn(|at| {
-            Amount::new(u128::try_from(before[at].saturating_add(self.0[at])).unwrap_or_default())
+    fn apply_to(self, balances: &Balances) -> Balances {
+        let before = to_signed(balances);
+        let [debits_pending, debits_posted, credits_pending, credits_posted] = core::array::from_fn(|index| {
+            Amount::new(u128::try_from(before[index].saturating_add(self.0[index])).unwrap_or_default())
         });
         Balances { debits_pending, debits_posted, credits_pending, credits_posted }
     }
@@ -45,26 +45,26 @@ impl Change {
 
 /// The lines of one page, each with what all entries of the period up to it change.
 struct ValuedPage {
-    asked: StatementAsked,
+    request: StatementQuery,
     /// One more than the page has tells that there is a next one.
-    most: usize,
-    kept: VecDeque<(StatementLine, Change)>,
+    capacity: usize,
+    entries: VecDeque<(StatementLine, BalanceDelta)>,
 }
 
 impl ValuedPage {
-    fn put(&mut self, line: StatementLine, change: Change) {
+    fn push(&mut self, line: StatementLine, change: BalanceDelta) {
         let number = line.number;
-        match (self.asked.direction, self.asked.after) {
+        match (self.request.direction, self.request.after) {
             (Direction::OldestFirst, after) => {
                 let is_next = after.is_none_or(|after| number > after.number);
-                if is_next && self.kept.len() < self.most {
-                    self.kept.push_back((line, change));
+                if is_next && self.entries.len() < self.capacity {
+                    self.entries.push_back((line, change));
                 }
             }
             (Direction::NewestFirst, after) => {
                 if after.is_none_or(|after| number < after.number) {
-                    self.kept.push_front((line, change));
-                    self.kept.truncate(self.most);
+                    self.entries.push_front((line, change));
+                    self.entries.truncate(self.capacity);
                 }
             }
         }
@@ -73,63 +73,63 @@ impl ValuedPage {
 
 /// A page of the entries that count from one of these days.
 pub(super) fn by_value(
-    past: &impl Past,
-    asked: &StatementAsked,
+    history: &impl Past,
+    request: &StatementQuery,
     (first, last): (BusinessDate, BusinessDate),
-) -> Answer<Option<Statement>> {
-    let account_id = asked.account_id;
+) -> LedgerResult<Option<Statement>> {
+    let account_id = request.account_id;
     // Refuses a cursor that is none of this statement.
-    let check = StatementAsked { period: Period::All, limit: 1, ..*asked };
-    if asked.after.is_some() && statement(past, &check)?.is_none() {
+    let check = StatementQuery { period: Period::All, limit: 1, ..*request };
+    if request.after.is_some() && statement(history, &check)?.is_none() {
         return Ok(None);
     }
     // What counts later than it was booked may have been booked at any time before.
-    let said = past.look(move |book| book.said_value_dates(Some(account_id)))?;
-    let begin =
-        if said.values().any(|on| *on >= first) { BusinessDate::new(Day::MIN.number()) } else { first };
+    let value_dates = history.look(move |book| book.said_value_dates(Some(account_id)))?;
+    let scan_from =
+        if value_dates.values().any(|on| *on >= first) { BusinessDate::new(Day::MIN.number()) } else { first };
     let end = BusinessDate::new(Day::MAX.number());
-    let mut all = StatementAsked {
-        period: Period::Booked { first: begin, last: end },
+    let mut scan_request = StatementQuery {
+        period: Period::Booked { first: scan_from, last: end },
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,
-        ..*asked
+        ..*request
     };
-    let most = usize::try_from(asked.limit.min(LINES_MAX)).unwrap_or(usize::MAX);
-    let mut lines = ValuedPage { asked: *asked, most: most.saturating_add(1), kept: VecDeque::new() };
-    let (mut before, mut within) = (Change::default(), Change::default());
-    let (mut begun, mut standing, mut faults) = (None, None, Vec::new());
+    let limit = usize::try_from(request.limit.min(LINES_MAX)).unwrap_or(usize::MAX);
+    let mut lines = ValuedPage { request: *request, capacity: limit.saturating_add(1), entries: VecDeque::new() };
+    let (mut before, mut within) = (BalanceDelta::default(), BalanceDelta::default());
+    let (mut scan_opening, mut running_balances, mut errors) = (None, None, Vec::new());
     let account = loop {
-        let Some(page) = statement(past, &all)? else { return Ok(None) };
-        if begun.is_none() {
-            (begun, standing) = (Some(page.opening), page.opening);
+        let Some(page) = statement(history, &scan_request)? else { return Ok(None) };
+        if scan_opening.is_none() {
+            (scan_opening, running_balances) = (Some(page.opening), page.opening);
         }
-        faults.extend(page.faults);
+        errors.extend(page.faults);
         for line in page.lines {
-            let change = Change::between(&standing.unwrap_or_default(), &line.balances);
-            standing = Some(line.balances);
+            let change = BalanceDelta::between(&running_balances.unwrap_or_default(), &line.balances);
+            running_balances = Some(line.balances);
             if line.value_on < first {
                 before.add(change);
             } else if line.value_on <= last {
                 within.add(change);
-                lines.put(line, within);
+                lines.push(line, within);
             }
         }
-        all.after = page.next;
-        if all.after.is_none() {
+        scan_request.after = page.next;
+        if scan_request.after.is_none() {
             break page.account;
         }
     };
-    let opening = begun.flatten().map(|begun| before.on(&begun));
-    let closing = opening.map(|opening| within.on(&opening));
-    let has_more = lines.kept.len() > most;
-    lines.kept.truncate(most);
-    let lines = lines.kept.into_iter().map(|(line, change)| {
-        let balances = opening.map_or(line.balances, |opening| change.on(&opening));
+    let opening = scan_opening.flatten().map(|scan_opening| before.apply_to(&scan_opening));
+    let closing = opening.map(|opening| within.apply_to(&opening));
+    let has_more = lines.entries.len() > limit;
+    lines.entries.truncate(limit);
+    let lines = lines.entries.into_iter().map(|(line, change)| {
+        let balances = opening.map_or(line.balances, |opening| change.apply_to(&opening));
         StatementLine { balances, ..line }
     });
     let lines: Vec<StatementLine> = lines.collect();
     let next = lines.last().filter(|_| has_more);
-    let next = next.map(|last| Cursor::behind(account_id, asked.direction, last));
-    Ok(Some(Statement { account, opening, closing, lines, next, faults: each_once(faults) }))
+    let next = next.map(|last| Cursor::behind(account_id, request.direction, last));
+    Ok(Some(Statement { account, opening, closing, lines, next, faults: dedup_messages(errors) }))
 }

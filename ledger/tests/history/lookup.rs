@@ -58,38 +58,38 @@ fn filled(directory: &Path) -> Ledger {
 }
 
 fn check(ledger: &Ledger) {
-    for wanted in [reference(1), reference(4), reference(2), reference(150_002), reference(TRANSFERS), 99] {
+    for target in [reference(1), reference(4), reference(2), reference(150_002), reference(TRANSFERS), 99] {
         for direction in [Direction::OldestFirst, Direction::NewestFirst] {
             let search = TransferSearch {
-                user_data_128: Bounds::only(wanted),
+                user_data_128: Bounds::only(target),
                 direction,
                 limit: 8_189,
                 ..TransferSearch::default()
             };
             let found = ledger.search_transfers(&search).unwrap().transfers;
             let found: Vec<u128> = found.iter().map(|found| found.id.get()).collect();
-            let mut plain: Vec<u128> = (1..=TRANSFERS).filter(|id| reference(*id) == wanted).collect();
+            let mut expected: Vec<u128> = (1..=TRANSFERS).filter(|id| reference(*id) == target).collect();
             if direction == Direction::NewestFirst {
-                plain.reverse();
+                expected.reverse();
             }
-            assert_eq!(found, plain, "reference {wanted:x} {direction:?}");
+            assert_eq!(found, expected, "reference {target:x} {direction:?}");
         }
     }
     for customer in [1u64, 77, 8, 20_000, 4_000_000] {
         let search = AccountSearch { customer: Some(customer), limit: 100, ..AccountSearch::default() };
         let found: Vec<AccountId> =
             ledger.search_accounts(&search).unwrap().iter().map(|account| account.id).collect();
-        let is_theirs = |id: &AccountId| {
+        let belongs_to_customer = |id: &AccountId| {
             let upper = id.get() >> 64;
             (if upper == 0 { id.get() } else { upper }) == u128::from(customer)
         };
-        let plain: Vec<AccountId> = (0..ACCOUNTS).map(account_id).filter(is_theirs).collect();
-        assert_eq!(found, plain, "customer {customer}");
+        let expected: Vec<AccountId> = (0..ACCOUNTS).map(account_id).filter(belongs_to_customer).collect();
+        assert_eq!(found, expected, "customer {customer}");
     }
 }
 
 /// Waits until everything that is sealed is indexed.
-fn indexed(ledger: &Ledger) {
+fn wait_until_indexed(ledger: &Ledger) {
     let deadline = Instant::now() + Duration::from_mins(1);
     while ledger.indexed() != Some([3 * 65_536, 65_536]) {
         assert!(Instant::now() < deadline, "indexed so far: {:?}", ledger.indexed());
@@ -106,35 +106,35 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_index_changes_no_answer_and_is_made_again() {
-    let place = tempfile::tempdir().unwrap();
-    let ledger = filled(place.path());
+fn index_never_changes_results_and_is_rebuilt() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = filled(dir.path());
     check(&ledger);
-    indexed(&ledger);
+    wait_until_indexed(&ledger);
     check(&ledger);
     drop(ledger);
     // What is there is used from the first question on.
-    let ledger = Ledger::open(place.path()).unwrap();
+    let ledger = Ledger::open(dir.path()).unwrap();
     assert_eq!(ledger.indexed(), Some([3 * 65_536, 65_536]));
     check(&ledger);
 
     // Damaged while the ledger serves: every answer stays right.
-    for path in files(&place.path().join("lookup")) {
+    for path in files(&dir.path().join("lookup")) {
         let mut bytes = fs::read(&path).unwrap();
         bytes.iter_mut().step_by(101).for_each(|byte| *byte ^= 0x11);
         fs::write(&path, bytes).unwrap();
     }
     check(&ledger);
     drop(ledger);
-    let ledger = Ledger::open(place.path()).unwrap();
+    let ledger = Ledger::open(dir.path()).unwrap();
     check(&ledger);
-    indexed(&ledger);
+    wait_until_indexed(&ledger);
     check(&ledger);
     drop(ledger);
 
-    fs::remove_dir_all(place.path().join("lookup")).unwrap();
-    let ledger = Ledger::open(place.path()).unwrap();
+    fs::remove_dir_all(dir.path().join("lookup")).unwrap();
+    let ledger = Ledger::open(dir.path()).unwrap();
     check(&ledger);
-    indexed(&ledger);
+    wait_until_indexed(&ledger);
     check(&ledger);
 }

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 mod as_of;
-mod damage;
+mod missing_segment;
 mod feed;
 mod lookup;
 mod search;

@@ -3,7 +3,7 @@
 use crate::world::{CASH, SLEEPER, World, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
-    Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Stamp, Transfer, TransferFlags,
+    Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Timestamp, Transfer, TransferFlags,
     TransferId, TransferSearch,
 };
 
@@ -12,13 +12,13 @@ fn check(world: &World, search: &TransferSearch) {
         for limit in [3, 8_189] {
             let search = TransferSearch { direction, limit, ..search.clone() };
             let all = world.posted.iter().map(|(transfer, _)| *transfer);
-            let mut wanted: Vec<Transfer> = all.filter(|transfer| search.finds(transfer)).collect();
+            let mut expected: Vec<Transfer> = all.filter(|transfer| search.finds(transfer)).collect();
             if direction == Direction::NewestFirst {
-                wanted.reverse();
+                expected.reverse();
             }
-            wanted.truncate(usize::try_from(limit).unwrap());
+            expected.truncate(usize::try_from(limit).unwrap());
             let found = world.ledger.search_transfers(&search).unwrap();
-            assert!(found.transfers == wanted && found.faults.is_empty(), "{search:?}");
+            assert!(found.transfers == expected && found.faults.is_empty(), "{search:?}");
         }
     }
 }
@@ -26,7 +26,7 @@ fn check(world: &World, search: &TransferSearch) {
 fn check_all(world: &World) {
     let all = TransferSearch::default();
     let big: Bounds<Amount> = (Amount::new(990)..=Amount::MAX).into();
-    let middle: Bounds<Stamp> = (world.stamp(60_000)..=world.stamp(140_000)).into();
+    let middle: Bounds<Timestamp> = (world.timestamp(60_000)..=world.timestamp(140_000)).into();
     check(world, &all);
     check(world, &TransferSearch { amount: big.clone(), ..all.clone() });
     check(world, &TransferSearch { timestamp: middle.clone(), amount: big.clone(), ..all.clone() });
@@ -67,12 +67,12 @@ fn check_all(world: &World) {
             },
         );
     }
-    let none = TransferSearch { timestamp: (Stamp::new(9)..=Stamp::new(5)).into(), limit: 5, ..all };
+    let none = TransferSearch { timestamp: (Timestamp::new(9)..=Timestamp::new(5)).into(), limit: 5, ..all };
     assert_eq!(world.ledger.search_transfers(&none).unwrap().transfers, []);
 }
 
 #[test]
-fn searches_find_what_a_look_at_every_record_finds() {
+fn searches_match_a_full_scan() {
     let world = world();
     check_all(&world);
     let world = world.reopen();
@@ -82,9 +82,9 @@ fn searches_find_what_a_look_at_every_record_finds() {
     let accounts: Vec<Account> = world.ledger.lookup_accounts(&ids).unwrap().into_iter().flatten().collect();
     let busy: Bounds<Amount> = (Amount::new(350_000)..=Amount::MAX).into();
     let search = AccountSearch { credits_posted: busy, limit: 50, ..AccountSearch::default() };
-    let wanted: Vec<Account> =
+    let expected: Vec<Account> =
         accounts.iter().filter(|account| search.finds(account)).take(50).copied().collect();
-    assert_eq!(world.ledger.search_accounts(&search).unwrap(), wanted);
+    assert_eq!(world.ledger.search_accounts(&search).unwrap(), expected);
     let search = AccountSearch {
         id: (AccountId::new(100)..=AccountId::new(120)).into(),
         direction: Direction::NewestFirst,

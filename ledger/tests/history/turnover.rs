@@ -2,18 +2,18 @@
 
 use crate::world::{CASH, SLEEPER, World, segment, world};
 use fen_ledger::{
-    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split, Stamp,
-    Transfer, TransferFlags, TransferId, TurnoverAsked,
+    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split, Timestamp,
+    Transfer, TransferFlags, TransferId, TurnoverQuery,
 };
 use std::collections::BTreeMap;
 
 /// Count and amount of what was posted, and of what was reserved.
 type Sums = BTreeMap<u16, [u128; 4]>;
 
-fn plain(world: &World, wanted: impl Fn(&Transfer) -> bool) -> Sums {
+fn reference_sums(world: &World, predicate: impl Fn(&Transfer) -> bool) -> Sums {
     let mut sums = Sums::new();
-    for (transfer, _) in world.posted.iter().filter(|(transfer, _)| wanted(transfer)) {
-        let place = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
+    for (transfer, _) in world.posted.iter().filter(|(transfer, _)| predicate(transfer)) {
+        let index = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             continue;
         } else if transfer.flags.contains(TransferFlags::PENDING) {
             2
@@ -21,14 +21,14 @@ fn plain(world: &World, wanted: impl Fn(&Transfer) -> bool) -> Sums {
             0
         };
         let sum = sums.entry(transfer.code.get()).or_default();
-        sum[place] += 1;
-        sum[place + 1] += transfer.amount.get();
+        sum[index] += 1;
+        sum[index + 1] += transfer.amount.get();
     }
     sums
 }
 
-fn asked(world: &World, asked: &TurnoverAsked) -> Sums {
-    let found = world.ledger.turnover(asked).unwrap();
+fn request(world: &World, request: &TurnoverQuery) -> Sums {
+    let found = world.ledger.turnover(request).unwrap();
     assert_eq!(found.faults, []);
     let line = |line: &fen_ledger::Turnover| {
         assert_eq!((line.ledger, line.date), (156, None));
@@ -39,56 +39,56 @@ fn asked(world: &World, asked: &TurnoverAsked) -> Sums {
 }
 
 fn check(world: &World) {
-    let all = TurnoverAsked::default();
-    assert_eq!(asked(world, &all), plain(world, |_| true));
+    let all = TurnoverQuery::default();
+    assert_eq!(request(world, &all), reference_sums(world, |_| true));
     for (min, max) in [(0, 65_535), (65_536, 131_071), (100, 65_700), (65_000, 270_000), (200_000, 200_010)] {
-        let (min, max) = (world.stamp(min), world.stamp(max));
-        let holds = |transfer: &Transfer| min <= transfer.timestamp && transfer.timestamp <= max;
+        let (min, max) = (world.timestamp(min), world.timestamp(max));
+        let is_in_period = |transfer: &Transfer| min <= transfer.timestamp && transfer.timestamp <= max;
         let period = Period::Stamps { min, max };
-        assert_eq!(asked(world, &TurnoverAsked { period, ..all }), plain(world, holds));
-        let of_cash = |transfer: &Transfer| {
+        assert_eq!(request(world, &TurnoverQuery { period, ..all }), reference_sums(world, is_in_period));
+        let involves_cash = |transfer: &Transfer| {
             let accounts = [transfer.debit_account_id, transfer.credit_account_id];
-            holds(transfer) && accounts.contains(&AccountId::new(CASH))
+            is_in_period(transfer) && accounts.contains(&AccountId::new(CASH))
         };
         let account_id = Some(AccountId::new(CASH));
-        assert_eq!(asked(world, &TurnoverAsked { account_id, period, ..all }), plain(world, of_cash));
+        assert_eq!(request(world, &TurnoverQuery { account_id, period, ..all }), reference_sums(world, involves_cash));
     }
-    let of_code = |transfer: &Transfer| transfer.code.get() == 2;
-    assert_eq!(asked(world, &TurnoverAsked { code: Some(2), ..all }), plain(world, of_code));
-    assert_eq!(asked(world, &TurnoverAsked { ledger: Some(840), ..all }), Sums::new());
-    let of_sleeper = TurnoverAsked { account_id: Some(AccountId::new(SLEEPER)), ..all };
+    let has_code = |transfer: &Transfer| transfer.code.get() == 2;
+    assert_eq!(request(world, &TurnoverQuery { code: Some(2), ..all }), reference_sums(world, has_code));
+    assert_eq!(request(world, &TurnoverQuery { ledger: Some(840), ..all }), Sums::new());
+    let sleeper_request = TurnoverQuery { account_id: Some(AccountId::new(SLEEPER)), ..all };
     assert_eq!(
-        asked(world, &of_sleeper).values().map(|sum| sum[0] + sum[2]).sum::<u128>(),
+        request(world, &sleeper_request).values().map(|sum| sum[0] + sum[2]).sum::<u128>(),
         20,
         "21 entries, one of them a void"
     );
 }
 
 #[test]
-fn sums_are_those_of_the_plain_records() {
+fn sums_match_the_reference_records() {
     let world = world();
     check(&world);
     let world = world.reopen();
     check(&world);
     // A sum that needs a damaged block names it and counts the rest; one that the directory answers does not see it.
-    let damaged = segment(&world.disk, 1);
-    assert!(world.disk.flip(&damaged, 200_000, 3));
-    assert_eq!(asked(&world, &TurnoverAsked::default()), plain(&world, |_| true));
-    let period = Period::Stamps { min: world.stamp(65_600), max: world.stamp(200_000) };
-    let found = world.ledger.turnover(&TurnoverAsked { period, ..TurnoverAsked::default() }).unwrap();
+    let corrupt = segment(&world.disk, 1);
+    assert!(world.disk.flip(&corrupt, 200_000, 3));
+    assert_eq!(request(&world, &TurnoverQuery::default()), reference_sums(&world, |_| true));
+    let period = Period::Stamps { min: world.timestamp(65_600), max: world.timestamp(200_000) };
+    let found = world.ledger.turnover(&TurnoverQuery { period, ..TurnoverQuery::default() }).unwrap();
     assert_eq!(found.faults.len(), 1);
-    assert!(found.faults[0].contains(&*damaged.display().to_string()), "{}", found.faults[0]);
-    let counted: u64 = found.lines.iter().map(|line| line.posted_count + line.reserved_count).sum();
-    let there = plain(&world, |transfer| {
-        world.stamp(65_600) <= transfer.timestamp && transfer.timestamp <= world.stamp(200_000)
+    assert!(found.faults[0].contains(&*corrupt.display().to_string()), "{}", found.faults[0]);
+    let count: u64 = found.lines.iter().map(|line| line.posted_count + line.reserved_count).sum();
+    let expected = reference_sums(&world, |transfer| {
+        world.timestamp(65_600) <= transfer.timestamp && transfer.timestamp <= world.timestamp(200_000)
     });
-    let there: u128 = there.values().map(|sum| sum[0] + sum[2]).sum();
-    assert!((there - 256..there).contains(&u128::from(counted)), "{counted} of {there}");
+    let expected: u128 = expected.values().map(|sum| sum[0] + sum[2]).sum();
+    assert!((expected - 256..expected).contains(&u128::from(count)), "{count} of {expected}");
 }
 
 #[test]
-fn days_are_told_one_by_one() {
-    let ledger = Ledger::in_memory(Stamp::new(1_000));
+fn turnover_is_split_by_day() {
+    let ledger = Ledger::in_memory(Timestamp::new(1_000));
     let account = |id| Account {
         id: AccountId::new(id),
         ledger: LedgerCode::new(156),
@@ -108,31 +108,31 @@ fn days_are_told_one_by_one() {
         };
         ledger.create_transfers(&[transfer]).unwrap();
     };
-    let roll =
+    let close_day =
         |day| ledger.loans(&LoanCommand::DayEnd { through: BusinessDate::new(day), loans_max: 0 }).unwrap();
-    roll(20_000);
+    close_day(20_000);
     pay(1, 7);
     pay(2, 8);
     pay(4, 7);
-    roll(20_002);
+    close_day(20_002);
     pay(8, 7);
-    roll(20_003);
-    roll(20_004);
+    close_day(20_003);
+    close_day(20_004);
     pay(16, 8);
-    let told = |period| {
-        let asked = TurnoverAsked { period, split: Split::Days, ..TurnoverAsked::default() };
-        let found = ledger.turnover(&asked).unwrap();
+    let daily_lines = |period| {
+        let request = TurnoverQuery { period, split: Split::Days, ..TurnoverQuery::default() };
+        let found = ledger.turnover(&request).unwrap();
         let line = |line: &fen_ledger::Turnover| {
             (line.date.unwrap().get(), line.code, line.posted_count, line.posted.get().unwrap())
         };
         found.lines.iter().map(line).collect::<Vec<_>>()
     };
     let all = [(20_001, 7, 2, 5), (20_001, 8, 1, 2), (20_003, 7, 1, 8), (20_005, 8, 1, 16)];
-    assert_eq!(told(Period::All), all);
+    assert_eq!(daily_lines(Period::All), all);
     let days =
         |first, last| Period::Booked { first: BusinessDate::new(first), last: BusinessDate::new(last) };
-    assert_eq!(told(days(20_002, 20_004)), all[2..3]);
-    assert_eq!(told(days(20_001, 20_001)), all[..2]);
-    assert_eq!(told(days(20_005, 20_100)), all[3..]);
-    assert_eq!(told(days(19_000, 19_999)), []);
+    assert_eq!(daily_lines(days(20_002, 20_004)), all[2..3]);
+    assert_eq!(daily_lines(days(20_001, 20_001)), all[..2]);
+    assert_eq!(daily_lines(days(20_005, 20_100)), all[3..]);
+    assert_eq!(daily_lines(days(19_000, 19_999)), []);
 }

@@ -1,7 +1,7 @@
 //! A ledger with four sealed chunks and one in memory, beside the plain list of all that was posted.
 
 use fen_ledger::{
-    Account, AccountId, Amount, Balances, Code, CreateTransferStatus, Ledger, LedgerCode, Options, Stamp,
+    Account, AccountId, Amount, Balances, Code, CreateTransferStatus, Ledger, LedgerCode, Options, Timestamp,
     SystemClock, Transfer, TransferFlags, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
@@ -32,18 +32,18 @@ pub(crate) struct Posting {
 }
 
 pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
-    let draw = u128::from(random(seed));
-    let sleeps = id <= 20 || id == TRANSFERS;
-    let debit = if sleeps {
+    let sample = u128::from(random(seed));
+    let is_sleeper = id <= 20 || id == TRANSFERS;
+    let debit = if is_sleeper {
         SLEEPER
-    } else if draw.is_multiple_of(2) {
+    } else if sample.is_multiple_of(2) {
         CASH
     } else {
-        2 + draw / 2 % (ACCOUNTS - 2)
+        2 + sample / 2 % (ACCOUNTS - 2)
     };
-    let credit = 2 + (debit + 1 + (draw >> 32) % (ACCOUNTS - 4)) % (ACCOUNTS - 2);
+    let credit = 2 + (debit + 1 + (sample >> 32) % (ACCOUNTS - 4)) % (ACCOUNTS - 2);
     let credit = if credit == debit { CASH } else { credit };
-    let amount = 1 + (draw >> 48) % 1_000;
+    let amount = 1 + (sample >> 48) % 1_000;
     let flags = if id % 10 == 7 { TransferFlags::PENDING } else { TransferFlags::NONE };
     let moves = if id % 10 == 7 { [amount, 0, 0] } else { [0, 0, amount] };
     let transfer = Transfer {
@@ -52,7 +52,7 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
         credit_account_id: AccountId::new(credit),
         amount: Amount::new(amount),
         ledger: LedgerCode::new(156),
-        code: Code::new(1 + u16::try_from(draw % 3).unwrap()),
+        code: Code::new(1 + u16::try_from(sample % 3).unwrap()),
         flags,
         ..Transfer::default()
     };
@@ -60,7 +60,7 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
 }
 
 /// The post of a part, or the void, of the pending transfer before it.
-fn ending(id: u128, pending: &Transfer) -> Posting {
+fn resolution(id: u128, pending: &Transfer) -> Posting {
     let amount = pending.amount.get();
     let part = amount.div_ceil(2);
     let (flags, posted) = if id % 20 == 8 {
@@ -111,7 +111,7 @@ pub(crate) fn world() -> World {
     let mut all: Vec<Posting> = Vec::new();
     for id in 1..=TRANSFERS {
         let next = match all.last().filter(|last| last.transfer.flags.contains(TransferFlags::PENDING)) {
-            Some(pending) => ending(id, &pending.transfer),
+            Some(pending) => resolution(id, &pending.transfer),
             None => posting(id, &mut seed),
         };
         all.push(next);
@@ -127,19 +127,19 @@ impl World {
             let outcomes = self.ledger.create_transfers(&transfers).unwrap();
             for (posting, outcome) in batch.iter().zip(outcomes) {
                 assert_eq!(outcome.status, CreateTransferStatus::Created, "{:?}", posting.transfer);
-                let mut shown = posting.transfer;
-                shown.timestamp = outcome.timestamp;
-                if let Some((pending, _)) = self.posted.last().filter(|_| !shown.pending_id.is_zero()) {
-                    let of_pending = *pending;
-                    shown.debit_account_id = of_pending.debit_account_id;
-                    shown.credit_account_id = of_pending.credit_account_id;
-                    shown.ledger = of_pending.ledger;
-                    shown.code = of_pending.code;
-                    if shown.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-                        shown.amount = of_pending.amount;
+                let mut stored = posting.transfer;
+                stored.timestamp = outcome.timestamp;
+                if let Some((pending, _)) = self.posted.last().filter(|_| !stored.pending_id.is_zero()) {
+                    let original = *pending;
+                    stored.debit_account_id = original.debit_account_id;
+                    stored.credit_account_id = original.credit_account_id;
+                    stored.ledger = original.ledger;
+                    stored.code = original.code;
+                    if stored.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
+                        stored.amount = original.amount;
                     }
                 }
-                self.posted.push((shown, posting.moves));
+                self.posted.push((stored, posting.moves));
             }
         }
     }
@@ -171,7 +171,7 @@ impl World {
         lines
     }
 
-    pub(crate) fn stamp(&self, index: usize) -> Stamp {
+    pub(crate) fn timestamp(&self, index: usize) -> Timestamp {
         self.posted[index].0.timestamp
     }
 }
@@ -180,9 +180,9 @@ impl World {
 pub(crate) fn segment(disk: &MemoryDisk, number: u32) -> PathBuf {
     let prefix = format!("{number:08}-");
     let names = disk.list(Path::new("journal")).unwrap();
-    let is_it = |name: &String| {
+    let is_segment_file = |name: &String| {
         name.starts_with(&prefix) && Path::new(name).extension().is_some_and(|kind| kind == "seg")
     };
-    let name = names.into_iter().find(is_it).unwrap();
+    let name = names.into_iter().find(is_segment_file).unwrap();
     Path::new("journal").join(name)
 }

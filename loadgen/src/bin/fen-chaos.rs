@@ -2,7 +2,7 @@
 //! and runs it.
 
 use clap::Parser;
-use fen_loadgen::chaos::{ChaosOutcome, Plan, run, sandbox};
+use fen_loadgen::chaos::{ChaosOutcome, ChaosConfig, run, sandbox};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -33,10 +33,10 @@ struct Options {
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    let drawn = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs());
-    let seed = options.seed.unwrap_or_else(drawn).max(1);
-    let beside = || Some(std::env::current_exe().ok()?.with_file_name("fen"));
-    let Some(program) = options.program.or_else(beside).filter(|program| program.is_file()) else {
+    let time_seed = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |elapsed| elapsed.as_secs());
+    let seed = options.seed.unwrap_or_else(time_seed).max(1);
+    let sibling_binary = || Some(std::env::current_exe().ok()?.with_file_name("fen"));
+    let Some(program) = options.program.or_else(sibling_binary).filter(|program| program.is_file()) else {
         eprintln!("there is no `fen` beside this program: build it, or name one with --program");
         return ExitCode::from(2);
     };
@@ -48,18 +48,18 @@ fn main() -> ExitCode {
         }
     };
     println!("seed {seed}, {} shards on 3 nodes, {} minutes", options.shards, options.minutes);
-    let plan = Plan {
-        lasts: Duration::from_secs(options.minutes.saturating_mul(60)),
+    let plan = ChaosConfig {
+        duration: Duration::from_secs(options.minutes.saturating_mul(60)),
         rounds_max: options.rounds,
         seed,
         shards: options.shards,
         data: options.data,
         is_sandboxed,
     };
-    let begun = Instant::now();
+    let started = Instant::now();
     match run(&plan, &program, &mut |line| println!("{line}")) {
         Ok(outcome) => {
-            print(&outcome, begun.elapsed(), seed);
+            print_summary(&outcome, started.elapsed(), seed);
             ExitCode::from(u8::from(!outcome.faults.is_empty()))
         }
         Err(fault) => {
@@ -69,11 +69,11 @@ fn main() -> ExitCode {
     }
 }
 
-fn print(outcome: &ChaosOutcome, wall: Duration, seed: u64) {
+fn print_summary(outcome: &ChaosOutcome, wall_time: Duration, seed: u64) {
     println!(
         "{} rounds in {:.0} s (seed {seed}): {} transfers acknowledged, {}",
         outcome.rounds,
-        wall.as_secs_f64(),
+        wall_time.as_secs_f64(),
         outcome.acknowledged,
         if outcome.faults.is_empty() {
             "none lost, none doubled, the members' books alike"
@@ -82,8 +82,8 @@ fn print(outcome: &ChaosOutcome, wall: Duration, seed: u64) {
         }
     );
     outcome.faults.iter().for_each(|fault| println!("  {fault}"));
-    for (trouble, struck) in &outcome.struck {
-        let silence = struck.silence.as_millis();
-        println!("{:>6}  {}; longest silence {silence} ms", struck.count, trouble.words());
+    for (fault_kind, stats) in &outcome.fault_stats {
+        let outage_ms = stats.longest_outage.as_millis();
+        println!("{:>6}  {}; longest silence {outage_ms} ms", stats.count, fault_kind.description());
     }
 }

@@ -1,9 +1,9 @@
 //! The check of a load of loans: what was acknowledged is added up again, borrower by borrower and for the product.
 
-use super::{BorrowerOrders, Borrowers, PRODUCT, Who, stream::BorrowerAct};
-use crate::answers::RefusalCounts;
-use crate::check::shortened;
-use crate::fault::LoadResult;
+use super::{BorrowerCommands, Borrowers, PRODUCT, BorrowerRange, stream::BorrowerAction};
+use crate::rejections::RejectionCounts;
+use crate::check::truncate_errors;
+use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::account_id;
 use fen_book::loan::control::{Role, control_account};
@@ -23,7 +23,7 @@ pub struct Expected {
     borrowers: Borrowers,
     sums: Vec<Sums>,
     /// Employers and shops, by their number among accounts.
-    others: BTreeMap<u64, Sums>,
+    counterparties: BTreeMap<u64, Sums>,
     /// Principal lent and not paid back.
     principal: u128,
     /// Interest that was paid.
@@ -40,48 +40,48 @@ impl Expected {
         Self {
             borrowers,
             sums: vec![Sums::default(); index(borrowers.count)],
-            others: BTreeMap::new(),
+            counterparties: BTreeMap::new(),
             principal: 0,
             interest: 0,
         }
     }
 
     /// Adds what was answered to all commands of a stream.
-    pub fn add(&mut self, orders: &BorrowerOrders, answers: &RefusalCounts) {
-        for batch in 0..orders.batches() {
-            let mut refused = answers.of_batch(batch).peekable();
-            for (place, number) in (0u32..).zip(orders.numbers(batch)) {
-                if refused.next_if_eq(&place).is_none() {
-                    self.add_act(orders, number);
+    pub fn add(&mut self, commands: &BorrowerCommands, outcomes: &RejectionCounts) {
+        for batch in 0..commands.batches() {
+            let mut rejected = outcomes.rejected_indices(batch).peekable();
+            for (index, number) in (0u32..).zip(commands.numbers(batch)) {
+                if rejected.next_if_eq(&index).is_none() {
+                    self.add_action(commands, number);
                 }
             }
         }
     }
 
     /// Adds what all borrowers did, where every one of them was taken.
-    pub fn add_all(&mut self, act: BorrowerAct) {
-        let (borrowers, who) = (self.borrowers, Who::all(&self.borrowers));
-        let orders =
-            BorrowerOrders { borrowers, act, who, on: BusinessDate::default(), batch: 1, others: (0, 1) };
-        (0..self.borrowers.count).for_each(|number| self.add_act(&orders, number));
+    pub fn add_all(&mut self, action: BorrowerAction) {
+        let (borrowers, range) = (self.borrowers, BorrowerRange::all(&self.borrowers));
+        let commands =
+            BorrowerCommands { borrowers, action, range, business_date: BusinessDate::default(), batch: 1, counterparties: (0, 1) };
+        (0..self.borrowers.count).for_each(|number| self.add_action(&commands, number));
     }
 
-    fn add_act(&mut self, orders: &BorrowerOrders, number: u64) {
-        let amount = orders.amount(number);
-        match orders.act {
-            BorrowerAct::Disburse { .. } => {
+    fn add_action(&mut self, commands: &BorrowerCommands, number: u64) {
+        let amount = commands.amount(number);
+        match commands.action {
+            BorrowerAction::Disburse { .. } => {
                 self.sums[index(number)].credits += amount;
                 self.principal += u128::from(amount);
             }
-            BorrowerAct::Spend | BorrowerAct::Shop => {
+            BorrowerAction::Spend | BorrowerAction::Shop => {
                 self.sums[index(number)].debits += amount;
-                self.others.entry(orders.others.0 + orders.other(number)).or_default().credits += amount;
+                self.counterparties.entry(commands.counterparties.0 + commands.counterparty(number)).or_default().credits += amount;
             }
-            BorrowerAct::Earn => {
+            BorrowerAction::Earn => {
                 self.sums[index(number)].credits += amount;
-                self.others.entry(orders.others.0 + orders.other(number)).or_default().debits += amount;
+                self.counterparties.entry(commands.counterparties.0 + commands.counterparty(number)).or_default().debits += amount;
             }
-            BorrowerAct::Repay => self.repay(number),
+            BorrowerAction::Repay => self.repay(number),
         }
     }
 
@@ -107,34 +107,34 @@ impl Expected {
     ///
     /// # Errors
     /// A fault of the ledger.
-    pub fn compare(&self, books: &dyn Target) -> LoadResult<Vec<String>> {
-        let mut faults = Vec::new();
-        for (piece, sums) in (0u64..).zip(self.sums.chunks(fen_ledger::EVENTS_MAX)) {
-            let first = piece * fen_ledger::EVENTS_MAX as u64;
+    pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+        let mut mismatches = Vec::new();
+        for (chunk_index, sums) in (0u64..).zip(self.sums.chunks(fen_ledger::EVENTS_MAX)) {
+            let first = chunk_index * fen_ledger::EVENTS_MAX as u64;
             let numbers = first..first + sums.len() as u64;
             let ids: Vec<AccountId> =
                 numbers.clone().map(|number| self.borrowers.account_id(number)).collect();
-            for ((number, sums), found) in numbers.zip(sums).zip(books.accounts(&ids)?) {
-                faults.extend(fault_of(&format!("borrower {number}"), *sums, found));
+            for ((number, sums), found) in numbers.zip(sums).zip(target.accounts(&ids)?) {
+                mismatches.extend(mismatch(&format!("borrower {number}"), *sums, found));
             }
         }
-        let others: Vec<AccountId> = self.others.keys().map(|number| account_id(*number)).collect();
-        let found = others.chunks(fen_ledger::EVENTS_MAX).map(|ids| books.accounts(ids));
+        let counterparties: Vec<AccountId> = self.counterparties.keys().map(|number| account_id(*number)).collect();
+        let found = counterparties.chunks(fen_ledger::EVENTS_MAX).map(|ids| target.accounts(ids));
         let found = found.collect::<LoadResult<Vec<_>>>()?;
-        for ((number, sums), found) in self.others.iter().zip(found.into_iter().flatten()) {
-            faults.extend(fault_of(&format!("employer or shop {number}"), *sums, found));
+        for ((number, sums), found) in self.counterparties.iter().zip(found.into_iter().flatten()) {
+            mismatches.extend(mismatch(&format!("employer or shop {number}"), *sums, found));
         }
         let role = |role| control_account(PRODUCT, role);
-        let control = books.accounts(&[role(Role::Principal)])?;
-        let held = control[0].map_or(0, |account| net(&account));
-        if held != i128::try_from(self.principal).unwrap_or(i128::MAX) {
-            faults.push(format!(
-                "the product's principal stands at {held} fen, the answers at {}",
+        let control = target.accounts(&[role(Role::Principal)])?;
+        let actual = control[0].map_or(0, |account| net(&account));
+        if actual != i128::try_from(self.principal).unwrap_or(i128::MAX) {
+            mismatches.push(format!(
+                "the product's principal stands at {actual} fen, the answers at {}",
                 self.principal
             ));
         }
-        books.audit(&mut faults)?;
-        Ok(shortened(faults))
+        target.audit(&mut mismatches)?;
+        Ok(truncate_errors(mismatches))
     }
 
     /// Interest that was paid, in fen.
@@ -149,10 +149,10 @@ fn net(account: &Account) -> i128 {
     signed(account.debits_posted) - signed(account.credits_posted)
 }
 
-fn fault_of(who: &str, sums: Sums, found: Option<Account>) -> Option<String> {
-    let Some(account) = found else { return Some(format!("{who} has no account")) };
+fn mismatch(owner: &str, sums: Sums, found: Option<Account>) -> Option<String> {
+    let Some(account) = found else { return Some(format!("{owner} has no account")) };
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
-    let is_right = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);
-    (!is_right)
-        .then(|| format!("{who} has debits {debits} and credits {credits}, the answers add up to {sums:?}"))
+    let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);
+    (!is_match)
+        .then(|| format!("{owner} has debits {debits} and credits {credits}, the answers add up to {sums:?}"))
 }

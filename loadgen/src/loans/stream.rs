@@ -1,11 +1,11 @@
 //! Orders to the loan side, and the transfers of borrowers who earn, and who spend what they were lent.
 
 use super::{Borrowers, DEPOSIT, DUE_DAYS, PRODUCT, rate};
-use crate::fault::{LoadFault, LoadResult};
-use crate::stream::{CommandStream, RefusedEvent, sift};
+use crate::error::{LoadError, LoadResult};
+use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::workload::{Random, YUAN, account_id};
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::StatedTerms;
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
     AccountId, Amount, Body, BusinessDate, CreateTransferStatus, LoanCommand, LoanReply, Reply, Transfer,
@@ -21,7 +21,7 @@ const PURCHASE_MAX: u64 = 5_000;
 
 /// What borrowers do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum BorrowerAct {
+pub enum BorrowerAction {
     /// A loan is paid out: the first one, or one after so many others.
     Disburse {
         /// How many others.
@@ -37,7 +37,7 @@ pub enum BorrowerAct {
     Shop,
 }
 
-impl BorrowerAct {
+impl BorrowerAction {
     const fn number(self) -> u128 {
         match self {
             Self::Disburse { .. } => 1,
@@ -49,23 +49,23 @@ impl BorrowerAct {
     }
 
     /// Whether it is an order to the loan side.
-    pub const fn is_of_loans(self) -> bool {
+    pub const fn is_loan_command(self) -> bool {
         matches!(self, Self::Disburse { .. } | Self::Repay)
     }
 
     /// Whether a borrower does it. Who has spent all gets no further loan, earns nothing and buys nothing.
-    fn is_done_by(self, number: u64) -> bool {
+    fn applies_to(self, number: u64) -> bool {
         match self {
             Self::Disburse { round: 0 } | Self::Repay => true,
-            Self::Spend => Borrowers::is_poor(number),
-            Self::Disburse { .. } | Self::Earn | Self::Shop => !Borrowers::is_poor(number),
+            Self::Spend => Borrowers::is_unfunded(number),
+            Self::Disburse { .. } | Self::Earn | Self::Shop => !Borrowers::is_unfunded(number),
         }
     }
 }
 
 /// Which borrowers: from a number on, in steps, round and round.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Who {
+pub struct BorrowerRange {
     /// The first.
     pub first: u64,
     /// From one to the next.
@@ -74,7 +74,7 @@ pub struct Who {
     pub count: u64,
 }
 
-impl Who {
+impl BorrowerRange {
     /// Every borrower.
     pub const fn all(borrowers: &Borrowers) -> Self {
         Self { first: 0, step: 1, count: borrowers.count }
@@ -82,116 +82,116 @@ impl Who {
 
     /// Those whose first loan is paid out on a day of March, counted from nought.
     pub const fn of_day(borrowers: &Borrowers, day: u64) -> Self {
-        Self { first: day, step: DUE_DAYS, count: borrowers.on_day(day) }
+        Self { first: day, step: DUE_DAYS, count: borrowers.count_on_day(day) }
     }
 }
 
 /// What one act of some borrowers comes to: commands of `batch` orders.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct BorrowerOrders {
+pub struct BorrowerCommands {
     /// All there are.
     pub borrowers: Borrowers,
     /// What.
-    pub act: BorrowerAct,
+    pub action: BorrowerAction,
     /// Of whom.
-    pub who: Who,
+    pub range: BorrowerRange,
     /// The business date of it; a borrower does the same thing once a day.
-    pub on: BusinessDate,
+    pub business_date: BusinessDate,
     /// Orders in a command.
     pub batch: u32,
     /// Employers and shops are the accounts from this number on, so many.
-    pub others: (u64, u64),
+    pub counterparties: (u64, u64),
 }
 
-impl BorrowerOrders {
+impl BorrowerCommands {
     /// How many commands.
     pub fn batches(&self) -> u64 {
-        self.who.count.div_ceil(u64::from(self.batch))
+        self.range.count.div_ceil(u64::from(self.batch))
     }
 
     /// The numbers of a command's borrowers, in the order of its events.
     pub fn numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
         let size = u64::from(self.batch);
-        let places = (batch * size)..((batch + 1) * size).min(self.who.count);
-        let (Who { first, step, .. }, all, act) = (self.who, self.borrowers.count, self.act);
-        let numbers = places.map(move |place| (first + place * step) % all.max(1));
-        numbers.filter(move |number| act.is_done_by(*number))
+        let indexes = (batch * size)..((batch + 1) * size).min(self.range.count);
+        let (BorrowerRange { first, step, .. }, borrower_count, action) = (self.range, self.borrowers.count, self.action);
+        let numbers = indexes.map(move |index| (first + index * step) % borrower_count.max(1));
+        numbers.filter(move |number| action.applies_to(*number))
     }
 
     fn event_id(&self, number: u64) -> u128 {
-        let day = u128::from(self.on.get().unsigned_abs());
-        (self.act.number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
+        let day = u128::from(self.business_date.get().unsigned_abs());
+        (self.action.number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
     }
 
     /// The employer or the shop of a transfer, by its number among these.
-    pub fn other(&self, number: u64) -> u64 {
-        let (_, count) = self.others;
-        match self.act {
-            BorrowerAct::Earn => number % count,
+    pub fn counterparty(&self, number: u64) -> u64 {
+        let (_, count) = self.counterparties;
+        match self.action {
+            BorrowerAction::Earn => number % count,
             // Half of all that is bought is bought in one of ten shops.
-            BorrowerAct::Shop => {
+            BorrowerAction::Shop => {
                 let mut random = self.random(number);
-                let few = (count / 10).max(1);
-                if random.below(2) == 0 { random.below(few) } else { random.below(count) }
+                let hot_count = (count / 10).max(1);
+                if random.below(2) == 0 { random.below(hot_count) } else { random.below(count) }
             }
-            BorrowerAct::Spend | BorrowerAct::Disburse { .. } | BorrowerAct::Repay => 0,
+            BorrowerAction::Spend | BorrowerAction::Disburse { .. } | BorrowerAction::Repay => 0,
         }
     }
 
     fn random(&self, number: u64) -> Random {
-        let day = u64::from(self.on.get().unsigned_abs());
-        Random::of_batch(self.borrowers.seed ^ (day << 40), number)
+        let day = u64::from(self.business_date.get().unsigned_abs());
+        Random::for_batch(self.borrowers.seed ^ (day << 40), number)
     }
 
     /// What a transfer moves, in fen.
     pub fn amount(&self, number: u64) -> u64 {
-        match self.act {
-            BorrowerAct::Earn => SALARY,
-            BorrowerAct::Shop => {
+        match self.action {
+            BorrowerAction::Earn => SALARY,
+            BorrowerAction::Shop => {
                 let mut random = self.random(number);
-                random.draw();
+                random.next_u64();
                 1 + random.below(PURCHASE_MAX)
             }
-            BorrowerAct::Disburse { round } => self.borrowers.terms_of(number, round).principal,
-            BorrowerAct::Spend => self.borrowers.terms(number).principal,
-            BorrowerAct::Repay => self.borrowers.terms(number).first_instalment().total(),
+            BorrowerAction::Disburse { round } => self.borrowers.terms_of(number, round).principal,
+            BorrowerAction::Spend => self.borrowers.terms(number).principal,
+            BorrowerAction::Repay => self.borrowers.terms(number).first_instalment().total(),
         }
     }
 
-    fn order(&self, number: u64) -> LoanOrder {
+    fn loan_operation(&self, number: u64) -> LoanOrder {
         let amount = Amount::new(u128::from(self.amount(number)));
-        let (round, act) = match self.act {
-            BorrowerAct::Disburse { round } => {
+        let (round, action) = match self.action {
+            BorrowerAction::Disburse { round } => {
                 let terms = self.borrowers.terms_of(number, round);
                 let opening = Opening {
                     product_id: PRODUCT,
                     account_id: self.borrowers.account_id(number),
                     amount,
-                    terms: StatedTerms {
+                    terms: SpecifiedTerms {
                         periods: Some(terms.periods),
                         rate: Some(rate(terms)),
-                        ..StatedTerms::default()
+                        ..SpecifiedTerms::default()
                     },
                     ..Opening::default()
                 };
-                (round, LoanAct::Disburse(Box::new(opening)))
+                (round, LoanAction::Disburse(Box::new(opening)))
             }
-            BorrowerAct::Repay | BorrowerAct::Spend | BorrowerAct::Earn | BorrowerAct::Shop => {
-                (0, LoanAct::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
+            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
+                (0, LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
             }
         };
         let loan_id = self.borrowers.loan_id(number, round);
-        LoanOrder { id: self.event_id(number), loan_id, effective_on: self.on, act }
+        LoanOrder { id: self.event_id(number), loan_id, effective_on: self.business_date, act: action }
     }
 
     fn transfer(&self, number: u64) -> Transfer {
         let borrower = self.borrowers.account_id(number);
-        let other = account_id(self.others.0 + self.other(number));
-        let earns = self.act == BorrowerAct::Earn;
+        let counterparty = account_id(self.counterparties.0 + self.counterparty(number));
+        let earns = self.action == BorrowerAction::Earn;
         Transfer {
             id: TransferId::new(self.event_id(number)),
-            debit_account_id: if earns { other } else { borrower },
-            credit_account_id: if earns { borrower } else { other },
+            debit_account_id: if earns { counterparty } else { borrower },
+            credit_account_id: if earns { borrower } else { counterparty },
             amount: Amount::new(u128::from(self.amount(number))),
             ledger: YUAN,
             code: DEPOSIT,
@@ -200,29 +200,29 @@ impl BorrowerOrders {
     }
 }
 
-impl CommandStream for BorrowerOrders {
+impl CommandStream for BorrowerCommands {
     fn body(&self, batch: u64) -> Body {
         let numbers = self.numbers(batch);
-        if !self.act.is_of_loans() {
+        if !self.action.is_loan_command() {
             return Body::Transfers(numbers.map(|number| self.transfer(number)).collect());
         }
-        let orders = numbers.map(|number| self.order(number)).collect();
-        Body::Loans(LoanCommand::Orders(orders).encode())
+        let operations = numbers.map(|number| self.loan_operation(number)).collect();
+        Body::Loans(LoanCommand::Orders(operations).encode())
     }
 
-    fn judge(&self, reply: &Reply, refused: &mut Vec<RefusedEvent>) -> LoadResult<u64> {
+    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         if let Reply::Transfers(outcomes) = reply
-            && !self.act.is_of_loans()
+            && !self.action.is_loan_command()
         {
             let created = CreateTransferStatus::Created;
-            return Ok(sift(outcomes.iter(), refused, |outcome| {
+            return Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
                 (outcome.status != created).then(|| outcome.status.name())
             }));
         }
         let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
-            return Err(LoadFault::Process("the answer is not one to loan orders".to_owned()));
+            return Err(LoadError::Process("the answer is not one to loan orders".to_owned()));
         };
-        Ok(sift(outcomes.iter(), refused, |outcome| {
+        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != LoanStatus::Created).then(|| outcome.status.name())
         }))
     }

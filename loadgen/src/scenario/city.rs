@@ -11,21 +11,21 @@
 //! **Invariants.** Who is poor (one in a hundred) has spent the loan, earns nothing and buys nothing, so day-end finds
 //! nothing to collect; of everybody else it collects in full. The check re-adds every answer, as for any scenario.
 
-use super::kill::{self, AnswerPace};
-use super::lending::{ClosedDay, Lending, LendingTally, Meter, show, sum_up};
-use crate::fault::{LoadFault, LoadResult};
-use crate::loans::{BorrowerAct, BorrowerOrders, DUE_DAYS, Who};
-use crate::plan::PEOPLE;
+use super::kill::{self, ResponseTracker};
+use super::lending::{ClosedDay, Lending, LendingTally, CpuMeter, add_series, summarize_day_ends};
+use crate::error::{LoadError, LoadResult};
+use crate::loans::{BorrowerAction, BorrowerCommands, DUE_DAYS, BorrowerRange};
+use crate::plan::POPULATION;
 use crate::report::{Phase, RunReport, rate};
-use crate::site::RunSite;
+use crate::deployment::Deployment;
 use crate::timing::Timing;
 use std::time::{Duration, Instant};
 
 /// Loans that a large digital lender pays out a day.
-const LOANS_A_DAY: u64 = 900_000;
+const LOANS_PER_DAY: u64 = 900_000;
 
 /// Customers' payments beside it all, a second.
-const TRICKLE: u64 = 200;
+const BACKGROUND_RATE: u64 = 200;
 
 /// Days of April.
 const DAYS: u64 = 30;
@@ -41,15 +41,15 @@ const SHOPS_ONE_IN: u64 = 4;
 
 /// What is done over and over.
 #[derive(Clone, Default)]
-struct TimedKind {
+struct PhaseStats {
     name: &'static str,
     done: u64,
-    taken: Duration,
+    elapsed: Duration,
     timing: Timing,
 }
 
-impl TimedKind {
-    fn of(name: &'static str) -> Self {
+impl PhaseStats {
+    fn new(name: &'static str) -> Self {
         Self { name, ..Self::default() }
     }
 
@@ -57,8 +57,8 @@ impl TimedKind {
         Phase {
             name: self.name.to_owned(),
             done: self.done,
-            seconds: self.taken.as_secs_f64(),
-            per_second: rate(self.done, self.taken),
+            seconds: self.elapsed.as_secs_f64(),
+            per_second: rate(self.done, self.elapsed),
             latency_ms: (self.timing.count() > 0).then(|| self.timing.latency()),
         }
     }
@@ -67,84 +67,84 @@ impl TimedKind {
 /// A month under way.
 struct Month<'a> {
     lending: &'a Lending<'a>,
-    salaries: TimedKind,
-    loans: TimedKind,
-    evenings: TimedKind,
-    saturday: TimedKind,
+    salaries: PhaseStats,
+    loans: PhaseStats,
+    evenings: PhaseStats,
+    saturday: PhaseStats,
     closed: Vec<ClosedDay>,
     gap_ms: Option<f64>,
 }
 
 /// Lives through the month.
-pub(super) fn live(
+pub(super) fn run_month(
     lending: &Lending<'_>,
     tally: &mut LendingTally,
     report: &mut RunReport,
 ) -> LoadResult<()> {
-    lending.march(tally, report)?;
+    lending.run_march(tally, report)?;
     let mut month = Month {
         lending,
-        salaries: TimedKind::of("salaries"),
-        loans: TimedKind::of("further loans"),
-        evenings: TimedKind::of("purchases"),
-        saturday: TimedKind::of("shopping evening"),
+        salaries: PhaseStats::new("salaries"),
+        loans: PhaseStats::new("further loans"),
+        evenings: PhaseStats::new("purchases"),
+        saturday: PhaseStats::new("shopping evening"),
         closed: Vec::new(),
         gap_ms: None,
     };
-    lending.watch.step("days of April", DAYS);
-    let (meter, began) = (Meter::begin(lending.site), Instant::now());
-    let ((), beside) = lending.beside(TRICKLE, tally, |tally| {
-        (1..=DAYS).try_for_each(|of_april| {
-            month.day(of_april, tally)?;
-            lending.watch.done(1);
+    lending.progress.step("days of April", DAYS);
+    let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
+    let ((), background) = lending.with_background(BACKGROUND_RATE, tally, |tally| {
+        (1..=DAYS).try_for_each(|april_day| {
+            month.day(april_day, tally)?;
+            lending.progress.done(1);
             Ok(())
         })
     })?;
-    let taken = began.elapsed();
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(lending.site, &beside);
-    tally.collected(DAYS);
-    let used = lending.site.usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (used.resident, used.resident_peak);
-    month.tell(report, taken);
+    let elapsed = started.elapsed();
+    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(lending.site, &background);
+    tally.record_collections(DAYS);
+    let usage = lending.site.usage();
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    month.fill_report(report, elapsed);
     report.gap_ms = month.gap_ms;
-    report.latency_ms = Some(beside.timing.latency());
-    report.refused = beside.answers.refused();
-    show(report, &beside.timing);
+    report.latency_ms = Some(background.timing.latency());
+    report.refused = background.outcomes.counts_by_status();
+    add_series(report, &background.timing);
     Ok(())
 }
 
 impl Month<'_> {
-    fn day(&mut self, of_april: u64, tally: &mut LendingTally) -> LoadResult<()> {
+    fn day(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
-        let today = DUE_DAYS + of_april;
-        let everybody = Who::all(&lending.borrowers);
-        if of_april == SALARY_DAY {
-            self.pay_salaries(&lending.orders(BorrowerAct::Earn, today, everybody), tally)?;
+        let today = DUE_DAYS + april_day;
+        let all_borrowers = BorrowerRange::all(&lending.borrowers);
+        if april_day == SALARY_DAY {
+            self.pay_salaries(&lending.commands(BorrowerAction::Earn, today, all_borrowers), tally)?;
         }
-        self.lend(of_april, tally)?;
-        let (kind, who) = if of_april == SHOPPING_DAY {
-            (&mut self.saturday, everybody)
+        self.lend(april_day, tally)?;
+        let (stats, shoppers) = if april_day == SHOPPING_DAY {
+            (&mut self.saturday, all_borrowers)
         } else {
-            let first = of_april % SHOPS_ONE_IN;
+            let first = april_day % SHOPS_ONE_IN;
             let count = (lending.plan.loans + SHOPS_ONE_IN - 1 - first) / SHOPS_ONE_IN;
-            (&mut self.evenings, Who { first, step: SHOPS_ONE_IN, count })
+            (&mut self.evenings, BorrowerRange { first, step: SHOPS_ONE_IN, count })
         };
-        send(lending, &lending.orders(BorrowerAct::Shop, today, who), tally, kind)?;
+        send(lending, &lending.commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
         self.closed.push(lending.close(today)?);
         Ok(())
     }
 
     /// The next of the borrowers, round and round, take a further loan.
-    fn lend(&mut self, of_april: u64, tally: &mut LendingTally) -> LoadResult<()> {
+    fn lend(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
-        let people = lending.plan.loans;
-        let a_day = people * LOANS_A_DAY / PEOPLE;
-        let (mut from, until) = ((of_april - 1) * a_day, of_april * a_day);
+        let borrower_count = lending.plan.loans;
+        let loans_per_day = borrower_count * LOANS_PER_DAY / POPULATION;
+        let (mut from, until) = ((april_day - 1) * loans_per_day, april_day * loans_per_day);
         while from < until {
-            let (round, first) = (from / people, from % people);
-            let count = (people - first).min(until - from);
-            let act = BorrowerAct::Disburse { round: round + 1 };
-            let orders = lending.orders(act, DUE_DAYS + of_april, Who { first, step: 1, count });
+            let (round, first) = (from / borrower_count, from % borrower_count);
+            let count = (borrower_count - first).min(until - from);
+            let action = BorrowerAction::Disburse { round: round + 1 };
+            let orders = lending.commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
             send(lending, &orders, tally, &mut self.loans)?;
             from += count;
         }
@@ -152,62 +152,62 @@ impl Month<'_> {
     }
 
     /// Kills the leader when half of it is done, if there are others.
-    fn pay_salaries(&mut self, orders: &BorrowerOrders, tally: &mut LendingTally) -> LoadResult<()> {
+    fn pay_salaries(&mut self, orders: &BorrowerCommands, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
-        let RunSite::Nodes { processes, cluster, .. } = lending.site else {
+        let Deployment::Nodes { processes, cluster, .. } = lending.site else {
             return send(lending, orders, tally, &mut self.salaries);
         };
-        let (pace, half) = AnswerPace::new(orders.who.count / 2, &crate::Unwatched);
+        let (pace, halfway) = ResponseTracker::new(orders.range.count / 2, &crate::NoProgress);
         let pace = &pace;
-        let driven = std::thread::scope(|scope| {
-            let killing = scope.spawn(move || {
+        let result = std::thread::scope(|scope| {
+            let killer = scope.spawn(move || {
                 // An error is the end of the load before its half.
-                half.recv()
-                    .map_err(|_| LoadFault::Process("the salaries ended before the kill".to_owned()))?;
+                halfway.recv()
+                    .map_err(|_| LoadError::Process("the salaries ended before the kill".to_owned()))?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-                let place = kill::leader(&mut processes, cluster, pace)?;
-                Ok::<(), LoadFault>(processes.start_node(place)?)
+                let index = kill::leader(&mut processes, cluster, pace)?;
+                Ok::<(), LoadError>(processes.start_node(index)?)
             });
-            let driven = lending.send(orders, tally, pace);
-            pace.tell();
-            killing.join().map_err(|_| LoadFault::Process("the killing thread panicked".to_owned()))??;
-            driven
+            let result = lending.send(orders, tally, pace);
+            pace.signal();
+            killer.join().map_err(|_| LoadError::Process("the killing thread panicked".to_owned()))??;
+            result
         })?;
         self.gap_ms = Some(pace.gap_ms());
-        add(&mut self.salaries, &driven);
+        add(&mut self.salaries, &result);
         Ok(())
     }
 
-    fn tell(&self, report: &mut RunReport, taken: Duration) {
-        sum_up(report, &self.closed);
-        let kinds = [&self.salaries, &self.loans, &self.evenings, &self.saturday];
-        report.phases = kinds.iter().map(|kind| kind.phase()).collect();
-        let closing: Duration = self.closed.iter().map(|day| day.taken).sum();
+    fn fill_report(&self, report: &mut RunReport, elapsed: Duration) {
+        summarize_day_ends(report, &self.closed);
+        let all_stats = [&self.salaries, &self.loans, &self.evenings, &self.saturday];
+        report.phases = all_stats.iter().map(|stats| stats.phase()).collect();
+        let day_end_time: Duration = self.closed.iter().map(|day| day.elapsed).sum();
         report.phases.push(Phase {
             name: "day-ends".to_owned(),
             done: report.done,
-            seconds: closing.as_secs_f64(),
-            per_second: rate(report.done, closing),
+            seconds: day_end_time.as_secs_f64(),
+            per_second: rate(report.done, day_end_time),
             latency_ms: None,
         });
         report.done = report.phases.iter().map(|phase| phase.done).sum();
-        report.seconds = taken.as_secs_f64();
-        report.per_second = rate(report.done, taken);
+        report.seconds = elapsed.as_secs_f64();
+        report.per_second = rate(report.done, elapsed);
     }
 }
 
 fn send(
     lending: &Lending<'_>,
-    orders: &BorrowerOrders,
+    orders: &BorrowerCommands,
     tally: &mut LendingTally,
-    kind: &mut TimedKind,
+    stats: &mut PhaseStats,
 ) -> LoadResult<()> {
-    add(kind, &lending.send(orders, tally, &crate::Unwatched)?);
+    add(stats, &lending.send(orders, tally, &crate::NoProgress)?);
     Ok(())
 }
 
-fn add(kind: &mut TimedKind, driven: &crate::drive::Driven) {
-    kind.timing.append(&driven.timing, kind.taken);
-    kind.done += driven.created;
-    kind.taken += driven.taken;
+fn add(stats: &mut PhaseStats, result: &crate::drive::DriveResult) {
+    stats.timing.append(&result.timing, stats.elapsed);
+    stats.done += result.created;
+    stats.elapsed += result.elapsed;
 }

@@ -8,23 +8,23 @@
 //! Files are made and on disk before the clock runs, and latencies are taken once the books have put away what came before: what
 //! a bench itself writes is nobody's file.
 
-use super::{Plan, conclude, weigh};
-use crate::drive::{Driven, Load, drive, open_accounts, open_all};
-use crate::fault::{LoadFault, LoadResult};
-use crate::loans::{BorrowerAct, Borrowers, Expected, PRODUCT, day};
-use crate::measure::{forget_peak, process_cpu, resident};
+use super::{Plan, finalize_report, measure_disk};
+use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
+use crate::error::{LoadError, LoadResult};
+use crate::loans::{BorrowerAction, Borrowers, Expected, PRODUCT, day};
+use crate::measure::{reset_peak, process_cpu, resident};
 pub use crate::plan::FileKind;
 use crate::report::{FileRun, RunReport, rate};
-use crate::site::{RunHost, RunSite};
-use crate::workload::{Hot, Ids, Kinds, Workload};
-use crate::{ProgressWatch, Unwatched};
+use crate::deployment::{RunHost, Deployment};
+use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
+use crate::{ProgressWatch, NoProgress};
 use fen_api::Network;
 use fen_book::batches::{BatchOrder, BatchProgress};
 use fen_ledger::{BusinessDate, LoanCommand};
-use fen_payments::behind_payments;
-use fen_payments::books::{Connected, PaymentBooks};
-use fen_payments::figure::{print, print_id};
-use fen_payments::file_folder::{FileFolder, Submission};
+use fen_payments::run_at_low_priority;
+use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
+use fen_payments::values::{format_decimal, format_id};
+use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::rules::Rules;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -34,108 +34,108 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The day of March on which loans are paid out.
-const PAID_OUT_ON: u64 = 14;
+const DISBURSED_ON: u64 = 14;
 
 /// The day on which their first instalments fall due, counted from the first of March.
-const DUE_ON: u64 = PAID_OUT_ON + 31;
+const DUE_ON: u64 = DISBURSED_ON + 31;
 
 /// Of the timed file's items, so many a hundred go beside online traffic.
-const BESIDE_PERCENT: u64 = 25;
+const CONCURRENT_FILE_PERCENT: u64 = 25;
 
 /// Single transfers a second, if nobody says otherwise.
 const ONLINE_RATE: u64 = 1_000;
 
 /// How long these run alone, if nobody says otherwise.
-const ALONE: Duration = Duration::from_secs(5);
+const BASELINE_DURATION: Duration = Duration::from_secs(5);
 
 /// The books are quiet once they write less than this in so long; they are not waited for without end, as a cluster always
 /// writes something.
-const QUIET_BYTES: u64 = 1 << 20;
-const QUIET_FOR: Duration = Duration::from_secs(1);
-const QUIET_WITHIN: Duration = Duration::from_secs(30);
+const IDLE_BYTES_MAX: u64 = 1 << 20;
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Accounts between which they go.
 const CUSTOMERS: u64 = 1_000;
 
 impl FileKind {
-    const fn act(self) -> BorrowerAct {
+    const fn action(self) -> BorrowerAction {
         match self {
-            Self::Csv | Self::CreditTransfer => BorrowerAct::Disburse { round: 0 },
-            Self::Collection | Self::DirectDebit => BorrowerAct::Repay,
+            Self::Csv | Self::CreditTransfer => BorrowerAction::Disburse { round: 0 },
+            Self::Collection | Self::DirectDebit => BorrowerAction::Repay,
         }
     }
 
     fn rules(self) -> String {
-        let act = match self.act() {
-            BorrowerAct::Disburse { .. } => "disburse",
-            BorrowerAct::Repay | BorrowerAct::Spend | BorrowerAct::Earn | BorrowerAct::Shop => "repay",
+        let action = match self.action() {
+            BorrowerAction::Disburse { .. } => "disburse",
+            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => "repay",
         };
-        format!("[every]\nact = \"{act}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n")
+        format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n")
     }
 }
 
 /// Where the items go, and how else the books are reached.
-struct FileBank<'a> {
+struct FileBench<'a> {
     plan: &'a Plan,
     borrowers: Borrowers,
     /// Between whom single transfers go.
     customers: Workload,
-    books: &'a (dyn PaymentBooks + Sync),
-    site: &'a RunSite,
+    books: &'a (dyn PaymentLedger + Sync),
+    site: &'a Deployment,
     /// A folder for files and outcomes.
-    folder: PathBuf,
-    watch: &'a dyn ProgressWatch,
+    directory: PathBuf,
+    reporter: &'a dyn ProgressWatch,
 }
 
 /// Runs the scenario from empty books to the check.
 ///
 /// # Errors
 /// A fault of the place, the ledger or a process. Books that do not hold what was acknowledged are in the report.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, watch: &dyn ProgressWatch) -> LoadResult<RunReport> {
+pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
-    if host.elsewhere.is_some() {
-        let words = "loans need books of their own, whose days the run may close: leave --endpoint out";
-        return Err(LoadFault::Parameter(words.to_owned()));
+    if host.external.is_some() {
+        let message = "loans need books of their own, whose days the run may close: leave --endpoint out";
+        return Err(LoadError::Parameter(message.to_owned()));
     }
-    let site = RunSite::open(plan, host)?;
+    let site = Deployment::open(plan, host)?;
     let mut report = site.report(plan)?;
-    let further = (plan.loans * BESIDE_PERCENT).div_ceil(100);
-    let count = plan.loans + further;
+    let extra = (plan.loans * CONCURRENT_FILE_PERCENT).div_ceil(100);
+    let count = plan.loans + extra;
     let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count, auto_debit: false };
     let customers = Workload {
         seed: plan.seed,
         accounts: CUSTOMERS,
         batch: 1,
-        ids: Ids::Time,
-        hot: Hot::Uniform,
-        kinds: Kinds::Plain,
+        ids: IdScheme::Time,
+        hot: AccountDistribution::Uniform,
+        kinds: TransferMix::Plain,
         base: plan.base(),
         crossing: None,
         refused_percent: 0,
     };
     let network;
     let books: &dyn fen_connection::Connection = match &site {
-        RunSite::Here(ledger, _) => ledger,
-        RunSite::Nodes { cluster, .. } | RunSite::Elsewhere { cluster, .. } => {
+        Deployment::InProcess(ledger, _) => ledger,
+        Deployment::Nodes { cluster, .. } | Deployment::External { cluster, .. } => {
             let client = cluster.client().clone();
-            network = Network::reach(1, || Ok::<_, LoadFault>(client.clone()))?.in_order();
+            network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.in_order();
             &network
         }
     };
-    let books = Connected(books);
-    let folder = site.place().unwrap_or(Path::new(".")).join("files");
-    FileBank { plan, borrowers, customers, books: &books, site: &site, folder, watch }.run(&mut report)?;
-    conclude(&mut report);
-    weigh(&mut report, site, count);
+    let books = ConnectedLedger(books);
+    let directory = site.data_dir().unwrap_or(Path::new(".")).join("files");
+    FileBench { plan, borrowers, customers, books: &books, site: &site, directory, reporter }.run(&mut report)?;
+    finalize_report(&mut report);
+    measure_disk(&mut report, site, count);
     Ok(report)
 }
 
-fn broken(fault: &dyn std::fmt::Display) -> LoadFault {
-    LoadFault::Process(fault.to_string())
+fn process_error(error: &dyn std::fmt::Display) -> LoadError {
+    LoadError::Process(error.to_string())
 }
 
 /// A file as a bank has it.
-struct Made {
+struct GeneratedFile {
     kind: FileKind,
     name: &'static str,
     path: PathBuf,
@@ -144,92 +144,92 @@ struct Made {
 }
 
 /// How a file went.
-struct Went {
+struct FileResult {
     check: Duration,
-    whole: Duration,
+    total: Duration,
     progress: BatchProgress,
 }
 
-impl FileBank<'_> {
+impl FileBench<'_> {
     fn run(&self, report: &mut RunReport) -> LoadResult<()> {
-        let Self { plan, borrowers, watch, .. } = self;
+        let Self { plan, borrowers, reporter, .. } = self;
         self.open()?;
         let all = 0..borrowers.count;
-        let act = plan.file.act();
-        if act == BorrowerAct::Repay {
-            watch.step("disburse", borrowers.count);
-            let pay_out = self.make(FileKind::Csv, "pay-out", all, PAID_OUT_ON)?;
-            report.warm_up = self.carry(&pay_out)?.progress.taken;
+        let action = plan.file.action();
+        if action == BorrowerAction::Repay {
+            reporter.step("disburse", borrowers.count);
+            let disbursements = self.generate(FileKind::Csv, "pay-out", all, DISBURSED_ON)?;
+            report.warm_up = self.process(&disbursements)?.progress.taken;
             self.close(DUE_ON - 1)?;
         }
-        let on = if act == BorrowerAct::Repay { DUE_ON } else { PAID_OUT_ON };
-        let timed = self.make(plan.file, "timed", 0..plan.loans, on)?;
-        let further = self.make(plan.file, "beside", plan.loans..borrowers.count, on)?;
+        let on = if action == BorrowerAction::Repay { DUE_ON } else { DISBURSED_ON };
+        let timed = self.generate(plan.file, "timed", 0..plan.loans, on)?;
+        let extra = self.generate(plan.file, "beside", plan.loans..borrowers.count, on)?;
 
-        self.settle();
-        watch.step("online alone", ALONE.as_secs());
-        let until =
-            Load { seconds_max: Some(plan.seconds_max.unwrap_or(ALONE)), ..self.online_load(None, 0) };
-        let alone = drive(self.site.books(), &until, &Unwatched)?;
+        self.wait_until_idle();
+        reporter.step("online alone", BASELINE_DURATION.as_secs());
+        let baseline_load =
+            LoadConfig { duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)), ..self.online_load(None, 0) };
+        let baseline = drive(self.site.target(), &baseline_load, &NoProgress)?;
 
-        watch.step("file", plan.loans);
-        forget_peak();
-        let (own_before, nodes_before, cpu_before) = (resident().now, self.site.usage(), process_cpu());
-        let went = self.carry(&timed)?;
-        let (own, used) = (resident(), self.site.usage());
-        report.cpu_seconds = used.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
-        (report.rss_bytes, report.rss_peak_bytes) = (used.resident, used.resident_peak);
-        if self.site.is_apart() {
+        reporter.step("file", plan.loans);
+        reset_peak();
+        let (client_memory_before, nodes_before, cpu_before) = (resident().current, self.site.usage(), process_cpu());
+        let timed_result = self.process(&timed)?;
+        let (client_memory, usage) = (resident(), self.site.usage());
+        report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
+        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+        if self.site.has_separate_client() {
             report.cpu_client_seconds = process_cpu().saturating_sub(cpu_before).as_secs_f64();
             report.cpu_seconds += report.cpu_client_seconds;
-            report.rss_bytes += own.now;
-            report.rss_peak_bytes += own.peak;
+            report.rss_bytes += client_memory.current;
+            report.rss_peak_bytes += client_memory.peak;
         }
-        (report.done, report.seconds) = (went.progress.taken, went.whole.as_secs_f64());
-        report.per_second = rate(went.progress.taken, went.whole);
+        (report.done, report.seconds) = (timed_result.progress.taken, timed_result.total.as_secs_f64());
+        report.per_second = rate(timed_result.progress.taken, timed_result.total);
 
-        self.settle();
-        watch.step("file beside online", borrowers.count - plan.loans);
+        self.wait_until_idle();
+        reporter.step("file beside online", borrowers.count - plan.loans);
         let stop = AtomicBool::new(false);
-        let (beside, second) = std::thread::scope(|scope| {
-            let (online, load) = (self.site.books(), self.online_load(Some(&stop), sent_until(&alone)));
-            let beside = scope.spawn(move || drive(online, &load, &Unwatched));
-            let second = self.carry(&further);
+        let (concurrent, second) = std::thread::scope(|scope| {
+            let (online, load) = (self.site.target(), self.online_load(Some(&stop), sent_until(&baseline)));
+            let concurrent = scope.spawn(move || drive(online, &load, &NoProgress));
+            let second = self.process(&extra);
             stop.store(true, Ordering::Relaxed);
-            let beside = beside.join().map_err(|_| LoadFault::Process("a client thread panicked".to_owned()));
-            Ok::<_, LoadFault>((beside??, second?))
+            let concurrent = concurrent.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+            Ok::<_, LoadError>((concurrent??, second?))
         })?;
-        report.latency_ms = Some(beside.timing.latency());
-        report.refused = beside.answers.refused();
+        report.latency_ms = Some(concurrent.timing.latency());
+        report.refused = concurrent.outcomes.counts_by_status();
         report.file = Some(FileRun {
             kind: plan.file.name().to_owned(),
             bytes: timed.bytes,
-            check_seconds: went.check.as_secs_f64(),
-            memory_bytes: own.peak.saturating_sub(own_before),
-            refused: went.progress.refused + second.progress.refused,
-            alone_ms: alone.timing.latency(),
-            beside_per_second: rate(second.progress.taken, second.whole),
+            check_seconds: timed_result.check.as_secs_f64(),
+            memory_bytes: client_memory.peak.saturating_sub(client_memory_before),
+            refused: timed_result.progress.refused + second.progress.refused,
+            alone_ms: baseline.timing.latency(),
+            beside_per_second: rate(second.progress.taken, second.total),
         });
-        watch.step("check", 1);
-        self.check(report, [&alone, &beside])
+        reporter.step("check", 1);
+        self.check(report, [&baseline, &concurrent])
     }
 
     /// Every item was taken, and every account holds what the files say.
-    fn check(&self, report: &mut RunReport, online: [&Driven; 2]) -> LoadResult<()> {
+    fn check(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
         let mut expected = Expected::new(self.borrowers);
-        expected.add_all(BorrowerAct::Disburse { round: 0 });
-        if self.plan.file.act() == BorrowerAct::Repay {
-            expected.add_all(BorrowerAct::Repay);
+        expected.add_all(BorrowerAction::Disburse { round: 0 });
+        if self.plan.file.action() == BorrowerAction::Repay {
+            expected.add_all(BorrowerAction::Repay);
         }
-        report.faults = expected.compare(self.site.books())?;
-        let refused = report.file.as_ref().map_or(0, |file| file.refused);
-        if refused > 0 || report.done != self.plan.loans {
+        report.faults = expected.compare(self.site.target())?;
+        let rejected = report.file.as_ref().map_or(0, |file| file.refused);
+        if rejected > 0 || report.done != self.plan.loans {
             let (done, items) = (report.done, self.plan.loans);
             report
                 .faults
-                .push(format!("{refused} items were refused, and {done} of {items} timed ones taken"));
+                .push(format!("{rejected} items were refused, and {done} of {items} timed ones taken"));
         }
-        if online.iter().any(|driven| driven.created == 0) {
+        if online.iter().any(|result| result.created == 0) {
             report.faults.push("no single transfer was answered beside the file".to_owned());
         }
         Ok(())
@@ -237,69 +237,69 @@ impl FileBank<'_> {
 
     /// The product, all accounts, and the day.
     fn open(&self) -> LoadResult<()> {
-        self.site.books().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.product())))?;
-        open_accounts(self.site.books(), &self.customers, &Unwatched)?;
-        self.watch.step("accounts", self.borrowers.count);
-        open_all(self.site.books(), self.borrowers.accounts(), self.watch)?;
-        self.close(PAID_OUT_ON - 1)
+        self.site.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.product())))?;
+        open_accounts(self.site.target(), &self.customers, &NoProgress)?;
+        self.reporter.step("accounts", self.borrowers.count);
+        open_all(self.site.target(), self.borrowers.accounts(), self.reporter)?;
+        self.close(DISBURSED_ON - 1)
     }
 
     /// Closes days, chunk by chunk, up to one.
     fn close(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day(through).number());
-        while self.books.business_date().map_err(|fault| broken(&fault))?.is_none_or(|date| date <= through) {
-            self.site.books().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
+        while self.books.business_date().map_err(|error| process_error(&error))?.is_none_or(|date| date <= through) {
+            self.site.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
         }
         Ok(())
     }
 
-    fn online_load<'a>(&'a self, stop: Option<&'a AtomicBool>, first: u64) -> Load<'a> {
-        Load {
+    fn online_load<'a>(&'a self, stop: Option<&'a AtomicBool>, first: u64) -> LoadConfig<'a> {
+        LoadConfig {
             stream: &self.customers,
             clients: 1,
-            under_way: 1,
+            in_flight: 1,
             first,
             end: u64::MAX,
             stride: 1,
             rate: Some(self.plan.rate.unwrap_or(ONLINE_RATE)),
-            seconds_max: None,
+            duration_max: None,
             stop,
             reads: false,
         }
     }
 
     /// Makes a file of some borrowers' items.
-    fn make(&self, kind: FileKind, name: &'static str, numbers: Range<u64>, on: u64) -> LoadResult<Made> {
-        std::fs::create_dir_all(&self.folder).map_err(|error| at(&self.folder, error))?;
-        let path = self.folder.join(name);
-        let bytes = write_file(kind, &path, self.borrowers, numbers, on).map_err(|error| at(&path, error))?;
-        Ok(Made { kind, name, path, bytes, on })
+    fn generate(&self, kind: FileKind, name: &'static str, numbers: Range<u64>, on: u64) -> LoadResult<GeneratedFile> {
+        std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
+        let path = self.directory.join(name);
+        let bytes = write_file(kind, &path, self.borrowers, numbers, on).map_err(|error| file_error(&path, error))?;
+        Ok(GeneratedFile { kind, name, path, bytes, on })
     }
 
     /// Lets the books put away what came before.
-    fn settle(&self) {
-        self.watch.step("quiet", QUIET_WITHIN.as_secs());
-        let (begun, mut written) = (Instant::now(), self.site.usage().written);
-        while begun.elapsed() < QUIET_WITHIN {
-            std::thread::sleep(QUIET_FOR);
+    fn wait_until_idle(&self) {
+        self.reporter.step("quiet", IDLE_TIMEOUT.as_secs());
+        let (started, mut written) = (Instant::now(), self.site.usage().written);
+        while started.elapsed() < IDLE_TIMEOUT {
+            std::thread::sleep(IDLE_INTERVAL);
             let before = std::mem::replace(&mut written, self.site.usage().written);
-            if written.saturating_sub(before) < QUIET_BYTES {
+            if written.saturating_sub(before) < IDLE_BYTES_MAX {
                 return;
             }
-            self.watch.done(QUIET_FOR.as_secs());
+            self.reporter.done(IDLE_INTERVAL.as_secs());
         }
     }
 
     /// Takes a file from where it lies to its last outcome.
-    fn carry(&self, made: &Made) -> LoadResult<Went> {
-        behind_payments(|| self.work_through(made))
+    fn process(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
+        run_at_low_priority(|| self.process_file(generated))
     }
 
-    fn work_through(&self, made: &Made) -> LoadResult<Went> {
-        let Made { kind, name, path, on, .. } = made;
+    fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
+        let GeneratedFile { kind, name, path, on, .. } = generated;
         let text = kind.rules();
-        let rules = Rules::parse(&text).map_err(|what| broken(&what))?;
-        let chain_max = self.books.room().chain;
+        let rules = Rules::parse(&text).map_err(|reason| process_error(&reason))?;
+        let chain_max = self.books.batch_limits().chain;
         let submission = Submission {
             by: "bench",
             message_id: Some(name),
@@ -308,33 +308,33 @@ impl FileBank<'_> {
             only_new: false,
             chain_max,
         };
-        let desk = FileFolder::new(self.folder.join("desk"));
-        let begun = Instant::now();
-        let looked = desk.lay_down(self.books, path, (&rules, &text), &submission, &mut |_| {});
-        let looked = looked.map_err(|fault| broken(&fault))?;
-        let check = begun.elapsed();
-        let reply = self.books.registry(&BatchOrder::Enter(Box::new(looked.file)));
-        let entry = reply.map_err(|fault| broken(&fault))?.entry;
+        let file_store = FileStore::new(self.directory.join("desk"));
+        let started = Instant::now();
+        let validated = file_store.store(self.books, path, (&rules, &text), &submission, &mut |_| {});
+        let validated = validated.map_err(|error| process_error(&error))?;
+        let check = started.elapsed();
+        let reply = self.books.registry(&BatchOrder::Enter(Box::new(validated.file)));
+        let entry = reply.map_err(|error| process_error(&error))?.entry;
         let entry =
-            entry.ok_or_else(|| LoadFault::Process("the registry did not take the file".to_owned()))?;
-        let filed = desk.find(&entry).map_err(|fault| broken(&fault))?;
+            entry.ok_or_else(|| LoadError::Process("the registry did not take the file".to_owned()))?;
+        let stored = file_store.find(&entry).map_err(|error| process_error(&error))?;
         let mut seen = 0;
-        let ended = filed.carry_out(self.books, &entry, day(*on), &mut |progress| {
-            self.watch.done(progress.position.saturating_sub(seen));
+        let finished = stored.execute(self.books, &entry, day(*on), &mut |progress| {
+            self.reporter.done(progress.position.saturating_sub(seen));
             seen = progress.position;
         });
-        let ended = ended.map_err(|fault| broken(&fault))?;
-        Ok(Went { check, whole: begun.elapsed(), progress: ended.progress })
+        let finished = finished.map_err(|error| process_error(&error))?;
+        Ok(FileResult { check, total: started.elapsed(), progress: finished.progress })
     }
 }
 
 /// The number after the last single transfer of a run.
-fn sent_until(driven: &Driven) -> u64 {
-    driven.sent.iter().map(|sent| sent.end).max().unwrap_or(0)
+fn sent_until(result: &DriveResult) -> u64 {
+    result.sent.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
 
-fn at(path: &Path, error: io::Error) -> LoadFault {
-    LoadFault::File { path: path.to_owned(), error }
+fn file_error(path: &Path, error: io::Error) -> LoadError {
+    LoadError::File { path: path.to_owned(), error }
 }
 
 /// What a file says of one borrower.
@@ -347,14 +347,14 @@ struct BorrowerLine {
     daily_rate: u64,
 }
 
-fn line(borrowers: Borrowers, act: BorrowerAct, number: u64) -> BorrowerLine {
+fn line(borrowers: Borrowers, action: BorrowerAction, number: u64) -> BorrowerLine {
     let terms = borrowers.terms(number);
-    let amount = if act == BorrowerAct::Repay { terms.first_instalment().total() } else { terms.principal };
+    let amount = if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
     BorrowerLine {
         number,
-        account: print_id(borrowers.account_id(number).get()),
-        loan: print_id(borrowers.loan_id(number, 0)),
-        amount: print(u128::from(amount), 2),
+        account: format_id(borrowers.account_id(number).get()),
+        loan: format_id(borrowers.loan_id(number, 0)),
+        amount: format_decimal(u128::from(amount), 2),
         periods: terms.periods,
         daily_rate: terms.daily_rate,
     }
@@ -368,7 +368,7 @@ fn write_file(
     on: u64,
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
-    let lines = |numbers: Range<u64>| numbers.map(move |number| line(borrowers, kind.act(), number));
+    let lines = |numbers: Range<u64>| numbers.map(move |number| line(borrowers, kind.action(), number));
     match kind {
         FileKind::Csv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
@@ -455,12 +455,12 @@ mod tests {
     #[test]
     fn small_files_of_every_kind_are_verified() {
         for file in [FileKind::Csv, FileKind::CreditTransfer, FileKind::Collection, FileKind::DirectDebit] {
-            let place = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
-            let data = Some(place.path().to_owned());
+            let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
+            let data = Some(data_dir.path().to_owned());
             let seconds_max = Some(Duration::from_millis(50));
-            let plan = Plan { loans: 400, data, file, seconds_max, ..Plan::of(Scenario::Batch) };
-            let host = RunHost { program: Path::new("fen"), elsewhere: None };
-            let report = run(&plan, host, &Unwatched).unwrap();
+            let plan = Plan { loans: 400, data, file, duration_max: seconds_max, ..Plan::of(Scenario::Batch) };
+            let host = RunHost { program: Path::new("fen"), external: None };
+            let report = run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new(), "{file:?}");
             assert!(report.verified && report.done == 400, "{file:?}");
             assert!(report.to_string().contains("online"), "{report}");

@@ -1,110 +1,110 @@
 //! The scenarios of transfers: large batches, single ones, and reservations with reads beside them.
 
-use super::{Plan, Scenario, conclude, kill, weigh};
+use super::{Plan, Scenario, finalize_report, kill, measure_disk};
 use crate::ProgressWatch;
 use crate::check::Expected;
 use crate::clients;
-use crate::drive::{Driven, Load, drive, open_accounts};
-use crate::fault::LoadResult;
-use crate::measure::{figure, loopback_bytes, process_cpu, ratio};
+use crate::drive::{DriveResult, LoadConfig, drive, open_accounts};
+use crate::error::LoadResult;
+use crate::measure::{to_f64, loopback_bytes, process_cpu, ratio};
 use crate::report::{RunReport, rate, rounded};
-use crate::site::{RunHost, RunSite};
+use crate::deployment::{RunHost, Deployment};
 use crate::workload::Workload;
 
 /// Runs a scenario from empty books to the check.
 ///
 /// # Errors
 /// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, watch: &dyn ProgressWatch) -> LoadResult<RunReport> {
+pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
-    let site = RunSite::open(plan, host)?;
+    let site = Deployment::open(plan, host)?;
     site.check_unused(plan)?;
     let mut report = site.report(plan)?;
     let workload = plan.workload();
 
     report.rss_empty_bytes = site.usage().resident;
-    open_accounts(site.books(), &workload, watch)?;
-    if site.place().is_some() {
-        let grown = site.usage().resident.saturating_sub(report.rss_empty_bytes);
-        let records = figure(plan.accounts) * f64::from(plan.replicas);
-        report.rss_bytes_per_account = rounded(ratio(figure(grown), records));
+    open_accounts(site.target(), &workload, progress)?;
+    if site.data_dir().is_some() {
+        let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
+        let records = to_f64(plan.accounts) * f64::from(plan.replicas);
+        report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), records));
     }
-    let warm_up = Load { end: plan.warm_up_batches(), ..load(plan, &workload) };
-    watch.step("warm-up", plan.transfers / 10);
-    let warm_up = drive(site.books(), &warm_up, watch)?;
+    let warm_up = LoadConfig { end: plan.warm_up_batches(), ..load(plan, &workload) };
+    progress.step("warm-up", plan.transfers / 10);
+    let warm_up = drive(site.target(), &warm_up, progress)?;
     let first = warm_up.batches().count() as u64;
-    let load = Load { first, end: first + plan.batches(), ..load(plan, &workload) };
+    let load = LoadConfig { first, end: first + plan.batches(), ..load(plan, &workload) };
 
-    watch.step(plan.scenario.name(), plan.transfers);
+    progress.step(plan.scenario.name(), plan.transfers);
     let (before, client_before, sent_before) = (site.usage(), process_cpu(), loopback_bytes());
-    let driven = match (&site, plan.scenario) {
-        (RunSite::Nodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
+    let result = match (&site, plan.scenario) {
+        (Deployment::Nodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-            kill::in_mid_load(plan, &mut processes, cluster, &load, &mut report, watch)?
+            kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
         (site, _) if plan.processes > 1 => {
-            clients::drive(host.program, site, plan.processes, &load, &workload, watch)?
+            clients::drive(host.program, site, plan.processes, &load, &workload, progress)?
         }
-        (site, _) => drive(site.books(), &load, watch)?,
+        (site, _) => drive(site.target(), &load, progress)?,
     };
-    let used = site.usage();
-    fill(&mut report, &warm_up, &driven);
-    let ours = process_cpu().saturating_sub(client_before);
-    report.cpu_seconds = used.cpu.saturating_sub(before.cpu).as_secs_f64();
-    if site.is_apart() {
-        let clients = if plan.processes > 1 { ours + driven.client_cpu } else { ours };
+    let usage = site.usage();
+    fill_report(&mut report, &warm_up, &result);
+    let own_cpu = process_cpu().saturating_sub(client_before);
+    report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
+    if site.has_separate_client() {
+        let clients = if plan.processes > 1 { own_cpu + result.client_cpu } else { own_cpu };
         report.cpu_client_seconds = clients.as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
         let sent = loopback_bytes().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
         report.network_bytes_per_record =
-            sent.map(|sent| rounded(ratio(figure(sent), figure(driven.created))));
+            sent.map(|sent| rounded(ratio(to_f64(sent), to_f64(result.created))));
     }
-    (report.rss_bytes, report.rss_peak_bytes) = (used.resident, used.resident_peak);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
 
-    watch.step("check", 1);
-    let expected = expected(&workload, &[&warm_up, &driven]);
-    let expected = if site.place().is_some() { expected } else { expected.among_others() };
-    report.faults = expected.compare(site.books())?;
-    conclude(&mut report);
-    weigh(&mut report, site, expected.created());
+    progress.step("check", 1);
+    let expected = expected(&workload, &[&warm_up, &result]);
+    let expected = if site.data_dir().is_some() { expected } else { expected.in_shared_ledger() };
+    report.faults = expected.compare(site.target())?;
+    finalize_report(&mut report);
+    measure_disk(&mut report, site, expected.created());
     Ok(report)
 }
 
-fn load<'a>(plan: &Plan, workload: &'a Workload) -> Load<'a> {
-    Load {
+fn load<'a>(plan: &Plan, workload: &'a Workload) -> LoadConfig<'a> {
+    LoadConfig {
         stream: workload,
         clients: plan.clients,
-        under_way: plan.under_way,
+        in_flight: plan.in_flight,
         first: 0,
         end: 0,
         stride: 1,
         rate: plan.rate,
-        seconds_max: plan.seconds_max,
+        duration_max: plan.duration_max,
         stop: None,
         reads: plan.scenario == Scenario::Mixed,
     }
 }
 
-pub(super) fn fill(report: &mut RunReport, warm_up: &Driven, driven: &Driven) {
+pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result: &DriveResult) {
     report.warm_up = warm_up.created;
-    report.done = driven.created;
-    report.seconds = driven.taken.as_secs_f64();
-    report.per_second = rate(driven.created, driven.taken);
-    report.latency_ms = Some(driven.timing.latency());
-    report.reads = driven.reads.count();
-    report.read_latency_ms = (report.reads > 0).then(|| driven.reads.latency());
-    report.cpu_client_seconds = driven.client_cpu.as_secs_f64();
-    report.refused = driven.answers.refused();
-    report.per_second_series = driven.timing.per_second();
-    report.slices = driven.timing.slices().to_vec();
+    report.done = result.created;
+    report.seconds = result.elapsed.as_secs_f64();
+    report.per_second = rate(result.created, result.elapsed);
+    report.latency_ms = Some(result.timing.latency());
+    report.reads = result.reads.count();
+    report.read_latency_ms = (report.reads > 0).then(|| result.reads.latency());
+    report.cpu_client_seconds = result.client_cpu.as_secs_f64();
+    report.refused = result.outcomes.counts_by_status();
+    report.per_second_series = result.timing.per_second();
+    report.slices = result.timing.slices().to_vec();
 }
 
 /// What the books must hold, by the answers.
-fn expected(workload: &Workload, runs: &[&Driven]) -> Expected {
+fn expected(workload: &Workload, runs: &[&DriveResult]) -> Expected {
     let mut expected = Expected::new(*workload);
-    for driven in runs {
-        for batch in driven.batches() {
-            expected.add(batch, &driven.answers);
+    for result in runs {
+        for batch in result.batches() {
+            expected.add(batch, &result.outcomes);
         }
     }
     expected
@@ -113,7 +113,7 @@ fn expected(workload: &Workload, runs: &[&Driven]) -> Expected {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Unwatched;
+    use crate::NoProgress;
     use std::path::Path;
 
     #[test]
@@ -125,22 +125,22 @@ mod tests {
             (Scenario::Receivables, 2, 20_000),
         ];
         for (scenario, clients, transfers) in runs {
-            let place = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
+            let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let plan = Plan {
                 accounts: 1_000,
                 transfers,
                 clients,
-                refused_percent: if scenario == Scenario::Transfers { 3 } else { 0 },
-                data: Some(place.path().to_owned()),
+                rejected_percent: if scenario == Scenario::Transfers { 3 } else { 0 },
+                data: Some(data_dir.path().to_owned()),
                 ..Plan::of(scenario)
             };
-            let host = RunHost { program: Path::new("fen"), elsewhere: None };
-            let report = crate::scenario::run(&plan, host, &Unwatched).unwrap();
+            let host = RunHost { program: Path::new("fen"), external: None };
+            let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new());
             assert!(report.verified && report.done > 0 && report.disk_bytes > 0);
             assert_eq!(report.per_second.is_none(), cfg!(debug_assertions), "a debug build has no rate");
-            let has_refusals = matches!(scenario, Scenario::Transfers | Scenario::Mixed);
-            assert_eq!(report.refused.is_empty(), !has_refusals, "{:?}", report.refused);
+            let has_rejections = matches!(scenario, Scenario::Transfers | Scenario::Mixed);
+            assert_eq!(report.refused.is_empty(), !has_rejections, "{:?}", report.refused);
             assert_eq!(report.reads > 0, scenario == Scenario::Mixed);
         }
     }

@@ -1,70 +1,70 @@
 //! The scenario of receivables: claims are confirmed, then parts of them change hands as fast as it goes.
 
-use super::{Plan, conclude, posting, weigh};
-use crate::drive::{Load, drive, open_accounts};
-use crate::fault::{LoadFault, LoadResult};
+use super::{Plan, finalize_report, posting, measure_disk};
+use crate::drive::{LoadConfig, drive, open_accounts};
+use crate::error::{LoadError, LoadResult};
 use crate::measure::process_cpu;
-use crate::receivables::{Expected, Passings};
+use crate::receivables::{Expected, Assignments};
 use crate::report::RunReport;
-use crate::site::{RunHost, RunSite};
+use crate::deployment::{RunHost, Deployment};
 use crate::stream::CommandStream;
-use crate::{ProgressWatch, Unwatched};
+use crate::{ProgressWatch, NoProgress};
 
 /// Runs it from empty books to the check.
 ///
 /// # Errors
 /// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, watch: &dyn ProgressWatch) -> LoadResult<RunReport> {
+pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
-    let site = RunSite::open(plan, host)?;
+    let site = Deployment::open(plan, host)?;
     let mut report = site.report(plan)?;
     report.rss_empty_bytes = site.usage().resident;
-    open_accounts(site.books(), &plan.workload(), watch)?;
-    let passings =
-        Passings { seed: plan.seed, base: plan.base(), accounts: plan.accounts, batch: plan.batch };
-    watch.step("confirm", passings.claims());
-    for body in passings.confirmations() {
-        let mut refused = Vec::new();
-        passings.judge(&site.books().submit(body)?.wait()?, &mut refused)?;
-        if let Some((_, status)) = refused.first() {
-            return Err(LoadFault::Process(format!("a receivable was answered {status}")));
+    open_accounts(site.target(), &plan.workload(), progress)?;
+    let assignments =
+        Assignments { seed: plan.seed, base: plan.base(), accounts: plan.accounts, batch: plan.batch };
+    progress.step("confirm", assignments.receivable_count());
+    for body in assignments.confirmations() {
+        let mut rejected = Vec::new();
+        assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
+        if let Some((_, status)) = rejected.first() {
+            return Err(LoadError::Process(format!("a receivable was answered {status}")));
         }
     }
 
-    let load = |first, end| Load {
-        stream: &passings,
+    let load = |first, end| LoadConfig {
+        stream: &assignments,
         clients: plan.clients,
-        under_way: plan.under_way,
+        in_flight: plan.in_flight,
         first,
         end,
         stride: 1,
         rate: plan.rate,
-        seconds_max: plan.seconds_max,
+        duration_max: plan.duration_max,
         stop: None,
         reads: false,
     };
     let first = plan.warm_up_batches();
-    let warm_up = drive(site.books(), &load(0, first), &Unwatched)?;
-    watch.step(plan.scenario.name(), plan.transfers);
+    let warm_up = drive(site.target(), &load(0, first), &NoProgress)?;
+    progress.step(plan.scenario.name(), plan.transfers);
     let (before, client_before) = (site.usage(), process_cpu());
-    let driven = drive(site.books(), &load(first, first + plan.batches()), watch)?;
-    let used = site.usage();
-    posting::fill(&mut report, &warm_up, &driven);
-    report.cpu_seconds = used.cpu.saturating_sub(before.cpu).as_secs_f64();
-    if site.is_apart() {
+    let result = drive(site.target(), &load(first, first + plan.batches()), progress)?;
+    let usage = site.usage();
+    posting::fill_report(&mut report, &warm_up, &result);
+    report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
+    if site.has_separate_client() {
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
     }
-    (report.rss_bytes, report.rss_peak_bytes) = (used.resident, used.resident_peak);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
 
-    watch.step("check", 1);
-    let mut expected = Expected::new(passings);
-    for run in [&warm_up, &driven] {
-        run.batches().for_each(|batch| expected.add(batch, &run.answers));
+    progress.step("check", 1);
+    let mut expected = Expected::new(assignments);
+    for run in [&warm_up, &result] {
+        run.batches().for_each(|batch| expected.add(batch, &run.outcomes));
     }
-    site.books().audit(&mut report.faults)?;
-    report.faults.extend(expected.compare(site.books())?);
-    conclude(&mut report);
-    weigh(&mut report, site, warm_up.created + driven.created);
+    site.target().audit(&mut report.faults)?;
+    report.faults.extend(expected.compare(site.target())?);
+    finalize_report(&mut report);
+    measure_disk(&mut report, site, warm_up.created + result.created);
     Ok(report)
 }

@@ -7,19 +7,19 @@
 //! **Invariants.** What everybody earned is reckoned here by one division, without the ledger's own calculation, so that the check does
 //! not believe the code that it checks.
 
-use super::lending::{ClosedDay, Meter, TRICKLE, close_days, customers, show, trickle};
-use super::{Plan, conclude, weigh};
-use crate::check::{self, shortened};
-use crate::drive::{Load, drive, open_accounts, open_all};
-use crate::fault::{LoadFault, LoadResult};
-use crate::measure::{figure, ratio};
+use super::lending::{ClosedDay, CpuMeter, BACKGROUND_RATE, close_days, customers, add_series, with_background_load};
+use super::{Plan, finalize_report, measure_disk};
+use crate::check::{self, truncate_errors};
+use crate::drive::{LoadConfig, drive, open_accounts, open_all};
+use crate::error::{LoadError, LoadResult};
+use crate::measure::{to_f64, ratio};
 use crate::report::{Phase, RunReport, rate, rounded};
-use crate::site::{RunHost, RunSite};
-use crate::stream::{CommandStream, RefusedEvent, sift};
+use crate::deployment::{RunHost, Deployment};
+use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{Random, YUAN, account, account_id};
-use crate::{ProgressWatch, Unwatched};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAct, AgreementCommand, AgreementOrder};
+use crate::{ProgressWatch, NoProgress};
+use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_deposits::{AnnualRate, DepositTerms, Posting, PostingEvery, RateChange};
@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 const PRODUCT: u128 = 201;
 
 /// Savers are counted from here on, behind everybody else.
-const SAVERS: u64 = 1 << 38;
+const FIRST_SAVER: u64 = 1 << 38;
 
 /// A yuan's interest a day at 3.65 % a year of 365 days is a ten-thousandth of it.
 const RATE: &str = "3.65";
@@ -50,30 +50,30 @@ struct Savers {
 
 impl Savers {
     fn id(&self, number: u64) -> AccountId {
-        account_id(self.base + SAVERS + number)
+        account_id(self.base + FIRST_SAVER + number)
     }
 
     /// Where their money comes from.
     fn vault(&self) -> Account {
-        account(self.base + SAVERS - 1)
+        account(self.base + FIRST_SAVER - 1)
     }
 
     /// What somebody saves on the first day, and later.
-    fn saves(&self, number: u64) -> [u64; 2] {
-        let mut random = Random::of_batch(self.seed, number);
+    fn deposits(&self, number: u64) -> [u64; 2] {
+        let mut random = Random::for_batch(self.seed, number);
         [100_000 + random.below(9_900_000), 1 + random.below(100_000)]
     }
 
     /// The quarter's interest, rounded half up.
-    fn earns(&self, number: u64) -> u64 {
-        let [first, later] = self.saves(number);
+    fn interest(&self, number: u64) -> u64 {
+        let [first, later] = self.deposits(number);
         (first * DAYS[0] + later * DAYS[1] + 5_000) / 10_000
     }
 
     fn accounts(self) -> impl Iterator<Item = Vec<Account>> {
         (0..self.count).step_by(EVENTS_MAX).map(move |from| {
             let numbers = from..(from + EVENTS_MAX as u64).min(self.count);
-            numbers.map(|number| account(self.base + SAVERS + number)).collect()
+            numbers.map(|number| account(self.base + FIRST_SAVER + number)).collect()
         })
     }
 }
@@ -97,16 +97,16 @@ impl SavingStep {
             id: TransferId::new(id),
             debit_account_id: self.savers.vault().id,
             credit_account_id: self.savers.id(number),
-            amount: Amount::new(u128::from(self.savers.saves(number)[round])),
+            amount: Amount::new(u128::from(self.savers.deposits(number)[round])),
             ledger: YUAN,
             code: Code::new(2),
             ..Transfer::default()
         }
     }
 
-    fn order(&self, number: u64) -> AgreementOrder {
-        let act = AgreementAct::OpenDeposit { product_id: PRODUCT, renews: false };
-        AgreementOrder { account_id: self.savers.id(number), effective_on: date("2026-01-01"), act }
+    fn open_deposit_command(&self, number: u64) -> AgreementOrder {
+        let action = AgreementAction::OpenDeposit { product_id: PRODUCT, renews: false };
+        AgreementOrder { account_id: self.savers.id(number), effective_on: date("2026-01-01"), act: action }
     }
 }
 
@@ -116,20 +116,20 @@ impl CommandStream for SavingStep {
         if let Some(round) = self.round {
             return Body::Transfers(numbers.map(|number| self.transfer(number, round)).collect());
         }
-        let orders = numbers.map(|number| self.order(number)).collect();
+        let orders = numbers.map(|number| self.open_deposit_command(number)).collect();
         Body::Agreements(AgreementCommand::Orders(orders).encode())
     }
 
-    fn judge(&self, reply: &Reply, refused: &mut Vec<RefusedEvent>) -> LoadResult<u64> {
+    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         if let Reply::Transfers(outcomes) = reply {
-            return Ok(sift(outcomes.iter(), refused, |outcome| {
+            return Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
                 (outcome.status != CreateTransferStatus::Created).then(|| outcome.status.name())
             }));
         }
         let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadFault::Process("the answer is to something else".to_owned()));
+            return Err(LoadError::Process("the answer is to something else".to_owned()));
         };
-        Ok(sift(outcomes.iter(), refused, |outcome| {
+        Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != AgreementStatus::Created).then(|| outcome.status.name())
         }))
     }
@@ -156,138 +156,138 @@ fn product(changes: &[(&str, &str)]) -> DepositProduct {
 }
 
 /// Puts terms in force; says how long that took.
-fn put(books: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
+fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
     let body = AgreementCommand::PutProduct(Box::new(product(changes))).encode();
-    let began = Instant::now();
-    let Reply::Agreements(outcomes) = books.submit(Body::Agreements(body))?.wait()? else {
-        return Err(LoadFault::Process("the answer is not one to a product".to_owned()));
+    let started = Instant::now();
+    let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
+        return Err(LoadError::Process("the answer is not one to a product".to_owned()));
     };
     let status = outcomes[0].status;
     if status != AgreementStatus::Created {
-        return Err(LoadFault::Process(format!("the product was answered {}", status.name())));
+        return Err(LoadError::Process(format!("the product was answered {}", status.name())));
     }
-    Ok(began.elapsed())
+    Ok(started.elapsed())
 }
 
 /// Runs the scenario from empty books to the check.
 ///
 /// # Errors
 /// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, watch: &dyn ProgressWatch) -> LoadResult<RunReport> {
+pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
-    if host.elsewhere.is_some() {
-        let words = "interest needs books of its own, whose days the run may close: leave --endpoint out";
-        return Err(LoadFault::Parameter(words.to_owned()));
+    if host.external.is_some() {
+        let message = "interest needs books of its own, whose days the run may close: leave --endpoint out";
+        return Err(LoadError::Parameter(message.to_owned()));
     }
-    let site = RunSite::open(plan, host)?;
+    let site = Deployment::open(plan, host)?;
     let mut report = site.report(plan)?;
     report.rss_empty_bytes = site.usage().resident;
     let savers = Savers { seed: plan.seed, base: plan.base(), count: plan.accounts };
-    live_until_march(plan, &site, savers, watch)?;
-    let grown = site.usage().resident.saturating_sub(report.rss_empty_bytes);
-    report.rss_bytes_per_account = rounded(ratio(figure(grown), figure(savers.count)));
+    run_until_quarter_end(plan, &site, savers, progress)?;
+    let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
+    report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), to_f64(savers.count)));
 
-    let (books, stream) = (site.books(), customers(plan));
-    watch.step("interest", 1);
-    let dearer = put(books, &[("2026-04-01", "7.3")])?;
-    let meter = Meter::begin(&site);
-    let (closed, beside) = trickle(books, (&stream, 0), TRICKLE, || close_days(books, date("2026-03-31")))?;
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(&site, &beside);
-    let cheaper = put(books, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
-    let plain = close_days(books, date("2026-04-01"))?;
+    let (target, stream) = (site.target(), customers(plan));
+    progress.step("interest", 1);
+    let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
+    let meter = CpuMeter::start(&site);
+    let (closed, background) = with_background_load(target, (&stream, 0), BACKGROUND_RATE, || close_days(target, date("2026-03-31")))?;
+    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(&site, &background);
+    let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
+    let ordinary_day = close_days(target, date("2026-04-01"))?;
     report.done = savers.count;
-    report.seconds = closed.taken.as_secs_f64();
-    report.per_second = rate(savers.count, closed.taken);
-    report.latency_ms = Some(beside.timing.latency());
-    report.refused = beside.answers.refused();
-    show(&mut report, &beside.timing);
-    let used = site.usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (used.resident, used.resident_peak);
-    report.phases = phases(savers.count, &closed, &plain, dearer + cheaper);
+    report.seconds = closed.elapsed.as_secs_f64();
+    report.per_second = rate(savers.count, closed.elapsed);
+    report.latency_ms = Some(background.timing.latency());
+    report.refused = background.outcomes.counts_by_status();
+    add_series(&mut report, &background.timing);
+    let usage = site.usage();
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    report.phases = phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
-    watch.step("check", savers.count);
+    progress.step("check", savers.count);
     let mut tally = check::Expected::new(stream);
-    beside.batches().for_each(|batch| tally.add(batch, &beside.answers));
-    report.faults = tally.of_accounts(books)?;
-    report.faults.extend(compare(books, savers, watch)?);
-    books.audit(&mut report.faults)?;
-    conclude(&mut report);
-    weigh(&mut report, site, savers.count);
+    background.batches().for_each(|batch| tally.add(batch, &background.outcomes));
+    report.faults = tally.check_accounts(target)?;
+    report.faults.extend(compare(target, savers, progress)?);
+    target.audit(&mut report.faults)?;
+    finalize_report(&mut report);
+    measure_disk(&mut report, site, savers.count);
     Ok(report)
 }
 
-fn phases(accounts: u64, closed: &ClosedDay, plain: &ClosedDay, rates: Duration) -> Vec<Phase> {
-    let phase = |name: &str, done, taken: Duration| Phase {
+fn phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Duration) -> Vec<Phase> {
+    let phase = |name: &str, done, elapsed: Duration| Phase {
         name: name.to_owned(),
         done,
-        seconds: taken.as_secs_f64(),
+        seconds: elapsed.as_secs_f64(),
         per_second: None,
         latency_ms: None,
     };
     vec![
         Phase {
-            per_second: rate(accounts, closed.taken),
-            ..phase("a quarter's interest", accounts, closed.taken)
+            per_second: rate(accounts, closed.elapsed),
+            ..phase("a quarter's interest", accounts, closed.elapsed)
         },
         phase("a new rate for all accounts", 2, rates),
-        phase("a day on which none is posted", 1, plain.taken),
+        phase("a day on which none is posted", 1, ordinary_day.elapsed),
     ]
 }
 
 /// Accounts, deposits, and what everybody saves, up to the last day of March.
-fn live_until_march(
+fn run_until_quarter_end(
     plan: &Plan,
-    site: &RunSite,
+    site: &Deployment,
     savers: Savers,
-    watch: &dyn ProgressWatch,
+    progress: &dyn ProgressWatch,
 ) -> LoadResult<()> {
-    let books = site.books();
-    open_accounts(books, &customers(plan), &Unwatched)?;
-    watch.step("accounts", savers.count);
-    open_all(books, std::iter::once(vec![savers.vault()]).chain(savers.accounts()), watch)?;
-    put(books, &[])?;
-    let all = |round| -> LoadResult<()> {
+    let target = site.target();
+    open_accounts(target, &customers(plan), &NoProgress)?;
+    progress.step("accounts", savers.count);
+    open_all(target, std::iter::once(vec![savers.vault()]).chain(savers.accounts()), progress)?;
+    put_product(target, &[])?;
+    let run_step = |round| -> LoadResult<()> {
         let step = SavingStep { savers, round };
-        let load = Load {
+        let load = LoadConfig {
             stream: &step,
             clients: plan.clients,
-            under_way: plan.under_way,
+            in_flight: plan.in_flight,
             first: 0,
             end: savers.count.div_ceil(step.size()),
             stride: 1,
             rate: None,
-            seconds_max: None,
+            duration_max: None,
             stop: None,
             reads: false,
         };
-        watch.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
-        let refused = drive(books, &load, watch)?.answers.refused();
-        if refused.is_empty() { Ok(()) } else { Err(LoadFault::Process(format!("refused: {refused:?}"))) }
+        progress.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
+        let rejected = drive(target, &load, progress)?.outcomes.counts_by_status();
+        if rejected.is_empty() { Ok(()) } else { Err(LoadError::Process(format!("refused: {rejected:?}"))) }
     };
-    all(None)?;
-    all(Some(0))?;
-    close_days(books, date("2026-02-14"))?;
-    all(Some(1))?;
-    close_days(books, date("2026-03-30"))?;
+    run_step(None)?;
+    run_step(Some(0))?;
+    close_days(target, date("2026-02-14"))?;
+    run_step(Some(1))?;
+    close_days(target, date("2026-03-30"))?;
     Ok(())
 }
 
 /// Savers whose accounts do not hold what they saved and earned.
-fn compare(books: &dyn Target, savers: Savers, watch: &dyn ProgressWatch) -> LoadResult<Vec<String>> {
-    let mut faults = Vec::new();
+fn compare(target: &dyn Target, savers: Savers, progress: &dyn ProgressWatch) -> LoadResult<Vec<String>> {
+    let mut errors = Vec::new();
     for from in (0..savers.count).step_by(EVENTS_MAX) {
         let numbers = from..(from + EVENTS_MAX as u64).min(savers.count);
         let ids: Vec<AccountId> = numbers.clone().map(|number| savers.id(number)).collect();
-        for (number, found) in numbers.zip(books.accounts(&ids)?) {
-            let due = savers.saves(number).iter().sum::<u64>() + savers.earns(number);
-            let held = found.map(|found| (found.credits_posted.get(), found.debits_posted.get()));
-            if held != Some((u128::from(due), 0)) {
-                faults.push(format!("saver {number} has {held:?}, and should have {due}"));
+        for (number, found) in numbers.zip(target.accounts(&ids)?) {
+            let expected = savers.deposits(number).iter().sum::<u64>() + savers.interest(number);
+            let actual = found.map(|found| (found.credits_posted.get(), found.debits_posted.get()));
+            if actual != Some((u128::from(expected), 0)) {
+                errors.push(format!("saver {number} has {actual:?}, and should have {expected}"));
             }
         }
-        watch.done(ids.len() as u64);
+        progress.done(ids.len() as u64);
     }
-    Ok(shortened(faults))
+    Ok(truncate_errors(errors))
 }
 
 #[cfg(test)]
@@ -298,11 +298,11 @@ mod tests {
 
     #[test]
     fn a_small_run_is_verified() {
-        let place = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
-        let data = Some(place.path().to_owned());
+        let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
+        let data = Some(data_dir.path().to_owned());
         let plan = Plan { accounts: 20_000, clients: 2, data, ..Plan::of(Scenario::Interest) };
-        let host = RunHost { program: Path::new("fen"), elsewhere: None };
-        let report = run(&plan, host, &Unwatched).unwrap();
+        let host = RunHost { program: Path::new("fen"), external: None };
+        let report = run(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.faults, Vec::<String>::new());
         assert!(report.verified && report.done == 20_000 && report.refused.is_empty());
         assert_eq!(report.phases.len(), 3);

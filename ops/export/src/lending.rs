@@ -10,14 +10,14 @@
 //! Loans are found by what was paid out, which works alike on a ledger in a directory and on a cluster. Their ids are in memory.
 
 use crate::text::{row, write};
-use crate::{ExportFault, Selection, WrittenRecords};
-use fen_book::loan::bank_days::stated_value_day;
+use crate::{ExportError, Selection, WrittenRecords};
+use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_connection::{Connection, question};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
 use fen_terms::Day;
-use fen_workflows::loan::{ComponentAmounts, LoanPaper, Minor, ShownInstalment};
+use fen_workflows::loan::{ComponentAmounts, LoanResponse, Minor, InstalmentView};
 use std::collections::HashSet;
 use std::path::Path;
 
@@ -35,7 +35,7 @@ pub enum ColumnKind {
     /// An amount in minor units.
     Amount,
     /// A whole number.
-    Whole,
+    Integer,
     /// A day.
     Day,
 }
@@ -48,7 +48,7 @@ pub enum Cell {
     /// See [`ColumnKind::Amount`].
     Amount(u128),
     /// See [`ColumnKind::Whole`].
-    Whole(u32),
+    Integer(u32),
     /// See [`ColumnKind::Day`].
     Day(Day),
 }
@@ -58,7 +58,7 @@ impl std::fmt::Display for Cell {
         match self {
             Self::Text(text) => f.write_str(text),
             Self::Amount(amount) => amount.fmt(f),
-            Self::Whole(number) => number.fmt(f),
+            Self::Integer(number) => number.fmt(f),
             Self::Day(day) => day.fmt(f),
         }
     }
@@ -126,78 +126,78 @@ pub const INSTALMENT_COLUMNS: [&str; 18] = [
 
 /// What a loan's first draw tells of it.
 #[derive(Clone, Copy)]
-struct Drawn {
+struct FirstDraw {
     loan: LoanId,
     ledger: u32,
-    on: Day,
+    date: Day,
 }
 
-fn unreadable(what: &str) -> ExportFault {
-    ExportFault::Value(format!("a loan cannot be read: {what}; is the cluster of another release?"))
+fn malformed_loan(detail: &str) -> ExportError {
+    ExportError::Value(format!("a loan cannot be read: {detail}; is the cluster of another release?"))
 }
 
-fn day(text: &str) -> Result<Cell, ExportFault> {
-    Day::parse(text).map(Cell::Day).ok_or_else(|| unreadable(&format!("'{text}' is no day")))
+fn day(text: &str) -> Result<Cell, ExportError> {
+    Day::parse(text).map(Cell::Day).ok_or_else(|| malformed_loan(&format!("'{text}' is no day")))
 }
 
-fn amount(minor: Minor) -> Result<Cell, ExportFault> {
-    u128::try_from(minor.0).map(Cell::Amount).map_err(|_| unreadable(&format!("'{minor}' is no amount")))
+fn amount(minor: Minor) -> Result<Cell, ExportError> {
+    u128::try_from(minor.0).map(Cell::Amount).map_err(|_| malformed_loan(&format!("'{minor}' is no amount")))
 }
 
-fn amounts(parts: &ComponentAmounts) -> Result<[Cell; 4], ExportFault> {
+fn amounts(parts: &ComponentAmounts) -> Result<[Cell; 4], ExportError> {
     Ok([amount(parts.principal)?, amount(parts.interest)?, amount(parts.fees)?, amount(parts.penalties)?])
 }
 
-fn loan_row(loan: &LoanPaper, drawn: Drawn) -> Result<Vec<Cell>, ExportFault> {
+fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<Cell>, ExportError> {
     let text = |text: &str| Cell::Text(text.to_owned());
-    let known = |text: &Option<String>| Cell::Text(text.clone().unwrap_or_default());
-    let whole = |flag: bool| Cell::Whole(u32::from(flag));
+    let optional = |text: &Option<String>| Cell::Text(text.clone().unwrap_or_default());
+    let boolean = |flag: bool| Cell::Integer(u32::from(flag));
     let last = loan.instalments.iter().map(|instalment| &instalment.due_on).max();
     let mut cells = vec![
         text(&loan.id),
         text(&loan.account_id),
         text(&loan.product_id),
-        Cell::Whole(loan.product_version),
-        Cell::Whole(drawn.ledger),
+        Cell::Integer(loan.product_version),
+        Cell::Integer(first_draw.ledger),
         day(&loan.as_of)?,
-        Cell::Day(drawn.on),
-        last.map_or(Ok(Cell::Day(drawn.on)), |last| day(last))?,
+        Cell::Day(first_draw.date),
+        last.map_or(Ok(Cell::Day(first_draw.date)), |last| day(last))?,
         text(&loan.state),
         amount(loan.drawn)?,
     ];
-    let owed = loan.owed_today.as_ref().ok_or_else(|| unreadable("it does not tell what is owed today"))?;
+    let owed = loan.owed_today.as_ref().ok_or_else(|| malformed_loan("it does not tell what is owed today"))?;
     cells.extend(amounts(owed)?);
     cells.extend(amounts(&loan.overdue)?);
     cells.extend(amounts(&loan.paid)?.into_iter().take(2));
     cells.extend([
         amount(loan.overpaid)?,
-        Cell::Whole(loan.days_past_due),
+        Cell::Integer(loan.days_past_due),
         text(&loan.class),
-        Cell::Whole(loan.stage.into()),
-        whole(loan.non_accrual),
-        known(&loan.rate),
-        known(&loan.rate_per),
-        known(&loan.annual_cost),
-        Cell::Whole(loan.region),
-        whole(loan.first_time_borrower),
-        Cell::Whole(loan.score),
+        Cell::Integer(loan.stage.into()),
+        boolean(loan.non_accrual),
+        optional(&loan.rate),
+        optional(&loan.rate_per),
+        optional(&loan.annual_cost),
+        Cell::Integer(loan.region),
+        boolean(loan.first_time_borrower),
+        Cell::Integer(loan.score),
         text(&loan.decision),
         text(&loan.collateral),
-        known(&loan.owner),
+        optional(&loan.owner),
     ]);
     Ok(cells)
 }
 
 fn instalment_row(
-    loan: &LoanPaper,
-    drawn: Drawn,
-    instalment: &ShownInstalment,
-) -> Result<Vec<Cell>, ExportFault> {
+    loan: &LoanResponse,
+    first_draw: FirstDraw,
+    instalment: &InstalmentView,
+) -> Result<Vec<Cell>, ExportError> {
     let mut cells = vec![
         Cell::Text(loan.id.clone()),
-        Cell::Whole(drawn.ledger),
+        Cell::Integer(first_draw.ledger),
         day(&loan.as_of)?,
-        Cell::Whole(instalment.n),
+        Cell::Integer(instalment.n),
         Cell::Text(instalment.kind.clone()),
         day(&instalment.due_on)?,
     ];
@@ -208,16 +208,16 @@ fn instalment_row(
 }
 
 /// What takes the rows.
-pub type TakeCells<'a> = &'a mut dyn FnMut(Vec<Cell>) -> Result<(), ExportFault>;
+pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<Cell>) -> Result<(), ExportError>;
 
 impl Selection {
     /// Hands every loan that is asked for to `take`, in the order of the first draws.
     ///
     /// # Errors
     /// Any [`ExportFault`].
-    pub fn each_loan(&self, take: TakeCells<'_>) -> Result<WrittenRecords, ExportFault> {
-        self.lent(&mut |told, drawn| {
-            take(loan_row(told, drawn)?)?;
+    pub fn for_each_loan(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
+        self.visit_loans(&mut |loan, first_draw| {
+            visit(loan_row(loan, first_draw)?)?;
             Ok(1)
         })
     }
@@ -226,39 +226,39 @@ impl Selection {
     ///
     /// # Errors
     /// Any [`ExportFault`].
-    pub fn each_instalment(&self, take: TakeCells<'_>) -> Result<WrittenRecords, ExportFault> {
-        self.lent(&mut |told, drawn| {
-            for instalment in &told.instalments {
-                take(instalment_row(told, drawn, instalment)?)?;
+    pub fn for_each_instalment(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
+        self.visit_loans(&mut |loan, first_draw| {
+            for instalment in &loan.instalments {
+                visit(instalment_row(loan, first_draw, instalment)?)?;
             }
-            Ok(told.instalments.len())
+            Ok(loan.instalments.len())
         })
     }
 
-    fn lent(
+    fn visit_loans(
         &self,
-        take: &mut dyn FnMut(&LoanPaper, Drawn) -> Result<usize, ExportFault>,
-    ) -> Result<WrittenRecords, ExportFault> {
+        visit: &mut dyn FnMut(&LoanResponse, FirstDraw) -> Result<usize, ExportError>,
+    ) -> Result<WrittenRecords, ExportError> {
         if self.from.is_some() || self.to.is_some() {
             let words = "loans are exported as they stand on the business date: leave out --from and --to";
-            return Err(ExportFault::Usage(words.to_owned()));
+            return Err(ExportError::Usage(words.to_owned()));
         }
-        let books = self.books()?;
-        self.must_be_today(books.as_ref())?;
+        let connection = self.books()?;
+        self.check_as_of_is_business_date(connection.as_ref())?;
         let mut written = WrittenRecords::default();
-        let drawn = drawn(books.as_ref(), &self.ledger, &mut written)?;
-        for loans in drawn.chunks(LOANS_MAX) {
-            let told = books.ask(question::Loans(loans.iter().map(|drawn| drawn.loan).collect()))?;
-            let told = told.into_iter().zip(loans).filter_map(|(loan, drawn)| Some((loan?, drawn)));
-            let told: Vec<(LoanPaper, &Drawn)> = told.collect();
+        let first_draw = first_draws(connection.as_ref(), &self.ledger, &mut written)?;
+        for loans in first_draw.chunks(LOANS_MAX) {
+            let details = connection.run_report(question::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
+            let details = details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
+            let details: Vec<(LoanResponse, &FirstDraw)> = details.collect();
             let borrowers =
-                told.iter().map(|(told, _)| AccountId::new(told.account_id.parse().unwrap_or_default()));
-            let may_tell = self.may_tell(books.as_ref(), &borrowers.collect::<Vec<_>>())?;
-            for ((told, drawn), _) in told.iter().zip(may_tell).filter(|(_, may_tell)| *may_tell) {
-                let is_asked = self.account.is_empty()
-                    || self.account.iter().any(|account| account.to_string() == told.account_id);
-                if is_asked {
-                    written.records += u64::try_from(take(told, **drawn)?).unwrap_or(u64::MAX);
+                details.iter().map(|(details, _)| AccountId::new(details.account_id.parse().unwrap_or_default()));
+            let is_exportable = self.exportable_accounts(connection.as_ref(), &borrowers.collect::<Vec<_>>())?;
+            for ((details, first_draw), _) in details.iter().zip(is_exportable).filter(|(_, is_exportable)| *is_exportable) {
+                let is_selected = self.account.is_empty()
+                    || self.account.iter().any(|account| account.to_string() == details.account_id);
+                if is_selected {
+                    written.records += u64::try_from(visit(details, **first_draw)?).unwrap_or(u64::MAX);
                 }
             }
         }
@@ -266,11 +266,11 @@ impl Selection {
     }
 
     /// What is stated with `--as-of` must be the business date: the books tell loans of no other.
-    pub(crate) fn must_be_today(&self, books: &dyn Connection) -> Result<(), ExportFault> {
-        let today = books.day_end_status()?.business_date.map(crate::day);
-        match (self.as_of, today) {
-            (Some(asked), Some(today)) if asked != today => Err(ExportFault::Usage(format!(
-                "loans are told as they stand on the business date, which is {today}, and not {asked}: export them every day after day-end"
+    pub(crate) fn check_as_of_is_business_date(&self, connection: &dyn Connection) -> Result<(), ExportError> {
+        let business_date = connection.day_end_status()?.business_date.map(crate::day);
+        match (self.as_of, business_date) {
+            (Some(requested), Some(business_date)) if requested != business_date => Err(ExportError::Usage(format!(
+                "loans are told as they stand on the business date, which is {business_date}, and not {requested}: export them every day after day-end"
             ))),
             (Some(_) | None, _) => Ok(()),
         }
@@ -278,26 +278,26 @@ impl Selection {
 }
 
 /// Every loan by its first draw, oldest first.
-fn drawn(
-    books: &dyn Connection,
+fn first_draws(
+    connection: &dyn Connection,
     ledgers: &[u32],
     written: &mut WrittenRecords,
-) -> Result<Vec<Drawn>, ExportFault> {
+) -> Result<Vec<FirstDraw>, ExportError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(DISBURSED)),
         limit: FOUND_MAX,
         ..TransferSearch::default()
     };
-    let (mut known, mut all, mut after) = (HashSet::new(), Vec::new(), None);
+    let (mut seen, mut all, mut after) = (HashSet::new(), Vec::new(), None);
     loop {
-        let (found, next) = books.find_transfers(search.clone(), Period::All, after)?;
-        found.faults.iter().for_each(|fault| written.note_damage(fault));
+        let (found, next) = connection.find_transfers(search.clone(), Period::All, after)?;
+        found.faults.iter().for_each(|error| written.report_corruption(error));
         for transfer in &found.transfers {
             let Transfer { user_data_128: loan, ledger, .. } = *transfer;
-            let is_asked = ledgers.is_empty() || ledgers.contains(&ledger.get());
-            if is_asked && known.insert(loan) {
-                let on = stated_value_day(transfer).unwrap_or(Day::MIN);
-                all.push(Drawn { loan, ledger: ledger.get(), on });
+            let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
+            if is_selected && seen.insert(loan) {
+                let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
+                all.push(FirstDraw { loan, ledger: ledger.get(), date });
             }
         }
         after = next;
@@ -311,9 +311,9 @@ fn drawn(
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    write(path, "", &LOAN_COLUMNS, &mut |writer, place| {
-        selection.each_loan(&mut |cells| row(writer, &texts(&cells), place))
+pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    write(path, "", &LOAN_COLUMNS, &mut |writer, destination| {
+        selection.for_each_loan(&mut |cells| row(writer, &texts(&cells), destination))
     })
 }
 
@@ -321,9 +321,9 @@ pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<Wr
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_instalments(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    write(path, "", &INSTALMENT_COLUMNS, &mut |writer, place| {
-        selection.each_instalment(&mut |cells| row(writer, &texts(&cells), place))
+pub fn write_instalments(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    write(path, "", &INSTALMENT_COLUMNS, &mut |writer, destination| {
+        selection.for_each_instalment(&mut |cells| row(writer, &texts(&cells), destination))
     })
 }
 
@@ -336,7 +336,7 @@ pub fn kinds(cells: &[Cell]) -> impl Iterator<Item = ColumnKind> + '_ {
     cells.iter().map(|cell| match cell {
         Cell::Text(_) => ColumnKind::Text,
         Cell::Amount(_) => ColumnKind::Amount,
-        Cell::Whole(_) => ColumnKind::Whole,
+        Cell::Integer(_) => ColumnKind::Integer,
         Cell::Day(_) => ColumnKind::Day,
     })
 }

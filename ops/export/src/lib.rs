@@ -18,26 +18,26 @@ pub use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, kind};
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
 pub use loans::write_loans;
-pub use output::{Output, output, reader_has_gone};
+pub use output::{Output, output, is_pipe_closed};
 pub use text::{LIMIT_COLUMN, write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
-use fen_api::{Client, ClientFault, ClientOptions, ClientSecurity, Network, Token};
-use fen_connection::{BooksFault, Connection, question};
-use fen_json::agreement_reply::AgreedPaper;
+use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
+use fen_connection::{ConnectionError, Connection, question};
+use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::{Json, Path as Place};
-use fen_ledger::export::{ExportAsked, ExportLine};
+use fen_ledger::export::{ExportRequest, ExportLine};
 use fen_ledger::search::FOUND_MAX;
 use fen_ledger::{
-    Account, AccountId, AccountSearch, Amount, BusinessDate, Ledger, LedgerCode, Period, Stamp,
+    Account, AccountId, AccountSearch, Amount, BusinessDate, Ledger, LedgerCode, Period, Timestamp,
 };
 use fen_terms::Day;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// How long a page of a cluster's may take: leaders change, and a first page finds its place in all of history.
-const PATIENCE: Duration = Duration::from_mins(2);
-const ATTEMPT: Duration = Duration::from_mins(1);
+const PAGE_TIMEOUT: Duration = Duration::from_mins(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Accounts whose limits are looked up at once.
 const ACCOUNTS_MAX: usize = 8_189;
@@ -55,8 +55,8 @@ pub struct Selection {
     #[arg(long, value_name = "DATE or STAMP")]
     to: Option<Bound>,
     /// Which date --from and --to select by.
-    #[arg(long, value_enum, default_value_t = By::Booked)]
-    by: By,
+    #[arg(long, value_enum, default_value_t = DateBasis::Booked)]
+    by: DateBasis,
     /// Only this ledger: a currency's ISO 4217 number, such as 156. Can be repeated.
     #[arg(long, value_name = "NUMBER")]
     ledger: Vec<u32>,
@@ -64,7 +64,7 @@ pub struct Selection {
     #[arg(long, value_name = "ID", value_parser = id)]
     account: Vec<u128>,
     /// Accounts as of the end of this business date. For loans: a table, as of the present business date.
-    #[arg(long, value_name = "DATE", value_parser = stated_day, conflicts_with_all = ["from", "to"])]
+    #[arg(long, value_name = "DATE", value_parser = parse_date, conflicts_with_all = ["from", "to"])]
     as_of: Option<Day>,
     /// Only customers who agreed that facts about them are shared (`fen customer --shares-facts`), as for a credit bureau: of loans as a
     /// table, instalments, deposits and customers.
@@ -74,7 +74,7 @@ pub struct Selection {
 
 /// What is exported.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-pub enum What {
+pub enum ExportKind {
     /// Transfers, with posts, voids and expiries of reservations.
     Transfers,
     /// Accounts.
@@ -91,7 +91,7 @@ pub enum What {
 
 /// A record's dates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum By {
+enum DateBasis {
     /// The business date on which it was booked.
     Booked,
     /// The value date.
@@ -101,7 +101,7 @@ enum By {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Bound {
     Date(Day),
-    Stamp(Stamp),
+    Timestamp(Timestamp),
 }
 
 impl std::str::FromStr for Bound {
@@ -109,7 +109,7 @@ impl std::str::FromStr for Bound {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if let Ok(nanoseconds) = text.parse::<u64>() {
-            return Ok(Self::Stamp(Stamp::new(nanoseconds)));
+            return Ok(Self::Timestamp(Timestamp::new(nanoseconds)));
         }
         Day::parse(text)
             .map(Self::Date)
@@ -117,17 +117,17 @@ impl std::str::FromStr for Bound {
     }
 }
 
-fn stated_day(text: &str) -> Result<Day, String> {
+fn parse_date(text: &str) -> Result<Day, String> {
     Day::parse(text).ok_or_else(|| format!("invalid date '{text}': use YYYY-MM-DD"))
 }
 
 fn id(text: &str) -> Result<u128, String> {
-    fen_json::id(&Json::Text(text.into()), &Place::Line).map_err(|wrong| wrong.reason)
+    fen_json::id(&Json::Text(text.into()), &Place::Root).map_err(|error| error.reason)
 }
 
 /// Why there is no export.
 #[derive(Debug, thiserror::Error)]
-pub enum ExportFault {
+pub enum ExportError {
     /// The arguments do not fit together.
     #[error("{0}")]
     Usage(String),
@@ -139,7 +139,7 @@ pub enum ExportFault {
     Value(String),
 }
 
-impl ExportFault {
+impl ExportError {
     /// The exit code of the process.
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -150,20 +150,20 @@ impl ExportFault {
     }
 }
 
-impl From<BooksFault> for ExportFault {
-    fn from(fault: BooksFault) -> Self {
-        match fault {
-            BooksFault::Refused(reason) => Self::Value(reason),
-            BooksFault::Setup(reason) | BooksFault::Cursor(reason) => Self::Usage(reason),
-            BooksFault::Unreachable(reason) => Self::Unreachable(reason),
-            BooksFault::Ledger(fault) => Self::Unreachable(fault.to_string()),
+impl From<ConnectionError> for ExportError {
+    fn from(error: ConnectionError) -> Self {
+        match error {
+            ConnectionError::Rejected(reason) => Self::Value(reason),
+            ConnectionError::Config(reason) | ConnectionError::Cursor(reason) => Self::Usage(reason),
+            ConnectionError::Unreachable(reason) => Self::Unreachable(reason),
+            ConnectionError::Ledger(error) => Self::Unreachable(error.to_string()),
         }
     }
 }
 
 /// The fault of a file.
-pub fn file_fault(path: &Path, error: &dyn std::fmt::Display) -> ExportFault {
-    ExportFault::Unreachable(format!("{}: {error}", path.display()))
+pub fn file_error(path: &Path, error: &dyn std::fmt::Display) -> ExportError {
+    ExportError::Unreachable(format!("{}: {error}", path.display()))
 }
 
 /// What was written.
@@ -172,35 +172,35 @@ pub struct WrittenRecords {
     /// How many records.
     pub records: u64,
     /// How many pieces of history could not be read.
-    pub damaged: u64,
+    pub corrupt: u64,
 }
 
 impl Selection {
-    fn period(&self) -> Result<Period, ExportFault> {
+    fn period(&self) -> Result<Period, ExportError> {
         let date = |day: Day| BusinessDate::new(day.number());
         let (from, to) = match (self.from, self.to) {
             (None, None) => return Ok(Period::All),
-            (Some(Bound::Stamp(_)) | None, Some(Bound::Stamp(_)) | None) => {
-                let stamp = |bound| if let Some(Bound::Stamp(stamp)) = bound { stamp } else { Stamp::ZERO };
-                return Ok(Period::Stamps { min: stamp(self.from), max: stamp(self.to) });
+            (Some(Bound::Timestamp(_)) | None, Some(Bound::Timestamp(_)) | None) => {
+                let timestamp = |bound| if let Some(Bound::Timestamp(timestamp)) = bound { timestamp } else { Timestamp::ZERO };
+                return Ok(Period::Stamps { min: timestamp(self.from), max: timestamp(self.to) });
             }
             (Some(Bound::Date(from)), Some(Bound::Date(to))) => (from, to),
             (Some(Bound::Date(from)), None) => (from, Day::MAX),
             (None, Some(Bound::Date(to))) => (Day::MIN, to),
-            (Some(Bound::Date(_)), Some(Bound::Stamp(_))) | (Some(Bound::Stamp(_)), Some(Bound::Date(_))) => {
-                let words = "--from and --to must both be dates or both be stamps";
-                return Err(ExportFault::Usage(words.to_owned()));
+            (Some(Bound::Date(_)), Some(Bound::Timestamp(_))) | (Some(Bound::Timestamp(_)), Some(Bound::Date(_))) => {
+                let message = "--from and --to must both be dates or both be stamps";
+                return Err(ExportError::Usage(message.to_owned()));
             }
         };
         let (first, last) = (date(from), date(to));
         Ok(match self.by {
-            By::Booked => Period::Booked { first, last },
-            By::Value => Period::Valued { first, last },
+            DateBasis::Booked => Period::Booked { first, last },
+            DateBasis::Value => Period::Valued { first, last },
         })
     }
 
-    fn asked(&self) -> Result<ExportAsked, ExportFault> {
-        Ok(ExportAsked {
+    fn request(&self) -> Result<ExportRequest, ExportError> {
+        Ok(ExportRequest {
             period: self.period()?,
             ledgers: self.ledger.iter().map(|number| LedgerCode::new(*number)).collect(),
             accounts: self.account.iter().map(|id| AccountId::new(*id)).collect(),
@@ -208,53 +208,53 @@ impl Selection {
     }
 
     /// The ledger, where the books are one in a directory.
-    fn ledger(&self) -> Result<Option<Ledger>, ExportFault> {
+    fn ledger(&self) -> Result<Option<Ledger>, ExportError> {
         if let Some(data) = &self.books.data {
             // Opening makes books where there are none.
             if !data.join("FORMAT").exists() {
-                return Err(file_fault(data, &"there are no books in it; name the directory of a ledger"));
+                return Err(file_error(data, &"there are no books in it; name the directory of a ledger"));
             }
-            return Ledger::open(data).map(Some).map_err(|fault| file_fault(data, &fault));
+            return Ledger::open(data).map(Some).map_err(|error| file_error(data, &error));
         }
         Ok(None)
     }
 
-    fn books(&self) -> Result<Box<dyn Connection>, ExportFault> {
+    fn books(&self) -> Result<Box<dyn Connection>, ExportError> {
         if let Some(ledger) = self.ledger()? {
             return Ok(Box::new(ledger));
         }
-        let folder = self.books.certificates.as_deref();
-        let token = Token::from_environment().map_err(ExportFault::Usage)?;
-        let security = folder.map(|folder| match token {
-            Some(_) => ClientSecurity::for_token(folder, fen_net::NODES_NAME),
-            None => ClientSecurity::in_folder(folder, fen_net::NODES_NAME),
+        let directory = self.books.certificates.as_deref();
+        let token = Token::from_environment().map_err(ExportError::Usage)?;
+        let security = directory.map(|directory| match token {
+            Some(_) => ClientSecurity::for_token(directory, fen_net::NODES_NAME),
+            None => ClientSecurity::in_folder(directory, fen_net::NODES_NAME),
         });
-        let security = security.transpose().map_err(ExportFault::Unreachable)?;
-        let options = ClientOptions { patience: PATIENCE, attempt: ATTEMPT, security };
+        let security = security.transpose().map_err(ExportError::Unreachable)?;
+        let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
         let connect = || Client::bearing(token.clone(), &self.books.endpoint, options.clone());
-        let reached = Network::reach(1, connect).map_err(|fault: ClientFault| BooksFault::from(fault))?;
-        Ok(Box::new(reached))
+        let network = Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;
+        Ok(Box::new(network))
     }
 
     /// Hands every record that is asked for to `take`, with the shard that booked it: each shard's oldest first.
     ///
     /// # Errors
     /// Any [`ExportFault`].
-    pub fn each(&self, take: Take<'_, ExportLine>) -> Result<WrittenRecords, ExportFault> {
-        self.must_tell_all()?;
+    pub fn for_each_record(&self, visit: Visitor<'_, ExportLine>) -> Result<WrittenRecords, ExportError> {
+        self.reject_consent_filter()?;
         if self.as_of.is_some() {
-            let words = "--as-of is for accounts, loans and instalments: transfers have --from and --to";
-            return Err(ExportFault::Usage(words.to_owned()));
+            let message = "--as-of is for accounts, loans and instalments: transfers have --from and --to";
+            return Err(ExportError::Usage(message.to_owned()));
         }
-        let (asked, books) = (self.asked()?, self.books()?);
+        let (request, connection) = (self.request()?, self.books()?);
         let (mut written, mut after) = (WrittenRecords::default(), None);
         loop {
-            let page = books.export(asked.clone(), after)?;
+            let page = connection.export(request.clone(), after)?;
             for (shard, line) in &page.lines {
-                take(*shard, line)?;
+                visit(*shard, line)?;
                 written.records += 1;
             }
-            page.faults.iter().for_each(|fault| written.note_damage(fault));
+            page.errors.iter().for_each(|error| written.report_corruption(error));
             after = page.next;
             if after.is_none() {
                 return Ok(written);
@@ -267,43 +267,43 @@ impl Selection {
     ///
     /// # Errors
     /// Any [`ExportFault`].
-    pub fn each_account(&self, take: Take<'_, Account>) -> Result<WrittenRecords, ExportFault> {
-        self.accounts(false, &mut |shard, account, _| take(shard, account))
+    pub fn for_each_account(&self, visit: Visitor<'_, Account>) -> Result<WrittenRecords, ExportError> {
+        self.accounts(false, &mut |shard, account, _| visit(shard, account))
     }
 
     /// As [`Selection::each_account`], with how far each account may go beyond its flag's rule.
     ///
     /// # Errors
     /// Any [`ExportFault`].
-    pub fn each_account_and_limit(
+    pub fn for_each_account_with_limit(
         &self,
-        take: &mut dyn FnMut(&Account, Amount) -> Result<(), ExportFault>,
-    ) -> Result<WrittenRecords, ExportFault> {
-        self.accounts(true, &mut |_, account, limit| take(account, limit))
+        visit: &mut dyn FnMut(&Account, Amount) -> Result<(), ExportError>,
+    ) -> Result<WrittenRecords, ExportError> {
+        self.accounts(true, &mut |_, account, limit| visit(account, limit))
     }
 
     fn accounts(
         &self,
         has_limits: bool,
-        take: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportFault>,
-    ) -> Result<WrittenRecords, ExportFault> {
-        self.must_tell_all()?;
+        visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
+    ) -> Result<WrittenRecords, ExportError> {
+        self.reject_consent_filter()?;
         if let Some(day) = self.as_of {
-            return self.accounts_as_of(day, take);
+            return self.accounts_as_of(day, visit);
         }
-        let (ExportAsked { period, ledgers, accounts }, books) = (self.asked()?, self.books()?);
+        let (ExportRequest { period, ledgers, accounts }, connection) = (self.request()?, self.books()?);
         let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
         let (mut written, mut after) = (WrittenRecords::default(), None);
         loop {
-            let (page, next) = books.find_accounts(search.clone(), period, after)?;
+            let (page, next) = connection.find_accounts(search.clone(), period, after)?;
             let ids = page.iter().map(|account| account.id);
-            let limits = if has_limits { books.positions(ids.collect())? } else { Vec::new() };
+            let limits = if has_limits { connection.positions(ids.collect())? } else { Vec::new() };
             let limits = limits.iter().map(|found| found.as_ref().map_or(Amount::ZERO, |found| found.limit));
             for (account, limit) in page.iter().zip(limits.chain(std::iter::repeat(Amount::ZERO))) {
-                let is_asked = (ledgers.is_empty() || ledgers.contains(&account.ledger))
+                let is_selected = (ledgers.is_empty() || ledgers.contains(&account.ledger))
                     && (accounts.is_empty() || accounts.contains(&account.id));
-                if is_asked {
-                    take(0, account, limit)?;
+                if is_selected {
+                    visit(0, account, limit)?;
                     written.records += 1;
                 }
             }
@@ -318,23 +318,23 @@ impl Selection {
     fn accounts_as_of(
         &self,
         day: Day,
-        take: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportFault>,
-    ) -> Result<WrittenRecords, ExportFault> {
+        visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
+    ) -> Result<WrittenRecords, ExportError> {
         let Some(ledger) = self.ledger()? else {
-            let words = "a cluster tells accounts as they are now: export them every day after day-end, without --as-of";
-            return Err(ExportFault::Usage(words.to_owned()));
+            let message = "a cluster tells accounts as they are now: export them every day after day-end, without --as-of";
+            return Err(ExportError::Usage(message.to_owned()));
         };
         let found = fen_ledger::as_of::accounts_as_of(&ledger, BusinessDate::new(day.number()));
-        let found = found.map_err(|fault| ExportFault::Unreachable(fault.to_string()))?;
-        let is_asked = |account: &&Account| {
+        let found = found.map_err(|error| ExportError::Unreachable(error.to_string()))?;
+        let is_selected = |account: &&Account| {
             (self.ledger.is_empty() || self.ledger.contains(&account.ledger.get()))
                 && (self.account.is_empty() || self.account.contains(&account.id.get()))
         };
-        let (mut written, books): (_, &dyn Connection) = (WrittenRecords::default(), &ledger);
-        for accounts in found.iter().filter(is_asked).collect::<Vec<_>>().chunks(ACCOUNTS_MAX) {
+        let (mut written, connection): (_, &dyn Connection) = (WrittenRecords::default(), &ledger);
+        for accounts in found.iter().filter(is_selected).collect::<Vec<_>>().chunks(ACCOUNTS_MAX) {
             let ids = accounts.iter().map(|account| account.id);
-            for (account, now) in accounts.iter().zip(books.positions(ids.collect())?) {
-                take(0, account, now.map_or(Amount::ZERO, |now| now.limit))?;
+            for (account, position) in accounts.iter().zip(connection.positions(ids.collect())?) {
+                visit(0, account, position.map_or(Amount::ZERO, |position| position.limit))?;
                 written.records += 1;
             }
         }
@@ -342,24 +342,24 @@ impl Selection {
     }
 
     /// Which accounts may be told: those of customers who agreed, where only they are asked for.
-    pub(crate) fn may_tell(
+    pub(crate) fn exportable_accounts(
         &self,
-        books: &dyn Connection,
+        connection: &dyn Connection,
         accounts: &[AccountId],
-    ) -> Result<Vec<bool>, ExportFault> {
+    ) -> Result<Vec<bool>, ExportError> {
         if !self.consented {
             return Ok(vec![true; accounts.len()]);
         }
-        let shares = |agreed: Option<AgreedPaper>| {
-            agreed.and_then(|agreed| agreed.customer).is_some_and(|customer| customer.shares_facts)
+        let has_consented = |agreement: Option<AgreementsResponse>| {
+            agreement.and_then(|agreement| agreement.customer).is_some_and(|customer| customer.shares_facts)
         };
-        Ok(books.ask(question::Rules(accounts.to_vec()))?.into_iter().map(shares).collect())
+        Ok(connection.run_report(question::Rules(accounts.to_vec()))?.into_iter().map(has_consented).collect())
     }
 
     /// Refuses `--consented` for what is told of all alike.
-    pub(crate) fn must_tell_all(&self) -> Result<(), ExportFault> {
-        let words = "--consented is for loans with --as-of, instalments, deposits and customers";
-        if self.consented { Err(ExportFault::Usage(words.to_owned())) } else { Ok(()) }
+    pub(crate) fn reject_consent_filter(&self) -> Result<(), ExportError> {
+        let message = "--consented is for loans with --as-of, instalments, deposits and customers";
+        if self.consented { Err(ExportError::Usage(message.to_owned())) } else { Ok(()) }
     }
 
     /// The day that is asked for with `--as-of`.
@@ -368,20 +368,20 @@ impl Selection {
     }
 
     /// Whether everything is asked for.
-    fn is_all(&self) -> bool {
+    fn is_unfiltered(&self) -> bool {
         self.from.is_none() && self.to.is_none() && self.ledger.is_empty() && self.account.is_empty()
     }
 }
 
 impl WrittenRecords {
-    pub(crate) fn note_damage(&mut self, fault: &dyn std::fmt::Display) {
-        eprintln!("fen: {fault}");
-        self.damaged += 1;
+    pub(crate) fn report_corruption(&mut self, error: &dyn std::fmt::Display) {
+        eprintln!("fen: {error}");
+        self.corrupt += 1;
     }
 }
 
 /// What takes the rows: the shard, and what it tells. A ledger in a directory is shard 0.
-pub type Take<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportFault>;
+pub type Visitor<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportError>;
 
 /// A day of the books.
 pub fn day(date: BusinessDate) -> Day {
@@ -389,15 +389,15 @@ pub fn day(date: BusinessDate) -> Day {
 }
 
 /// The path under which a file is written until it is whole.
-pub fn part_of(path: &Path) -> PathBuf {
+pub fn temp_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".part");
     PathBuf::from(name)
 }
 
 /// Takes away what was written of a file that will not be whole; the caller tells why.
-pub(crate) fn forget(part: &Path) {
-    if let Err(error) = std::fs::remove_file(part) {
-        eprintln!("fen: {}: {error}", part.display());
+pub(crate) fn remove_partial(temp: &Path) {
+    if let Err(error) = std::fs::remove_file(temp) {
+        eprintln!("fen: {}: {error}", temp.display());
     }
 }

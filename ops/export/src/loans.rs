@@ -9,21 +9,21 @@
 //!
 //! **Limits.** Of a ledger in a directory: a cluster's is kept by its backup. Ids of loans are in memory.
 
-use crate::{ExportFault, Selection, WrittenRecords, file_fault, part_of};
-use fen_book::loan::order::{LoanAct, LoanOrder};
+use crate::{ExportError, Selection, WrittenRecords, file_error, temp_path};
+use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::non_money::{Applied, NonMoneyRecord};
-use fen_json::loan_reply::LoanPaper;
+use fen_json::loan_reply::LoanResponse;
 use fen_json::report::feed::write_non_money;
 use fen_ledger::feed::CHANGES_MAX;
 use fen_ledger::past::Past as _;
-use fen_ledger::{Change, FeedAsked, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
+use fen_ledger::{Change, FeedRequest, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
 /// The first line, by which an import knows the file.
-pub const HEAD: &str = r#"{"export": "loans", "version": 1}"#;
+pub const HEADER: &str = r#"{"export": "loans", "version": 1}"#;
 
 /// Loans that are looked up at once.
 const LOANS_MAX: usize = 500;
@@ -32,54 +32,54 @@ const LOANS_MAX: usize = 500;
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    selection.must_tell_all()?;
-    if !selection.is_all() {
-        let words = "loans are exported whole: leave out --from, --to, --ledger and --account";
-        return Err(ExportFault::Usage(words.to_owned()));
+pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    selection.reject_consent_filter()?;
+    if !selection.is_unfiltered() {
+        let message = "loans are exported whole: leave out --from, --to, --ledger and --account";
+        return Err(ExportError::Usage(message.to_owned()));
     }
     let Some(ledger) = selection.ledger()? else {
-        let words = "loans of a cluster can't be exported whole; `fen cluster backup` keeps them, `fen loan` and `fen portfolio` show them";
-        return Err(ExportFault::Usage(words.to_owned()));
+        let message = "loans of a cluster can't be exported whole; `fen cluster backup` keeps them, `fen loan` and `fen portfolio` show them";
+        return Err(ExportError::Usage(message.to_owned()));
     };
     let Some(path) = path else {
         return write(&ledger, &mut crate::output(), Path::new("standard output"));
     };
-    let part = part_of(path);
-    let mut file = BufWriter::new(File::create(&part).map_err(|error| file_fault(&part, &error))?);
-    let written = write(&ledger, &mut file, &part).inspect_err(|_| crate::forget(&part))?;
-    let file = file.into_inner().map_err(|error| file_fault(&part, &error.into_error()))?;
-    file.sync_all().map_err(|error| file_fault(&part, &error))?;
-    fs::rename(&part, path).map_err(|error| file_fault(path, &error))?;
+    let temp = temp_path(path);
+    let mut file = BufWriter::new(File::create(&temp).map_err(|error| file_error(&temp, &error))?);
+    let written = write(&ledger, &mut file, &temp).inspect_err(|_| crate::remove_partial(&temp))?;
+    let file = file.into_inner().map_err(|error| file_error(&temp, &error.into_error()))?;
+    file.sync_all().map_err(|error| file_error(&temp, &error))?;
+    fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
     Ok(written)
 }
 
-fn write(ledger: &Ledger, out: &mut dyn Write, place: &Path) -> Result<WrittenRecords, ExportFault> {
-    let mut say = |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_fault(place, &error));
+fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<WrittenRecords, ExportError> {
+    let mut emit = |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_error(destination, &error));
     let mut written = WrittenRecords::default();
-    let mut loans = Loans::default();
-    say(&format!("{HEAD}\n"))?;
-    let mut asked = FeedAsked { limit: CHANGES_MAX, ..FeedAsked::default() };
+    let mut loans = SeenLoans::default();
+    emit(&format!("{HEADER}\n"))?;
+    let mut request = FeedRequest { limit: CHANGES_MAX, ..FeedRequest::default() };
     loop {
-        let page = ledger.feed(&asked).map_err(|fault| broken(&fault))?;
-        page.gaps.iter().for_each(|gap| written.note_damage(&gap.reason));
+        let page = ledger.feed(&request).map_err(|error| ledger_error(&error))?;
+        page.gaps.iter().for_each(|gap| written.report_corruption(&gap.reason));
         let changes: Vec<Change> = page.changes.into_iter().map(|(_, change)| change).collect();
-        for memo in commands(ledger, &changes)? {
-            loans.note(&memo);
+        for record in commands(ledger, &changes)? {
+            loans.observe(&record);
             let mut line = String::new();
-            write_non_money(&mut line, &memo);
-            say(&(line + "\n"))?;
+            write_non_money(&mut line, &record);
+            emit(&(line + "\n"))?;
             written.records += 1;
         }
         if page.is_end {
             break;
         }
-        asked.from = page.next;
+        request.from = page.next;
     }
     for ids in loans.list.chunks(LOANS_MAX) {
-        for loan in ledger.lookup_loans(ids).map_err(|fault| broken(&fault))?.iter().flatten() {
-            let loan = serde_json::to_string(&LoanPaper::from(loan)).expect("a loan is plain data");
-            say(&format!("{{\"loan\":{loan}}}\n"))?;
+        for loan in ledger.lookup_loans(ids).map_err(|error| ledger_error(&error))?.iter().flatten() {
+            let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan is plain data");
+            emit(&format!("{{\"loan\":{loan}}}\n"))?;
         }
     }
     Ok(written)
@@ -87,18 +87,18 @@ fn write(ledger: &Ledger, out: &mut dyn Write, place: &Path) -> Result<WrittenRe
 
 /// The loans that were met, in the order in which they began.
 #[derive(Default)]
-struct Loans {
-    known: HashSet<LoanId>,
+struct SeenLoans {
+    seen: HashSet<LoanId>,
     list: Vec<LoanId>,
 }
 
-impl Loans {
-    fn note(&mut self, memo: &NonMoneyRecord) {
-        let Ok(Applied::Loans(LoanCommand::Orders(orders))) = memo.applied() else { return };
-        for order in orders {
-            let is_opening = matches!(order.act, LoanAct::OpenLine(_) | LoanAct::Disburse(_));
-            if is_opening && self.known.insert(order.loan_id) {
-                self.list.push(order.loan_id);
+impl SeenLoans {
+    fn observe(&mut self, record: &NonMoneyRecord) {
+        let Ok(Applied::Loans(LoanCommand::Orders(events))) = record.applied() else { return };
+        for event in events {
+            let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
+            if is_opening && self.seen.insert(event.loan_id) {
+                self.list.push(event.loan_id);
             }
         }
     }
@@ -106,46 +106,46 @@ impl Loans {
 
 /// The commands among some changes, beside transfers: those that moved no money as they are told, and what was paid out or
 /// repaid by the first posting of each, which has the event's id.
-fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportFault> {
-    let ids: Vec<TransferId> = changes.iter().filter_map(|change| Some(moved(change)?.id)).collect();
-    let orders = ledger.look(move |book| {
-        let order = |id: &TransferId| book.loans().order(id.get(), book.accounts()).map(|(order, _)| order);
-        ids.iter().map(order).collect::<Vec<Option<LoanOrder>>>()
+fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
+    let ids: Vec<TransferId> = changes.iter().filter_map(|change| Some(first_posting(change)?.id)).collect();
+    let events = ledger.look(move |book| {
+        let event = |id: &TransferId| book.loans().order(id.get(), book.accounts()).map(|(event, _)| event);
+        ids.iter().map(event).collect::<Vec<Option<LoanOrder>>>()
     });
-    let mut orders = orders.map_err(|fault| broken(&fault))?.into_iter();
-    let memo = |change: &Change| match change {
-        Change::Applied(memo) => {
-            (!matches!(memo.applied(), Ok(Applied::File(_) | Applied::Caller(_) | Applied::Grants(_))))
-                .then(|| memo.clone())
+    let mut events = events.map_err(|error| ledger_error(&error))?.into_iter();
+    let to_record = |change: &Change| match change {
+        Change::Applied(to_record) => {
+            (!matches!(to_record.applied(), Ok(Applied::File(_) | Applied::Caller(_) | Applied::Grants(_))))
+                .then(|| to_record.clone())
         }
         Change::Transfer(_) | Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => {
-            let posting = moved(change)?;
-            orders.next().flatten().map(|order| memo_of(order, posting))
+            let posting = first_posting(change)?;
+            events.next().flatten().map(|event| record_of(event, posting))
         }
     };
-    Ok(changes.iter().filter_map(memo).collect())
+    Ok(changes.iter().filter_map(to_record).collect())
 }
 
 /// The first posting of a loan that was paid out or repaid.
-fn moved(change: &Change) -> Option<&Transfer> {
+fn first_posting(change: &Change) -> Option<&Transfer> {
     let Change::Transfer(posting) = change else { return None };
     let is_first = posting.id.get() >> 64 != u128::from(u64::MAX);
     (is_first && matches!(loan_posting(posting), Some("disbursed" | "repaid" | "prepaid"))).then_some(posting)
 }
 
-fn memo_of(order: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
-    let product_id = if let LoanAct::Disburse(opening) = &order.act { opening.product_id } else { 0 };
+fn record_of(event: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
+    let product_id = if let LoanAction::Disburse(opening) = &event.act { opening.product_id } else { 0 };
     NonMoneyRecord {
         code: posting.code,
         ledger: posting.ledger,
-        about: order.loan_id,
+        about: event.loan_id,
         product_id,
-        day: order.effective_on,
+        day: event.effective_on,
         stamp: posting.timestamp,
-        body: LoanCommand::Orders(vec![order]).encode(),
+        body: LoanCommand::Orders(vec![event]).encode(),
     }
 }
 
-fn broken(fault: &fen_ledger::Fault) -> ExportFault {
-    ExportFault::Unreachable(fault.to_string())
+fn ledger_error(error: &fen_ledger::LedgerError) -> ExportError {
+    ExportError::Unreachable(error.to_string())
 }

@@ -5,11 +5,11 @@
 use std::io::{self, StdoutLock, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-static GONE: AtomicBool = AtomicBool::new(false);
+static PIPE_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// Whether standard output could not be written as nobody reads it any more.
-pub fn reader_has_gone() -> bool {
-    GONE.load(Ordering::Relaxed)
+pub fn is_pipe_closed() -> bool {
+    PIPE_CLOSED.load(Ordering::Relaxed)
 }
 
 /// Standard output; see the module.
@@ -21,19 +21,19 @@ pub fn output() -> Output {
     Output(io::stdout().lock())
 }
 
-fn noted<T>(result: io::Result<T>) -> io::Result<T> {
+fn detect_broken_pipe<T>(result: io::Result<T>) -> io::Result<T> {
     if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe) {
-        GONE.store(true, Ordering::Relaxed);
+        PIPE_CLOSED.store(true, Ordering::Relaxed);
     }
     result
 }
 
 impl Write for Output {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
-        noted(self.0.write(buffer))
+        detect_broken_pipe(self.0.write(buffer))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        noted(self.0.flush())
+        detect_broken_pipe(self.0.flush())
     }
 }

@@ -5,10 +5,10 @@
 //! spreadsheets know UTF-8.
 
 use crate::text::write;
-use crate::{ExportFault, Selection, WrittenRecords};
+use crate::{ExportError, Selection, WrittenRecords};
 use fen_json::report::export::kind;
 use fen_ledger::export::ExportLine;
-use fen_ledger::{Account, AccountFlags, Amount, BusinessDate, Stamp};
+use fen_ledger::{Account, AccountFlags, Amount, BusinessDate, Timestamp};
 use fen_terms::{Currency, Day};
 use std::path::Path;
 
@@ -42,18 +42,18 @@ pub const ACCOUNT_COLUMNS: [&str; 10] = [
 ];
 
 /// The largest number that spreadsheets keep whole.
-const DIGITS_KEPT: u128 = 999_999_999_999_999;
+const EXACT_INTEGER_MAX: u128 = 999_999_999_999_999;
 
 /// The byte-order mark.
-const MARK: &str = "\u{feff}";
+const BOM: &str = "\u{feff}";
 
 /// Writes the records to a file, or to standard output.
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    write(path, MARK, &TRANSFER_COLUMNS, &mut |writer, place| {
-        selection.each(&mut |_shard, line| crate::text::row(writer, &transfer(line), place))
+pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    write(path, BOM, &TRANSFER_COLUMNS, &mut |writer, destination| {
+        selection.for_each_record(&mut |_shard, line| crate::text::row(writer, &transfer(line), destination))
     })
 }
 
@@ -61,9 +61,9 @@ pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<Wri
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    write(path, MARK, &ACCOUNT_COLUMNS, &mut |writer, place| {
-        selection.each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), place))
+pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    write(path, BOM, &ACCOUNT_COLUMNS, &mut |writer, destination| {
+        selection.for_each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), destination))
     })
 }
 
@@ -77,7 +77,7 @@ fn transfer(line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
         kind(line).to_owned(),
         id(record.debit_account_id.get()),
         id(record.credit_account_id.get()),
-        major(record.amount, ledger),
+        major_units(record.amount, ledger),
         currency(ledger),
         record.code.get().to_string(),
         id_if_any(record.pending_id.get()),
@@ -93,17 +93,17 @@ fn account(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
         currency(ledger),
         account.code.get().to_string(),
         calendar_day(account.timestamp),
-        major(account.debits_posted, ledger),
-        major(account.credits_posted, ledger),
-        major(account.debits_pending, ledger),
-        major(account.credits_pending, ledger),
+        major_units(account.debits_posted, ledger),
+        major_units(account.credits_posted, ledger),
+        major_units(account.debits_pending, ledger),
+        major_units(account.credits_pending, ledger),
         id_if_any(account.user_data_128),
         flags.map(|(name, _)| *name).collect::<Vec<_>>().join(" "),
     ]
 }
 
 fn id(id: u128) -> String {
-    if id <= DIGITS_KEPT { id.to_string() } else { format!("0x{id:032x}") }
+    if id <= EXACT_INTEGER_MAX { id.to_string() } else { format!("0x{id:032x}") }
 }
 
 fn id_if_any(value: u128) -> String {
@@ -115,8 +115,8 @@ fn date(date: BusinessDate) -> String {
 }
 
 /// The day of a stamp by UTC.
-fn calendar_day(stamp: Stamp) -> String {
-    let days = i32::try_from(stamp.get() / 86_400_000_000_000).ok();
+fn calendar_day(timestamp: Timestamp) -> String {
+    let days = i32::try_from(timestamp.get() / 86_400_000_000_000).ok();
     days.and_then(Day::from_number).map(|day| day.to_string()).unwrap_or_default()
 }
 
@@ -126,11 +126,11 @@ fn currency(ledger: u32) -> String {
 }
 
 /// Minor units in major ones, with a point.
-fn major(amount: Amount, ledger: u32) -> String {
+fn major_units(amount: Amount, ledger: u32) -> String {
     let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
     let digits = format!("{:0>width$}", amount.get(), width = decimals + 1);
-    let (whole, part) = digits.split_at(digits.len() - decimals);
-    if part.is_empty() { whole.to_owned() } else { format!("{whole}.{part}") }
+    let (integer, fraction) = digits.split_at(digits.len() - decimals);
+    if fraction.is_empty() { integer.to_owned() } else { format!("{integer}.{fraction}") }
 }
 
 #[cfg(test)]
@@ -138,13 +138,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_keep_all_their_digits_and_amounts_have_a_point() {
+    fn ids_keep_all_digits_and_amounts_are_decimal() {
         assert_eq!(id(999_999_999_999_999), "999999999999999");
         assert_eq!(id(1_000_000_000_000_000), "0x000000000000000000038d7ea4c68000");
-        assert_eq!(major(Amount::new(5), 156), "0.05");
-        assert_eq!(major(Amount::new(123_456), 978), "1234.56");
-        assert_eq!(major(Amount::new(500), 392), "500");
+        assert_eq!(major_units(Amount::new(5), 156), "0.05");
+        assert_eq!(major_units(Amount::new(123_456), 978), "1234.56");
+        assert_eq!(major_units(Amount::new(500), 392), "500");
         assert_eq!((currency(156), currency(9)), ("CNY".to_owned(), "9".to_owned()));
-        assert_eq!(calendar_day(Stamp::new(20_151 * 86_400_000_000_000)), "2025-03-04");
+        assert_eq!(calendar_day(Timestamp::new(20_151 * 86_400_000_000_000)), "2025-03-04");
     }
 }

@@ -1,6 +1,6 @@
 //! Rows as CSV (RFC 4180): a head, then a line for each record or account.
 
-use crate::{ACCOUNT_COLUMNS, ExportFault, Selection, TRANSFER_COLUMNS, WrittenRecords, file_fault, part_of};
+use crate::{ACCOUNT_COLUMNS, ExportError, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error, temp_path};
 use fen_json::report::export;
 use std::fs::{self, File};
 use std::io::Write;
@@ -15,9 +15,9 @@ pub(crate) type CsvWriter<'a> = csv::Writer<&'a mut dyn Write>;
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
-    write(path, "", &TRANSFER_COLUMNS, &mut |writer, place| {
-        selection.each(&mut |shard, line| row(writer, &export::transfer(shard, line), place))
+pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+    write(path, "", &TRANSFER_COLUMNS, &mut |writer, destination| {
+        selection.for_each_record(&mut |shard, line| row(writer, &export::transfer(shard, line), destination))
     })
 }
 
@@ -25,53 +25,53 @@ pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<Wri
 ///
 /// # Errors
 /// Any [`ExportFault`].
-pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportFault> {
+pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     let columns = [&ACCOUNT_COLUMNS[..], &[LIMIT_COLUMN]].concat();
-    write(path, "", &columns, &mut |writer, place| {
-        selection.each_account_and_limit(&mut |account, limit| {
-            let own = export::account(account);
-            row(writer, &[&own[..], &[limit.to_string()]].concat(), place)
+    write(path, "", &columns, &mut |writer, destination| {
+        selection.for_each_account_with_limit(&mut |account, limit| {
+            let cells = export::account(account);
+            row(writer, &[&cells[..], &[limit.to_string()]].concat(), destination)
         })
     })
 }
 
-pub(crate) fn row(writer: &mut CsvWriter<'_>, row: &[String], place: &Path) -> Result<(), ExportFault> {
-    writer.write_record(row).map_err(|error| file_fault(place, &error))
+pub(crate) fn row(writer: &mut CsvWriter<'_>, row: &[String], destination: &Path) -> Result<(), ExportError> {
+    writer.write_record(row).map_err(|error| file_error(destination, &error))
 }
 
 pub(crate) type RowSource<'a> =
-    &'a mut dyn FnMut(&mut CsvWriter<'_>, &Path) -> Result<WrittenRecords, ExportFault>;
+    &'a mut dyn FnMut(&mut CsvWriter<'_>, &Path) -> Result<WrittenRecords, ExportError>;
 
 /// Writes `mark`, the head and the rows; a file gets its name when it is whole.
 pub(crate) fn write(
     path: Option<&Path>,
-    mark: &str,
-    head: &[&str],
+    prefix: &str,
+    header: &[&str],
     rows: RowSource<'_>,
-) -> Result<WrittenRecords, ExportFault> {
+) -> Result<WrittenRecords, ExportError> {
     let Some(path) = path else {
         let mut out = crate::output();
-        return write_to(&mut out, Path::new("standard output"), mark, head, rows);
+        return write_to(&mut out, Path::new("standard output"), prefix, header, rows);
     };
-    let part = part_of(path);
-    let mut file = File::create(&part).map_err(|error| file_fault(&part, &error))?;
-    let written = write_to(&mut file, &part, mark, head, rows).inspect_err(|_| crate::forget(&part))?;
-    file.sync_all().map_err(|error| file_fault(&part, &error))?;
-    fs::rename(&part, path).map_err(|error| file_fault(path, &error))?;
+    let temp = temp_path(path);
+    let mut file = File::create(&temp).map_err(|error| file_error(&temp, &error))?;
+    let written = write_to(&mut file, &temp, prefix, header, rows).inspect_err(|_| crate::remove_partial(&temp))?;
+    file.sync_all().map_err(|error| file_error(&temp, &error))?;
+    fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
     Ok(written)
 }
 
 fn write_to(
     out: &mut dyn Write,
-    place: &Path,
-    mark: &str,
-    head: &[&str],
+    destination: &Path,
+    prefix: &str,
+    header: &[&str],
     rows: RowSource<'_>,
-) -> Result<WrittenRecords, ExportFault> {
-    out.write_all(mark.as_bytes()).map_err(|error| file_fault(place, &error))?;
+) -> Result<WrittenRecords, ExportError> {
+    out.write_all(prefix.as_bytes()).map_err(|error| file_error(destination, &error))?;
     let mut writer = csv::Writer::from_writer(out);
-    writer.write_record(head).map_err(|error| file_fault(place, &error))?;
-    let written = rows(&mut writer, place)?;
-    writer.flush().map_err(|error| file_fault(place, &error))?;
+    writer.write_record(header).map_err(|error| file_error(destination, &error))?;
+    let written = rows(&mut writer, destination)?;
+    writer.flush().map_err(|error| file_error(destination, &error))?;
     Ok(written)
 }

@@ -7,14 +7,14 @@ mod issue;
 pub(crate) mod proposals;
 
 use crate::confirm;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::order::amount;
 use crate::print::{Column, currency, table, unsigned_money};
-use crate::reach::{Reach, failure, wait};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::{Args, Subcommand};
-use fen_access::access::{AccessOrder, Grant as Given, Scope};
-use fen_access::audit::moment;
+use fen_access::access::{AccessCommand, Grant as Given, Scope};
+use fen_access::audit::format_timestamp;
 use fen_access::request::{AccessReply, Request};
 use fen_access::{Principal, Role};
 use fen_api::Client;
@@ -76,7 +76,7 @@ struct Grant {
     #[arg(long, value_name = "NAME")]
     person: Option<Principal>,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Take one role, or all roles, from a person or a program.
@@ -90,7 +90,7 @@ struct Revoke {
     /// The role [default: all roles].
     role: Option<Role>,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// List all roles, and who granted them.
@@ -102,7 +102,7 @@ struct List {
     #[arg(long, value_name = "DAY", value_parser = day)]
     as_of: Option<Day>,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Enforce roles: from now on, what no role allows is refused. Needs two security officers.
@@ -113,7 +113,7 @@ struct List {
 Until then nodes only log what they would refuse: read those logs first. Roles cannot be switched off again.")]
 struct Close {
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Runs the command.
@@ -121,23 +121,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
         Command::Issue(arguments) => issue::run(arguments, json),
         Command::Grant(grant) => {
-            let order = AccessOrder::Grant {
+            let access_command = AccessCommand::Grant {
                 principal: grant.principal.clone(),
                 role: grant.role,
                 scope: grant.scope()?,
                 person: grant.person.clone(),
             };
-            let done = format!("{} is {} from now on", grant.principal, words(grant.role));
-            command(&grant.reach, &Request::Order(order), &done, json)
+            let done = format!("{} is {} from now on", grant.principal, role_name(grant.role));
+            command(&grant.reach, &Request::Order(access_command), &done, json)
         }
         Command::Revoke(revoke) => {
-            let order = AccessOrder::Revoke { principal: revoke.principal.clone(), role: revoke.role };
+            let access_command = AccessCommand::Revoke { principal: revoke.principal.clone(), role: revoke.role };
             let role =
-                revoke.role.map_or("no role".to_owned(), |role| format!("not the role {}", words(role)));
+                revoke.role.map_or("no role".to_owned(), |role| format!("not the role {}", role_name(role)));
             let done = format!("{} has {role} from now on", revoke.principal);
-            command(&revoke.reach, &Request::Order(order), &done, json)
+            command(&revoke.reach, &Request::Order(access_command), &done, json)
         }
-        Command::List(asked) => list(asked, json),
+        Command::List(arguments) => list(arguments, json),
         Command::Close(close) => command(
             &close.reach,
             &Request::Close,
@@ -149,38 +149,38 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 impl Grant {
     fn scope(&self) -> Result<Scope, Failure> {
-        let sum = |option: &str, text: &Option<String>| match (text, &self.ledger[..]) {
+        let parse_amount = |option: &str, text: &Option<String>| match (text, &self.ledger[..]) {
             (None, _) => Ok(None),
             (Some(text), [ledger]) => amount(text, *ledger).map(Some),
             (Some(_), _) => Err(Failure::usage(format!("{option}: an amount is of one currency"))
                 .help("name one --ledger; another currency takes a role of its own")),
         };
-        let up_to = sum("--up-to", &self.up_to)?;
-        let asked = if up_to.is_some() && self.per_day.is_none() { ask_for_day_sum()? } else { None };
-        let per_day = sum("--per-day", if asked.is_some() { &asked } else { &self.per_day })?;
+        let up_to = parse_amount("--up-to", &self.up_to)?;
+        let prompted = if up_to.is_some() && self.per_day.is_none() { prompt_daily_limit()? } else { None };
+        let per_day = parse_amount("--per-day", if prompted.is_some() { &prompted } else { &self.per_day })?;
         let products = self.product.iter().map(u128::to_string).collect();
         Ok(Scope { ledgers: self.ledger.iter().copied().collect(), products, up_to, per_day })
     }
 }
 
 /// On a terminal: what somebody may move alone in a day; nothing where no sum is wanted.
-fn ask_for_day_sum() -> Result<Option<String>, Failure> {
-    if !confirm::is_person_there() {
+fn prompt_daily_limit() -> Result<Option<String>, Failure> {
+    if !confirm::is_interactive() {
         return Ok(None);
     }
-    let answer = confirm::ask_for(
+    let input = confirm::prompt_line(
         "And in one day, all payments together, such as 200000.00? Empty: many small ones are not limited.",
     )?;
-    Ok(Some(answer).filter(|answer| !answer.is_empty()))
+    Ok(Some(input).filter(|input| !input.is_empty()))
 }
 
 /// A role as people write it.
-fn words(role: Role) -> String {
+fn role_name(role: Role) -> String {
     role.name().replace('_', "-")
 }
 
 /// What a cluster answers to a question or a command about access.
-pub(crate) async fn ask(client: &Client, request: &Request) -> Result<AccessReply, Failure> {
+pub(crate) async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
     let reply = client.access(&json).await.map_err(failure)?;
     serde_json::from_str(&reply).map_err(|error| {
@@ -190,35 +190,35 @@ pub(crate) async fn ask(client: &Client, request: &Request) -> Result<AccessRepl
 }
 
 /// An answer that was not asked for.
-pub(crate) fn odd() -> Failure {
+pub(crate) fn unexpected_reply() -> Failure {
     Failure::unreachable("the cluster answers something else than was asked")
         .help("install the same release here and there")
 }
 
 /// Has something done; `done` says so in words.
-pub(crate) fn command(reach: &Reach, request: &Request, done: &str, json: bool) -> Result<Exit, Failure> {
-    let reply = wait(async { ask(&reach.client()?, request).await })?;
-    let AccessReply::Done { text } = reply else { return Err(odd()) };
-    say(&if json { format!("{}\n", serde_json::json!({"done": text})) } else { format!("{done}\n") })?;
+pub(crate) fn command(connection: &ClusterArgs, request: &Request, done: &str, json: bool) -> Result<Exit, Failure> {
+    let reply = block_on(async { send_request(&connection.client()?, request).await })?;
+    let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
+    print_stdout(&if json { format!("{}\n", serde_json::json!({"done": text})) } else { format!("{done}\n") })?;
     Ok(Exit::Done)
 }
 
 /// Milliseconds since 1970 at the end of a day.
-fn end_of(day: Day) -> u64 {
+fn end_of_day_ms(day: Day) -> u64 {
     u64::try_from(i64::from(day.number()) + 1).unwrap_or(0).saturating_mul(86_400_000).saturating_sub(1)
 }
 
-fn list(asked: &List, json: bool) -> Result<Exit, Failure> {
-    let reply = wait(async { ask(&asked.reach.client()?, &Request::List).await })?;
-    let AccessReply::List { mode, you, mut grants } = reply else { return Err(odd()) };
-    let at = asked.as_of.map_or(u64::MAX, end_of);
-    grants.retain(|grant| grant.held_at(at));
+fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
+    let reply = block_on(async { send_request(&arguments.reach.client()?, &Request::List).await })?;
+    let AccessReply::List { mode, you, mut grants } = reply else { return Err(unexpected_reply()) };
+    let at = arguments.as_of.map_or(u64::MAX, end_of_day_ms);
+    grants.retain(|grant| grant.was_active_at(at));
     if json {
-        say(&format!("{}\n", serde_json::json!({"mode": mode, "you": you, "grants": grants})))?;
+        print_stdout(&format!("{}\n", serde_json::json!({"mode": mode, "you": you, "grants": grants})))?;
         return Ok(Exit::Done);
     }
     let you = you.map_or("nobody by name".to_owned(), |you| you.to_string());
-    let strictness = match mode.as_str() {
+    let mode_description = match mode.as_str() {
         "open" => "open: everybody who is let in may do everything",
         "watched" => {
             "watched: what is not granted is logged, and done; `fen access close` puts grants in force"
@@ -228,7 +228,7 @@ fn list(asked: &List, json: bool) -> Result<Exit, Failure> {
     let columns =
         ["who", "role", "ledgers", "products", "alone up to", "a day", "since", "granted by", "released by"];
     let columns = columns.map(Column::Text);
-    say(&format!("{strictness}\nyou are {you}\n{}", table(&columns, grants.iter().map(row))))?;
+    print_stdout(&format!("{mode_description}\nyou are {you}\n{}", table(&columns, grants.iter().map(row))))?;
     Ok(Exit::Done)
 }
 
@@ -237,15 +237,15 @@ fn row(grant: &Given) -> Vec<String> {
     let ledgers: Vec<String> = grant.scope.ledgers.iter().map(|ledger| currency(*ledger)).collect();
     let products: Vec<&str> = grant.scope.products.iter().map(String::as_str).collect();
     let ledger = grant.scope.ledgers.first().copied().unwrap_or(0);
-    let name = |who: &Option<Principal>| who.as_ref().map(Principal::to_string).unwrap_or_default();
+    let name = |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
     vec![
         grant.principal.to_string(),
-        words(grant.role),
+        role_name(grant.role),
         all(ledgers.join(" ")),
         all(products.join(" ")),
         grant.scope.up_to.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
         grant.scope.per_day.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
-        moment(grant.granted_at).split('T').next().unwrap_or_default().to_owned(),
+        format_timestamp(grant.granted_at).split('T').next().unwrap_or_default().to_owned(),
         name(&grant.granted_by),
         name(&grant.released_by),
     ]

@@ -3,16 +3,16 @@
 mod limit;
 mod open;
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::print::{self, Column};
 use crate::statement;
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::{AccountFlags, Position, Transfer};
-use fen_connection::{BooksFault, Connection};
-use fen_json::reply::JsonAnswer as _;
+use fen_connection::{ConnectionError, Connection};
+use fen_json::reply::JsonResponse as _;
 use fen_ledger::actor::LOCAL;
 use fen_ledger::{AccountFilter, AccountId};
 use serde_json::json;
@@ -30,7 +30,7 @@ use std::fmt::Write as _;
 Exit codes: 0 found, 1 no account with this id, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<Action>,
     /// The account's id: decimal, 0x hexadecimal or a UUID.
     #[arg(value_name = "ACCOUNT", required = true, value_parser = id)]
     account: Option<u128>,
@@ -38,11 +38,11 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 5)]
     entries: u32,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     Open(open::Arguments),
     Limit(limit::Arguments),
 }
@@ -50,14 +50,14 @@ enum Act {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(Act::Open(open)) => return open::run(open, json),
-        Some(Act::Limit(limit)) => return limit::run(limit, json),
+        Some(Action::Open(open)) => return open::run(open, json),
+        Some(Action::Limit(limit)) => return limit::run(limit, json),
         None => {}
     }
-    let desk = arguments.books.open()?;
+    let connection = arguments.books.open()?;
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
-    let Some(position) = desk.position(account_id)? else {
-        return Err(Failure::refused(translate!("there is no account {}", account_id)));
+    let Some(position) = connection.position(account_id)? else {
+        return Err(Failure::rejected(translate!("there is no account {}", account_id)));
     };
     let filter = AccountFilter {
         account_id,
@@ -67,54 +67,54 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         reversed: true,
         ..AccountFilter::default()
     };
-    let entries = desk.account_transfers(filter)?;
-    let askers = EntryAskers::of(desk.as_ref(), account_id, &entries)?;
+    let entries = connection.account_transfers(filter)?;
+    let callers = EntryCallers::of(connection.as_ref(), account_id, &entries)?;
     if json {
         let mut out = String::from("{\"position\":");
         position.write(&mut out);
-        write!(out, ",\"opened_by\":{}", json!(askers.account)).expect("a string takes it");
+        write!(out, ",\"opened_by\":{}", json!(callers.account)).expect("a string takes it");
         out.push_str(",\"entries\":[");
-        for (index, (entry, asked_by)) in entries.iter().zip(&askers.entries).enumerate() {
+        for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries).enumerate() {
             out.push_str(if index > 0 { "," } else { "" });
             entry.write(&mut out);
             // The object has one field more.
             out.pop();
-            write!(out, ",\"asked_by\":{}}}", json!(asked_by)).expect("a string takes it");
+            write!(out, ",\"asked_by\":{}}}", json!(requested_by)).expect("a string takes it");
         }
-        say(&(out + "]}\n"))?;
+        print_stdout(&(out + "]}\n"))?;
     } else {
-        say(&words(&position, &entries, &askers))?;
+        print_stdout(&render(&position, &entries, &callers))?;
     }
     Ok(Exit::Done)
 }
 
 /// Who opened an account, and who asked for its entries; `None` where it was not recorded.
-struct EntryAskers {
+struct EntryCallers {
     account: Option<String>,
     entries: Vec<Option<String>>,
 }
 
-impl EntryAskers {
-    fn of(books: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
-        let asked_by = books.asked_by(entries.iter().map(|entry| entry.id).collect());
+impl EntryCallers {
+    fn of(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
+        let requested_by = connection.asked_by(entries.iter().map(|entry| entry.id).collect());
         // A cluster of an earlier release does not tell all of it.
-        let told = |found: Result<Vec<Option<String>>, BooksFault>| match found {
-            Err(BooksFault::Refused(_)) => Ok(Vec::new()),
+        let or_empty = |found: Result<Vec<Option<String>>, ConnectionError>| match found {
+            Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
             found => found,
         };
-        let mut told_entries = told(asked_by)?;
-        told_entries.resize(entries.len(), None);
-        Ok(Self { account: told(books.opened_by(vec![account]))?.pop().flatten(), entries: told_entries })
+        let mut entry_callers = or_empty(requested_by)?;
+        entry_callers.resize(entries.len(), None);
+        Ok(Self { account: or_empty(connection.opened_by(vec![account]))?.pop().flatten(), entries: entry_callers })
     }
 
     /// Whether anybody gave a name: on one machine, mostly nobody does.
-    fn name_somebody(&self) -> bool {
-        let is_name = |told: &str| !told.is_empty() && told != LOCAL;
-        self.entries.iter().chain([&self.account]).flatten().any(|told| is_name(told))
+    fn has_named_caller(&self) -> bool {
+        let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL;
+        self.entries.iter().chain([&self.account]).flatten().any(|caller| is_name(caller))
     }
 }
 
-fn words(position: &Position, entries: &[Transfer], askers: &EntryAskers) -> String {
+fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> String {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |amount: u128| print::unsigned_money(ledger, amount);
@@ -126,9 +126,9 @@ fn words(position: &Position, entries: &[Transfer], askers: &EntryAskers) -> Str
         account.code.get(),
         closed
     );
-    let is_told = askers.name_somebody();
-    if is_told {
-        out += &translate!("opened by: {}\n", statement::asker(askers.account.as_deref()));
+    let show_callers = callers.has_named_caller();
+    if show_callers {
+        out += &translate!("opened by: {}\n", statement::format_requester(callers.account.as_deref()));
     }
     out.push('\n');
     let facts = [
@@ -140,10 +140,10 @@ fn words(position: &Position, entries: &[Transfer], askers: &EntryAskers) -> Str
         ("may be overdrawn by", money(position.limit.get())),
         ("open reservations", position.pendings.len().to_string()),
     ];
-    let columns = [Column::Text(""), Column::Figure("")];
+    let columns = [Column::Text(""), Column::Number("")];
     out += &print::table(
         &columns,
-        facts.into_iter().map(|(name, figure)| vec![translate(name).to_owned(), figure]),
+        facts.into_iter().map(|(name, value)| vec![translate(name).to_owned(), value]),
     );
     if entries.is_empty() {
         return out + &translate!("\nno entries\n");
@@ -151,22 +151,22 @@ fn words(position: &Position, entries: &[Transfer], askers: &EntryAskers) -> Str
     let mut columns = vec![
         Column::Text("what"),
         Column::Text("transfer"),
-        Column::Figure("debit"),
-        Column::Figure("credit"),
+        Column::Number("debit"),
+        Column::Number("credit"),
         Column::Text("other account"),
     ];
-    if is_told {
+    if show_callers {
         columns.push(Column::Text("asked by"));
     }
-    let rows = entries.iter().zip(&askers.entries).map(|(entry, asked_by)| {
+    let rows = entries.iter().zip(&callers.entries).map(|(entry, requested_by)| {
         let is_debit = entry.debit_account_id == account.id;
         let other = if is_debit { entry.credit_account_id } else { entry.debit_account_id };
         let amount = money(entry.amount.get());
         let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
-        let what = statement::what(entry);
-        let mut row = vec![what, statement::transfer_name(entry.id), debit, credit, statement::party(other)];
-        if is_told {
-            row.push(statement::asker(asked_by.as_deref()));
+        let description = statement::describe(entry);
+        let mut row = vec![description, statement::transfer_name(entry.id), debit, credit, statement::counterparty(other)];
+        if show_callers {
+            row.push(statement::format_requester(requested_by.as_deref()));
         }
         row
     });

@@ -1,10 +1,10 @@
 //! `fen archive`: old segments of the journal move elsewhere, and are still read.
 
-use crate::books::{At, BooksLocation};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{broken, open_existing};
+use crate::books::{LedgerArguments, LedgerLocation};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{ledger_stopped, open_existing};
 use crate::print::{count, plural};
-use crate::reach::{self, Reach};
+use crate::connect::{self, ClusterArgs};
 use clap::Args;
 use fen_ledger::BusinessDate;
 use fen_terms::Day;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// How long a cluster may take: members copy what they move.
-const PATIENCE: Duration = Duration::from_mins(4);
+const CLUSTER_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Move old history to another disk, where it can still be read.
 #[derive(Args, Debug)]
@@ -32,7 +32,7 @@ every node and be writable for its service; without it they stay on the node's d
 Nodes that do not answer are named: repeat the command for them.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// Move the journal segments whose records were all booked before this business date.
     #[arg(long, value_name = "DATE", value_parser = date)]
     before: Day,
@@ -48,66 +48,66 @@ fn date(text: &str) -> Result<Day, String> {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match arguments.books.place() {
-        BooksLocation::Directory(data) => of_directory(arguments, data, json),
-        BooksLocation::Cluster(reach) => of_cluster(arguments, &reach, json),
+    match arguments.books.location() {
+        LedgerLocation::Directory(data) => archive_local(arguments, data, json),
+        LedgerLocation::Cluster(connection) => archive_cluster(arguments, &connection, json),
     }
 }
 
-fn of_cluster(arguments: &Arguments, reach: &Reach, json: bool) -> Result<Exit, Failure> {
+fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
     let before = BusinessDate::new(arguments.before.number());
-    let members = reach::wait(async {
-        let client = reach.patient_client(PATIENCE)?;
+    let replicas = connect::block_on(async {
+        let client = connection.client_with_timeout(CLUSTER_TIMEOUT)?;
         let archived = match &arguments.to {
             Some(to) => client.archive_to(before, &to.display().to_string()).await,
             None => client.archive(before).await,
         };
-        archived.map_err(reach::failure)
+        archived.map_err(connect::failure)
     })?;
     let mut out = String::new();
-    for member in &members {
-        let segments = plural(u64::from(member.moved), "segment", "segments");
-        let moved = count(u64::from(member.moved));
-        let fault = if member.fault.is_empty() { String::new() } else { format!(", then: {}", member.fault) };
-        writeln!(out, "shard {}, node {}: {moved} {segments} moved{fault}", member.group, member.node)
+    for replica in &replicas {
+        let segments = plural(u64::from(replica.moved), "segment", "segments");
+        let moved = count(u64::from(replica.moved));
+        let error = if replica.fault.is_empty() { String::new() } else { format!(", then: {}", replica.fault) };
+        writeln!(out, "shard {}, node {}: {moved} {segments} moved{error}", replica.group, replica.node)
             .expect("writing to a string cannot fail");
     }
     if json {
-        let member = |member: &fen_api::wire::MemberArchived| {
+        let replica = |replica: &fen_api::wire::MemberArchived| {
             serde_json::json!({
-                "shard": member.group, "node": member.node, "moved": member.moved,
-                "fault": Some(&member.fault).filter(|fault| !fault.is_empty()),
+                "shard": replica.group, "node": replica.node, "moved": replica.moved,
+                "fault": Some(&replica.fault).filter(|error| !error.is_empty()),
             })
         };
-        let members: Vec<_> = members.iter().map(member).collect();
-        out = format!("{}\n", serde_json::json!({ "members": members }));
+        let replicas: Vec<_> = replicas.iter().map(replica).collect();
+        out = format!("{}\n", serde_json::json!({ "members": replicas }));
     }
-    say(&out)?;
-    let is_whole = members.iter().all(|member| member.fault.is_empty());
-    Ok(if is_whole { Exit::Done } else { Exit::Refused })
+    print_stdout(&out)?;
+    let all_succeeded = replicas.iter().all(|replica| replica.fault.is_empty());
+    Ok(if all_succeeded { Exit::Done } else { Exit::Rejected })
 }
 
-fn of_directory(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
+fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
     let ledger = open_existing(data)?;
     if let Some(to) = &arguments.to {
         link(&data.join("journal").join("archive"), to)?;
     }
     let before =
-        ledger.begin_of(BusinessDate::new(arguments.before.number())).map_err(|fault| broken(&fault))?;
+        ledger.begin_of(BusinessDate::new(arguments.before.number())).map_err(|error| ledger_stopped(&error))?;
     let bar = crate::progress::items("archive", 0);
     let moved = ledger.archive_before(before, |_| bar.inc(1));
     bar.finish_and_clear();
-    let moved = moved.map_err(|fault| Failure::refused(fault.to_string()))?;
+    let moved = moved.map_err(|error| Failure::rejected(error.to_string()))?;
     let segments = plural(u64::from(moved), "segment", "segments");
-    let words = format!("{} {segments} moved\n", count(moved));
-    say(&if json { format!("{}\n", serde_json::json!({ "moved": moved })) } else { words })?;
+    let message = format!("{} {segments} moved\n", count(moved));
+    print_stdout(&if json { format!("{}\n", serde_json::json!({ "moved": moved })) } else { message })?;
     Ok(Exit::Done)
 }
 
 /// Makes `archive` a link to `to`, unless it is one.
 fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
-    let failure = |path: &Path, what: &dyn std::fmt::Display| {
-        Failure::unreachable(format!("{}: {what}", path.display()))
+    let failure = |path: &Path, cause: &dyn std::fmt::Display| {
+        Failure::unreachable(format!("{}: {cause}", path.display()))
             .help("name a directory that exists and can be written")
     };
     let to = to.canonicalize().map_err(|error| failure(to, &error))?;
@@ -121,7 +121,7 @@ fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
             if linked == to {
                 return Ok(());
             }
-            Err(Failure::refused(format!(
+            Err(Failure::rejected(format!(
                 "the archive of these books is {}, not {}",
                 linked.display(),
                 to.display()

@@ -8,29 +8,29 @@
 mod check;
 mod encrypt;
 mod erase;
-mod found;
+mod check_output;
 mod item;
-mod place;
+mod location;
 mod standing;
 mod statement;
 mod submit;
-mod told;
+mod output;
 
-pub(crate) use place::{Bank, BatchBooks};
+pub(crate) use location::{Bank, BatchLocation};
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::person;
 use crate::progress;
-use crate::words::{self, translate, translate_fault};
+use crate::i18n::{self, translate, translate_error};
 use clap::{Args, Subcommand, ValueEnum};
 use fen_book::BusinessDate;
 use fen_book::batches::{BatchEntry, BatchOrder, BatchStatus};
-use fen_export::part_of;
+use fen_export::temp_path;
 use fen_ledger::{Clock as _, SystemClock};
-use fen_payments::books::BooksFault;
-use fen_payments::file_folder::DeskFault;
+use fen_payments::ledger::LedgerError;
+use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
-use fen_workflows::files::{Due, FileStep, FilesFault, Form as Answer, Taken};
+use fen_workflows::files::{Due, FileEvent, FilesError, ReportFormat as Answer, LoadedRules};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -69,16 +69,16 @@ enum Command {
     Check(check::Arguments),
     Submit(submit::Arguments),
     Status(Status),
-    Result(ResultOf),
+    Result(ResultArguments),
     /// Approve a file that waits for a second person, and carry it out
     #[command(after_help = "Example:
   fen batch release SALARIES-2026-03 --data ./books --by bo")]
-    Release(Decide),
+    Release(DecisionArguments),
     /// Cancel the items of a file that are not done yet, and show where it stopped
     #[command(after_help = "Example:
   fen batch cancel SALARIES-2026-03 --data ./books --by bo")]
-    Cancel(Decide),
-    Run(RunDue),
+    Cancel(DecisionArguments),
+    Run(RunDueArguments),
     Statement(statement::Arguments),
     Item(item::Arguments),
     Erase(erase::Arguments),
@@ -94,12 +94,12 @@ struct FileArguments {
     #[arg(long, value_name = "RULES.toml")]
     rules: Option<PathBuf>,
     /// The message id, if the file has none [default: the beginning of its hash].
-    #[arg(long, value_name = "ID", value_parser = short_id)]
+    #[arg(long, value_name = "ID", value_parser = parse_message_id)]
     message_id: Option<String>,
 }
 
 /// Reads a message id; for `value_parser`.
-fn short_id(text: &str) -> Result<String, String> {
+fn parse_message_id(text: &str) -> Result<String, String> {
     if (1..=35).contains(&text.chars().count()) {
         return Ok(text.to_owned());
     }
@@ -114,7 +114,7 @@ struct Status {
     /// The file's message id [default: all files].
     message_id: Option<String>,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
 }
 
 /// Report the result of each item of a file.
@@ -124,14 +124,14 @@ struct Status {
     after_help = "Example:
   fen batch result SALARIES-2026-03 --data ./books --form csv --out outcomes.csv"
 )]
-struct ResultOf {
+struct ResultArguments {
     /// The file's message id.
     message_id: String,
     /// The initiating party, if several have a file with this message id.
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
     /// The format.
     #[arg(long, value_enum, default_value_t = Form::Csv)]
     form: Form,
@@ -163,14 +163,14 @@ impl From<Form> for Answer {
 
 /// Decide about a file: release what a second person must release, or cancel what is not done yet.
 #[derive(Args, Debug)]
-struct Decide {
+struct DecisionArguments {
     /// The file's message id.
     message_id: String,
     /// The initiating party, if several have a file with this message id.
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
     /// The person who releases or cancels it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
     by: String,
@@ -180,12 +180,12 @@ struct Decide {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen batch run --data ./books")]
-struct RunDue {
+struct RunDueArguments {
     /// Processing rules for standing instructions, in TOML; ops/examples/batch.toml explains them.
     #[arg(long, value_name = "RULES.toml")]
     rules: Option<PathBuf>,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
 }
 
 /// Runs the command.
@@ -195,31 +195,31 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Submit(arguments) => submit::run(arguments, json),
         Command::Status(arguments) => {
             let bank = arguments.place.open_existing()?;
-            let entries = bank.files().named(arguments.message_id.as_deref()).map_err(failure)?;
+            let entries = bank.files().by_message_id(arguments.message_id.as_deref()).map_err(failure)?;
             if let (Some(id), true) = (&arguments.message_id, entries.is_empty()) {
-                return Err(unknown(id));
+                return Err(unknown_file(id));
             }
             let now = arguments.place.is_shared().then(|| SystemClock.now());
-            say(&if json { told::json(&entries) } else { told::table(&entries, now) })?;
+            print_stdout(&if json { output::json(&entries) } else { output::table(&entries, now) })?;
             Ok(Exit::Done)
         }
         Command::Result(arguments) => result(arguments),
         Command::Release(arguments) => {
             let bank = arguments.place.open_existing()?;
             let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-            let order = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
-            go_on(&bank, &bank.files().decide(&order).map_err(failure)?, json)
+            let command = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
+            resume(&bank, &bank.files().send_command(&command).map_err(failure)?, json)
         }
         Command::Cancel(arguments) => {
             let bank = arguments.place.open_existing()?;
             let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-            let order = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
-            let entry = bank.files().decide(&order).map_err(failure)?;
+            let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
+            let entry = bank.files().send_command(&command).map_err(failure)?;
             // Where it lies here, what was reserved is let go, and what was done by now is gathered.
-            if bank.files().lies_here(&entry) {
-                return go_on(&bank, &entry, json).map(|_refused_items| Exit::Done);
+            if bank.files().is_stored_locally(&entry) {
+                return resume(&bank, &entry, json).map(|_rejected_items| Exit::Done);
             }
-            say(&if json { told::json(std::slice::from_ref(&entry)) } else { told::table(&[entry], None) })?;
+            print_stdout(&if json { output::json(std::slice::from_ref(&entry)) } else { output::table(&[entry], None) })?;
             Ok(Exit::Done)
         }
         Command::Run(arguments) => run_due(arguments, json),
@@ -231,69 +231,69 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn unknown(id: &str) -> Failure {
-    Failure::refused(translate!("no file with the message id '{}' was submitted", id))
+fn unknown_file(id: &str) -> Failure {
+    Failure::rejected(translate!("no file with the message id '{}' was submitted", id))
         .help("`fen batch status` lists the files there are")
 }
 
 /// The rules under which a file is taken.
-pub(crate) fn rules(path: Option<&Path>) -> Result<Taken, Failure> {
-    let Some(path) = path else { return Ok(Taken::default()) };
+pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
+    let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("{}: cannot be read: {}", path.display(), error))
             .help("check the path of the rules")
     })?;
-    Taken::under(&bytes).map_err(|what| {
-        Failure::usage(format!("{}: {what}", path.display()))
+    LoadedRules::parse(&bytes).map_err(|reason| {
+        Failure::usage(format!("{}: {reason}", path.display()))
             .help("ops/examples/batch.toml explains every key")
     })
 }
 
-fn bar_over(path: &Path) -> ProgressBar {
+fn progress_bar_for(path: &Path) -> ProgressBar {
     progress::bytes("checking", fs::metadata(path).map_or(0, |metadata| metadata.len()))
 }
 
 /// Shows what happens while something is done with a file.
-fn show(bar: &ProgressBar, step: FileStep<'_>) {
+fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
     match step {
-        FileStep::Read(bytes) => bar.inc(bytes),
-        FileStep::Moved(file, progress) => {
+        FileEvent::Read(bytes) => bar.inc(bytes),
+        FileEvent::Progress(file, progress) => {
             bar.set_position(progress.position);
-            bar.set_message(told::moved(file, progress));
+            bar.set_message(output::moved(file, progress));
         }
-        FileStep::NotEverywhere(missing) => bar.suspend(|| {
-            let fault = Failure::unreachable(translate!(
+        FileEvent::NotReplicated(missing) => bar.suspend(|| {
+            let error = Failure::unreachable(translate!(
                 "payers' names and remittance texts are not on every node: {}",
                 missing
             ));
             eprintln!(
                 "fen: {}",
-                fault.help("a node that was away gets them from the others when it is back")
+                error.help("a node that was away gets them from the others when it is back")
             );
         }),
     }
 }
 
-fn refused(path: &Path, fault: DeskFault) -> Failure {
-    match fault {
-        DeskFault::Refused(fault) => {
-            let failure = Failure::refused(translate!(
+fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
+    match error {
+        FileStoreError::Rejected(error) => {
+            let failure = Failure::rejected(translate!(
                 "{}: refused: {}",
                 path.display(),
-                translate_fault(&fault.to_string())
+                translate_error(&error.to_string())
             ));
-            match fault.help {
+            match error.help {
                 Some(help) => failure.help(help),
                 None => failure.help("nothing of it was done; correct the file and send it again"),
             }
         }
-        DeskFault::Disk(path, error) => Failure::unreachable(format!("{}: {error}", path.display())),
+        FileStoreError::Io(path, error) => Failure::unreachable(format!("{}: {error}", path.display())),
     }
 }
 
-fn not_done(status: BatchStatus) -> Failure {
+fn status_failure(status: BatchStatus) -> Failure {
     let failure =
-        Failure::refused(translate!("not done: {}", words::refusal(status.name()).unwrap_or(status.name())));
+        Failure::rejected(translate!("not done: {}", i18n::rejection(status.name()).unwrap_or(status.name())));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
         return failure.help("say who you are with --by");
     }
@@ -304,41 +304,41 @@ fn not_done(status: BatchStatus) -> Failure {
 }
 
 /// Why something was not done with a file that is named by a path or a message id.
-fn failure_of(name: &Path, fault: FilesFault) -> Failure {
-    match fault {
-        FilesFault::Desk(fault) => refused(name, fault),
-        FilesFault::Repeats(repeats) => refused(name, DeskFault::Refused(submit::held(&repeats))),
-        FilesFault::NotDone(status) => not_done(status),
-        FilesFault::Unknown => unknown(&name.display().to_string()),
+fn file_failure(name: &Path, error: FilesError) -> Failure {
+    match error {
+        FilesError::Store(error) => file_rejected(name, error),
+        FilesError::Repeats(repeats) => file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats))),
+        FilesError::Rejected(status) => status_failure(status),
+        FilesError::Unknown => unknown_file(&name.display().to_string()),
         // Who may not is told so, and nothing was done.
-        FilesFault::Books(BooksFault::Refused(reason)) => Failure::refused(reason),
-        FilesFault::Books(fault) => {
-            Failure::unreachable(fault.to_string()).help("what was done is kept; give the same command again")
+        FilesError::Books(LedgerError::Rejected(reason)) => Failure::rejected(reason),
+        FilesError::Books(error) => {
+            Failure::unreachable(error.to_string()).help("what was done is kept; give the same command again")
         }
-        FilesFault::Stopped(fault) => Failure::unreachable(translate!(
+        FilesError::Stopped(error) => Failure::unreachable(translate!(
             "'{}' was stopped: {}",
             name.display(),
-            fault
+            error
         ))
         .help(
             "what was done is kept; submit the file again, or give `fen batch run`: it goes on where it was",
         ),
-        FilesFault::Written(error) => {
+        FilesError::Write(error) => {
             Failure::unreachable(translate!("the result cannot be written: {}", error))
         }
     }
 }
 
 /// Why something was not done that is about no file.
-fn failure(fault: FilesFault) -> Failure {
-    failure_of(Path::new(translate("payment files")), fault)
+fn failure(error: FilesError) -> Failure {
+    file_failure(Path::new(translate("payment files")), error)
 }
 
 /// Why something was not done with a file of the registry, which may lie elsewhere.
-fn failure_with(entry: &BatchEntry, fault: FilesFault) -> Failure {
-    let is_not_here = matches!(fault, FilesFault::Desk(_));
-    let failure = failure_of(Path::new(&entry.file.message_id), fault);
-    if !is_not_here {
+fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
+    let is_not_stored_here = matches!(error, FilesError::Store(_));
+    let failure = file_failure(Path::new(&entry.file.message_id), error);
+    if !is_not_stored_here {
         return failure;
     }
     failure.help(
@@ -347,16 +347,16 @@ fn failure_with(entry: &BatchEntry, fault: FilesFault) -> Failure {
 }
 
 fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Failure> {
-    let mut entries = bank.files().named(Some(id)).map_err(failure)?;
+    let mut entries = bank.files().by_message_id(Some(id)).map_err(failure)?;
     let key = initiator.map(|initiator| FileIds::new(initiator, id).key());
-    if let Some(place) = entries.iter().position(|entry| Some(entry.file.key) == key) {
-        return Ok(entries.swap_remove(place));
+    if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
+        return Ok(entries.swap_remove(index));
     }
     // A long name is shown by its beginning, and may be given so.
     let mut found = entries
         .into_iter()
         .filter(|entry| initiator.is_none_or(|initiator| initiator == entry.file.initiator));
-    let first = found.next().ok_or_else(|| unknown(id))?;
+    let first = found.next().ok_or_else(|| unknown_file(id))?;
     match found.next() {
         None => Ok(first),
         Some(second) => Err(Failure::usage(translate!(
@@ -370,42 +370,42 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
 }
 
 /// Carries out what of a file is due, and says where it stands.
-fn go_on(bank: &Bank, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
-    begin(bank, entry, json, None)
+fn resume(bank: &Bank, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
+    execute_file(bank, entry, json, None)
 }
 
 /// The same of a file that is new: machines are told with it what is booked on another day than it states.
-fn begin(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value>) -> Result<Exit, Failure> {
-    let (begun, bar) = (Instant::now(), progress::items("items", entry.file.items));
-    let watch = |step: FileStep<'_>| show(&bar, step);
-    let files = bank.files().watched(&watch);
-    let ended = files.go_on(entry).and_then(|ended| Ok((ended, files.again(entry)?)));
+fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value>) -> Result<Exit, Failure> {
+    let (started, bar) = (Instant::now(), progress::items("items", entry.file.items));
+    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let files = bank.files().with_progress(&on_step);
+    let outcome = files.resume(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
     bar.finish_and_clear();
-    let (ended, now) = match ended {
+    let (outcome, current) = match outcome {
         // Who submits files need not be allowed to pay.
-        Err(fault) if fault.is_about_a_role() && moved.is_some() => {
-            eprintln!("{}", translate!("submitted, and not carried out yet: {}", fault));
+        Err(error) if error.is_permission_denied() && moved.is_some() => {
+            eprintln!("{}", translate!("submitted, and not carried out yet: {}", error));
             eprintln!(
                 "  {}",
                 translate("a releaser has it done where the file lies: fen batch run, or fen day-end run")
             );
-            let now = files.again(entry).map_err(|fault| failure_with(entry, fault))?;
-            say(&if json { told::json(std::slice::from_ref(&now)) } else { told::table(&[now], None) })?;
+            let current = files.reload(entry).map_err(|error| entry_failure(entry, error))?;
+            print_stdout(&if json { output::json(std::slice::from_ref(&current)) } else { output::table(&[current], None) })?;
             return Ok(Exit::Done);
         }
-        ended => ended.map_err(|fault| failure_with(entry, fault))?,
+        outcome => outcome.map_err(|error| entry_failure(entry, error))?,
     };
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let text = if json {
-        told::run_json(&now, ended.as_ref(), seconds, moved)
+        output::run_json(&current, outcome.as_ref(), seconds, moved)
     } else {
-        told::run_words(&now, ended.as_ref(), seconds, &bank.arguments)
+        output::run_text(&current, outcome.as_ref(), seconds, &bank.arguments)
     };
-    say(&text)?;
-    Ok(if now.progress.refused > 0 { Exit::Refused } else { Exit::Done })
+    print_stdout(&text)?;
+    Ok(if current.progress.refused > 0 { Exit::Rejected } else { Exit::Done })
 }
 
-fn result(arguments: &ResultOf) -> Result<Exit, Failure> {
+fn result(arguments: &ResultArguments) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     write_result(&bank, &entry, arguments.form, arguments.out.as_deref())?;
@@ -413,13 +413,13 @@ fn result(arguments: &ResultOf) -> Result<Exit, Failure> {
 }
 
 fn write_result(bank: &Bank, entry: &BatchEntry, form: Form, out: Option<&Path>) -> Result<(), Failure> {
-    write_whole(out, |out| {
-        bank.files().write_answer(entry, form.into(), out).map_err(|fault| failure_with(entry, fault))
+    write_atomically(out, |out| {
+        bank.files().write_report(entry, form.into(), out).map_err(|error| entry_failure(entry, error))
     })
 }
 
 /// Writes to standard output, or to a file, which takes the place of the one before it when it is whole.
-pub(crate) fn write_whole(
+pub(crate) fn write_atomically(
     out: Option<&Path>,
     write: impl FnOnce(&mut dyn Write) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
@@ -429,16 +429,16 @@ pub(crate) fn write_whole(
     if path.exists() && !path.is_file() {
         return write(&mut BufWriter::new(File::create(path).map_err(failed)?));
     }
-    let part = part_of(path);
-    let written = write(&mut BufWriter::new(File::create(&part).map_err(failed)?));
-    let written = written.and_then(|()| fs::rename(&part, path).map_err(failed));
+    let temp_path = temp_path(path);
+    let written = write(&mut BufWriter::new(File::create(&temp_path).map_err(failed)?));
+    let written = written.and_then(|()| fs::rename(&temp_path, path).map_err(failed));
     if written.is_err() {
-        drop(fs::remove_file(&part));
+        drop(fs::remove_file(&temp_path));
     }
     written
 }
 
-fn run_due(arguments: &RunDue, json: bool) -> Result<Exit, Failure> {
+fn run_due(arguments: &RunDueArguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
     let (exit, _next_on) = run_files(&bank, &rules(arguments.rules.as_deref())?, json)?;
     Ok(exit)
@@ -449,37 +449,37 @@ fn run_due(arguments: &RunDue, json: bool) -> Result<Exit, Failure> {
 /// be gone on with, is named and left: it holds up nobody.
 pub(crate) fn run_files(
     bank: &Bank,
-    rules: &Taken,
+    rules: &LoadedRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
     let mut exit = Exit::Done;
-    let next_on = bank.files().each_due(rules, |due| {
+    let next_on = bank.files().for_each_due(rules, |due| {
         let entry = match due {
             Due::File(entry) => entry,
-            Due::Standing(fault) => {
+            Due::Standing(error) => {
                 eprintln!(
                     "{}",
-                    translate!("standing instructions that are due were left as they are: {}", fault)
+                    translate!("standing instructions that are due were left as they are: {}", error)
                 );
                 eprintln!("  {}", translate("a releaser has them done: fen batch run"));
-                exit = Exit::Refused;
+                exit = Exit::Rejected;
                 return;
             }
         };
-        let went = if bank.files().lies_here(entry) {
-            go_on(bank, entry, json)
+        let file_exit = if bank.files().is_stored_locally(entry) {
+            resume(bank, entry, json)
         } else {
-            Err(Failure::refused("it lies elsewhere")
+            Err(Failure::rejected("it lies elsewhere")
                 .help("name its folder with --files, or give `fen batch run` where it lies"))
         };
-        let went = went.unwrap_or_else(|failure| {
+        let file_exit = file_exit.unwrap_or_else(|failure| {
             eprintln!(
                 "{}",
                 translate!("payment file '{}' was left as it is: {}", entry.file.message_id, failure)
             );
-            Exit::Refused
+            Exit::Rejected
         });
-        exit = if went == Exit::Done { exit } else { went };
+        exit = if file_exit == Exit::Done { exit } else { file_exit };
     });
     Ok((exit, next_on.map_err(failure)?))
 }

@@ -3,18 +3,18 @@
 //! **Invariants.** A rate is printed only when the books hold exactly what was acknowledged; otherwise the exit code
 //! is 1. What a scenario needs and is not there is said before anything runs.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::progress;
-use crate::reach::Reach;
+use crate::connect::ClusterArgs;
 use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::scenario::files::FileKind;
-use fen_loadgen::scenario::restart::{self, RestartPart};
+use fen_loadgen::scenario::restart::{self, RestartRole};
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::site::{Elsewhere, RunHost};
-use fen_loadgen::workload::{Hot, Ids};
-use fen_loadgen::{LoadFault, ProgressWatch, RunReport, clients, compare, html};
+use fen_loadgen::deployment::{ExternalCluster, RunHost};
+use fen_loadgen::workload::{AccountDistribution, IdScheme};
+use fen_loadgen::{LoadError, ProgressWatch, RunReport, clients, compare, html};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -56,7 +56,7 @@ Exit codes: 0 the books have exactly what was acknowledged, 1 they do not; then 
 pub(crate) struct Arguments {
     /// The workload.
     #[arg(value_enum)]
-    scenario: Name,
+    scenario: ScenarioName,
     /// With `compare`: two reports printed by --json.
     #[arg(value_name = "REPORT.json", num_args = 0..=2)]
     reports: Vec<PathBuf>,
@@ -125,11 +125,11 @@ pub(crate) struct Arguments {
     report: Option<PathBuf>,
     /// Play a part in a scenario of several processes.
     #[arg(long, value_enum, hide = true)]
-    part: Option<PartName>,
+    part: Option<RoleName>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Name {
+enum ScenarioName {
     Transfers,
     Singles,
     Mixed,
@@ -173,7 +173,7 @@ enum HotName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum PartName {
+enum RoleName {
     Load,
     Reopen,
     Client,
@@ -182,45 +182,45 @@ enum PartName {
 impl Arguments {
     fn scenario(&self) -> Result<Scenario, Failure> {
         match self.scenario {
-            Name::Transfers => Ok(Scenario::Transfers),
-            Name::Singles => Ok(Scenario::Singles),
-            Name::Mixed => Ok(Scenario::Mixed),
-            Name::Restart => Ok(Scenario::Restart),
-            Name::Disburse => Ok(Scenario::Disburse),
-            Name::Repay => Ok(Scenario::Repay),
-            Name::DayEnd => Ok(Scenario::DayEnd),
-            Name::Interest => Ok(Scenario::Interest),
-            Name::Batch => Ok(Scenario::Batch),
-            Name::Failover => Ok(Scenario::Failover),
-            Name::Shenzhen => Ok(Scenario::Shenzhen),
-            Name::Receivables => Ok(Scenario::Receivables),
-            Name::Decisions => Ok(Scenario::Decisions),
-            Name::Compare => Err(Failure::usage("`compare` is not a scenario")),
+            ScenarioName::Transfers => Ok(Scenario::Transfers),
+            ScenarioName::Singles => Ok(Scenario::Singles),
+            ScenarioName::Mixed => Ok(Scenario::Mixed),
+            ScenarioName::Restart => Ok(Scenario::Restart),
+            ScenarioName::Disburse => Ok(Scenario::Disburse),
+            ScenarioName::Repay => Ok(Scenario::Repay),
+            ScenarioName::DayEnd => Ok(Scenario::DayEnd),
+            ScenarioName::Interest => Ok(Scenario::Interest),
+            ScenarioName::Batch => Ok(Scenario::Batch),
+            ScenarioName::Failover => Ok(Scenario::Failover),
+            ScenarioName::Shenzhen => Ok(Scenario::Shenzhen),
+            ScenarioName::Receivables => Ok(Scenario::Receivables),
+            ScenarioName::Decisions => Ok(Scenario::Decisions),
+            ScenarioName::Compare => Err(Failure::usage("`compare` is not a scenario")),
         }
     }
 
     fn plan(&self) -> Result<Plan, Failure> {
-        let usual = Plan::of(self.scenario()?);
+        let defaults = Plan::of(self.scenario()?);
         let plan = Plan {
-            replicas: self.replicas.unwrap_or(usual.replicas),
-            shards: self.shards.unwrap_or(usual.shards),
-            accounts: self.accounts.unwrap_or(usual.accounts),
-            loans: self.loans.unwrap_or(usual.loans),
-            transfers: self.transfers.unwrap_or(usual.transfers),
-            batch: self.batch.unwrap_or(usual.batch),
-            clients: self.clients.unwrap_or(usual.clients),
-            under_way: self.under_way.unwrap_or(usual.under_way),
+            replicas: self.replicas.unwrap_or(defaults.replicas),
+            shards: self.shards.unwrap_or(defaults.shards),
+            accounts: self.accounts.unwrap_or(defaults.accounts),
+            loans: self.loans.unwrap_or(defaults.loans),
+            transfers: self.transfers.unwrap_or(defaults.transfers),
+            batch: self.batch.unwrap_or(defaults.batch),
+            clients: self.clients.unwrap_or(defaults.clients),
+            in_flight: self.under_way.unwrap_or(defaults.in_flight),
             ids: match self.ids {
-                IdsName::Time => Ids::Time,
-                IdsName::Random => Ids::Random,
+                IdsName::Time => IdScheme::Time,
+                IdsName::Random => IdScheme::Random,
             },
             hot: match self.hot {
-                HotName::Uniform => Hot::Uniform,
-                HotName::Zipf => Hot::Zipf,
+                HotName::Uniform => AccountDistribution::Uniform,
+                HotName::Zipf => AccountDistribution::Zipf,
             },
             processes: self.processes,
-            crossing_percent: self.crossing,
-            refused_percent: self.refused,
+            cross_shard_percent: self.crossing,
+            rejected_percent: self.refused,
             rate: self.rate,
             file: match self.kind {
                 KindName::Csv => FileKind::Csv,
@@ -228,46 +228,46 @@ impl Arguments {
                 KindName::Collection => FileKind::Collection,
                 KindName::DirectDebit => FileKind::DirectDebit,
             },
-            seconds_max: self.seconds.map(Duration::from_secs),
+            duration_max: self.seconds.map(Duration::from_secs),
             seed: self.seed,
             data: self.data.clone(),
-            ..usual
+            ..defaults
         };
-        plan.check().map_err(|fault| failure(&fault))?;
+        plan.check().map_err(|error| failure(&error))?;
         Ok(plan)
     }
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    if arguments.scenario == Name::Compare {
+    if arguments.scenario == ScenarioName::Compare {
         return compare_two(arguments);
     }
     if let Some(path) = arguments.reports.first() {
         return Err(Failure::usage(format!("{}: only `compare` reads reports", path.display()))
             .help("fen bench compare FIRST.json SECOND.json"));
     }
-    if arguments.part == Some(PartName::Client) {
-        return clients::play(&client_of).map(|()| Exit::Done).map_err(|fault| failure(&fault));
+    if arguments.part == Some(RoleName::Client) {
+        return clients::run_client(&client_of).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
     let plan = arguments.plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
-        let part = if part == PartName::Load { RestartPart::Load } else { RestartPart::Reopen };
-        return restart::play(part, &plan, data).map(|()| Exit::Done).map_err(|fault| failure(&fault));
+        let part = if part == RoleName::Load { RestartRole::Load } else { RestartRole::Reopen };
+        return restart::run_role(part, &plan, data).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
-    let bar = Bar::default();
+    let bar = StepProgress::default();
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("this program cannot be found: {error}")))?;
     let certificates = arguments.certificates.as_deref();
-    let client = || reached(&arguments.endpoint, certificates);
-    let elsewhere = Elsewhere { addresses: &arguments.endpoint, certificates, client: &client };
-    let elsewhere = (!arguments.endpoint.is_empty()).then_some(elsewhere);
-    let report = scenario::run(&plan, RunHost { program: &program, elsewhere }, &bar);
+    let client = || connect(&arguments.endpoint, certificates);
+    let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };
+    let external = (!arguments.endpoint.is_empty()).then_some(external);
+    let report = scenario::run(&plan, RunHost { program: &program, external }, &bar);
     bar.end();
-    let report = report.map_err(|fault| failure(&fault))?;
+    let report = report.map_err(|error| failure(&error))?;
     write_page(arguments.report.as_deref(), || html::page(&report))?;
-    say(&text(&report, json)?)?;
-    Ok(if report.verified { Exit::Done } else { Exit::Refused })
+    print_stdout(&text(&report, json)?)?;
+    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }
 
 fn write_page(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), Failure> {
@@ -282,11 +282,11 @@ fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
         return Err(Failure::usage("`compare` takes two reports")
             .help("fen bench transfers --json > before.json; fen bench compare before.json after.json"));
     };
-    let read = |path: &Path| compare::read(path).map_err(|fault| failure(&fault));
+    let read = |path: &Path| compare::read(path).map_err(|error| failure(&error));
     let (first, second) = (read(first)?, read(second)?);
-    compare::check(&first, &second).map_err(|fault| failure(&fault))?;
-    write_page(arguments.report.as_deref(), || html::both(&first, &second))?;
-    say(&compare::text(&first, &second))?;
+    compare::check(&first, &second).map_err(|error| failure(&error))?;
+    write_page(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;
+    print_stdout(&compare::text(&first, &second))?;
     Ok(Exit::Done)
 }
 
@@ -294,42 +294,42 @@ fn text(report: &RunReport, json: bool) -> Result<String, Failure> {
     if !json {
         return Ok(report.to_string());
     }
-    let line = report.json().map_err(|error| Failure::refused(format!("the report is not JSON: {error}")))?;
+    let line = report.json().map_err(|error| Failure::rejected(format!("the report is not JSON: {error}")))?;
     Ok(line + "\n")
 }
 
 /// A client of a cluster that runs already.
-fn reached(addresses: &[String], certificates: Option<&Path>) -> Result<Client, LoadFault> {
-    let reach = Reach::of(addresses.to_vec(), certificates.map(Path::to_path_buf));
+fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, LoadError> {
+    let reach = ClusterArgs::new(addresses.to_vec(), certificates.map(Path::to_path_buf));
     let options =
-        reach.options_for_long_work().map_err(|failure| LoadFault::Parameter(failure.to_string()))?;
+        reach.options_for_long_work().map_err(|failure| LoadError::Parameter(failure.to_string()))?;
     Ok(Client::new(addresses, options)?)
 }
 
-fn client_of(errand: &ClientTask) -> Result<Client, LoadFault> {
-    reached(&errand.addresses, errand.certificates.as_deref())
+fn client_of(task: &ClientTask) -> Result<Client, LoadError> {
+    connect(&task.addresses, task.certificates.as_deref())
 }
 
 /// What a fault of a run means to the person at the terminal.
-pub(crate) fn failure(fault: &LoadFault) -> Failure {
-    match fault {
-        LoadFault::Parameter(words) => Failure::usage(words.clone()),
-        LoadFault::Ledger(_)
-        | LoadFault::Client(_)
-        | LoadFault::Books(_)
-        | LoadFault::Cluster(_)
-        | LoadFault::Place { .. }
-        | LoadFault::Process(_)
-        | LoadFault::Accounts(_)
-        | LoadFault::File { .. } => Failure::unreachable(fault.to_string()),
+pub(crate) fn failure(error: &LoadError) -> Failure {
+    match error {
+        LoadError::Parameter(message) => Failure::usage(message.clone()),
+        LoadError::Ledger(_)
+        | LoadError::Client(_)
+        | LoadError::Connection(_)
+        | LoadError::Cluster(_)
+        | LoadError::DataDir { .. }
+        | LoadError::Process(_)
+        | LoadError::Accounts(_)
+        | LoadError::File { .. } => Failure::unreachable(error.to_string()),
     }
 }
 
 /// A bar for each step of a run.
 #[derive(Default)]
-struct Bar(Mutex<Option<ProgressBar>>);
+struct StepProgress(Mutex<Option<ProgressBar>>);
 
-impl Bar {
+impl StepProgress {
     fn bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -341,7 +341,7 @@ impl Bar {
     }
 }
 
-impl ProgressWatch for Bar {
+impl ProgressWatch for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
         self.end();
         *self.bar() = Some(progress::items(name, total));

@@ -12,13 +12,13 @@ mod ready;
 mod restart;
 mod sites;
 mod status;
-mod watch;
+mod membership_change;
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::plural;
-use crate::reach::{FIRST_ANSWER, Reach, failure, wait};
+use crate::connect::{FIRST_RESPONSE_TIMEOUT, ClusterArgs, failure, block_on};
 use clap::{Args, Subcommand};
-use fen_api::{Client, ClientFault, ClientOptions, wire};
+use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_cluster::Config;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -83,7 +83,7 @@ Every shard commits a test entry, so `all is well` means that payments work now.
 Exit codes: 0 all is well, 1 something needs attention.")]
 struct Status {
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Add a running node that belongs to no cluster yet. It joins shards that lack replicas.
@@ -98,7 +98,7 @@ struct AddNode {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Replace a lost node by a new one, which takes over all of its replicas.
@@ -116,7 +116,7 @@ struct ReplaceNode {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Move all leaderships away from a node before it is stopped for a while.
@@ -131,7 +131,7 @@ struct Drain {
     #[arg(long)]
     node: u64,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Restart one node after another, while payments go on.
@@ -146,7 +146,7 @@ struct Restart {
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Remove a node for good. Its replicas move to other nodes, as far as there are enough.
@@ -160,7 +160,7 @@ struct RemoveNode {
     #[arg(long)]
     node: u64,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Change a node's addresses.
@@ -175,7 +175,7 @@ struct MoveNode {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Move a shard's replica to another node.
@@ -193,7 +193,7 @@ struct MoveReplica {
     #[arg(long)]
     to: u64,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Add a shard, which takes over half of another shard's customers. All other customers are served as usual.
@@ -211,7 +211,7 @@ struct AddShard {
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     from: u32,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Finish an upgrade: put the new release's rules into force once all nodes run it.
@@ -228,14 +228,14 @@ struct Upgrade {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     to: Option<u16>,
     #[command(flatten)]
-    watch: Watch,
+    watch: WatchArguments,
 }
 
 /// Which cluster, and whether to wait.
 #[derive(Args, Debug)]
-struct Watch {
+struct WatchArguments {
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
     /// Return once the change is stored, without waiting until it is carried out.
     #[arg(long)]
     detach: bool,
@@ -253,18 +253,18 @@ struct TransferLeader {
     #[arg(long)]
     to: u64,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
-        Command::Prepare(asked) => prepare::prepare(asked, json)?,
+        Command::Prepare(options) => prepare::prepare(options, json)?,
         Command::Init(init) => {
             let configs = init.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-            let configs = configs.map_err(|fault| Failure::usage(fault.to_string()))?;
-            let entries = init.configs.iter().map(|file| node_of(file)).collect::<Result<Vec<_>, _>>()?;
-            wait(found(&configs, entries, (init.shards, init.replicas)))?;
+            let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+            let entries = init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
+            block_on(bootstrap(&configs, entries, (init.shards, init.replicas)))?;
             let nodes = configs.len();
             let text = if json {
                 format!("{}\n", json!({"nodes": nodes, "shards": init.shards}))
@@ -276,47 +276,47 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     plural(u64::from(init.shards), "shard", "shards")
                 )
             };
-            say(&text)?;
+            print_stdout(&text)?;
         }
         Command::Status(status) => {
-            let standing = wait(status::ask(&status.reach))?;
-            say(&if json { status::json(&standing) } else { status::text(&standing) })?;
-            return Ok(if standing.is_well() { Exit::Done } else { Exit::Refused });
+            let overview = block_on(status::fetch(&status.reach))?;
+            print_stdout(&if json { status::json(&overview) } else { status::text(&overview) })?;
+            return Ok(if overview.is_well() { Exit::Done } else { Exit::Rejected });
         }
-        Command::Ready(asked) => return ready::ask(asked, json),
+        Command::Ready(options) => return ready::run(options, json),
         Command::AddNode(add) => {
-            let node = node_of(&add.config)?;
+            let node = read_node_entry(&add.config)?;
             let text = format!("node {} has joined", node.id);
             let change = async |client: &Client| client.add_node(node).await;
-            watch::carry_out(&add.watch.reach, add.watch.detach, json, &text, change)?;
+            membership_change::apply_change(&add.watch.reach, add.watch.detach, json, &text, change)?;
         }
         Command::ReplaceNode(replace) => {
-            let (lost, node) = (replace.lost, node_of(&replace.config)?);
+            let (lost, node) = (replace.lost, read_node_entry(&replace.config)?);
             let text = format!("node {} has taken the place of node {lost}", node.id);
             let change = async |client: &Client| client.replace_node(lost, node).await;
-            watch::carry_out(&replace.watch.reach, replace.watch.detach, json, &text, change)?;
+            membership_change::apply_change(&replace.watch.reach, replace.watch.detach, json, &text, change)?;
         }
         Command::Drain(drain) => drain::drain(&drain.reach, drain.node, json)?,
-        Command::Restart(asked) => restart::restart(&asked.reach, asked.node, json)?,
+        Command::Restart(options) => restart::restart(&options.reach, options.node, json)?,
         Command::RemoveNode(remove) => {
             let node = remove.node;
             let text = format!("node {node} has left the cluster: stop it");
             let change = async |client: &Client| client.remove_node(node).await;
-            watch::carry_out(&remove.watch.reach, remove.watch.detach, json, &text, change)?;
+            membership_change::apply_change(&remove.watch.reach, remove.watch.detach, json, &text, change)?;
         }
-        Command::MoveNode(moved) => {
-            let node = node_of(&moved.config)?;
+        Command::MoveNode(move_node) => {
+            let node = read_node_entry(&move_node.config)?;
             let text = format!("node {} is reached at {}", node.id, node.peer_address);
             // Where the moved node leads, the others do not find it yet.
-            let reach = moved.watch.reach.asking_first(&node.client_address);
+            let reach = move_node.watch.reach.preferring(&node.client_address);
             let change = async |client: &Client| client.move_node(node).await;
-            watch::carry_out(&reach, moved.watch.detach, json, &text, change)?;
+            membership_change::apply_change(&reach, move_node.watch.detach, json, &text, change)?;
         }
-        Command::MoveReplica(away) => {
-            let MoveReplica { group, from, to, watch } = away;
+        Command::MoveReplica(move_replica) => {
+            let MoveReplica { group, from, to, watch } = move_replica;
             let text = format!("shard {group} has moved from node {from} to node {to}");
             let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
-            watch::carry_out(&watch.reach, watch.detach, json, &text, change)?;
+            membership_change::apply_change(&watch.reach, watch.detach, json, &text, change)?;
         }
         Command::AddShard(add) => {
             let text = format!("a further shard serves its customers on nodes {:?}", add.nodes);
@@ -324,72 +324,72 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 let last = client.status().await?.shards_last;
                 client.add_shard(last + 1, add.nodes.clone(), add.from).await
             };
-            watch::carry_out(&add.watch.reach, add.watch.detach, json, &text, change)?;
+            membership_change::apply_change(&add.watch.reach, add.watch.detach, json, &text, change)?;
         }
         Command::TransferLeader(transfer) => {
-            let leads = wait(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
-            if leads && !json {
-                say(&format!("node {} leads it already: nothing to do\n", transfer.to))?;
+            let was_leader = block_on(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
+            if was_leader && !json {
+                print_stdout(&format!("node {} leads it already: nothing to do\n", transfer.to))?;
             }
         }
         Command::Upgrade(upgrade) => {
             let text = "the newest version that all nodes know is in force";
             let change = async |client: &Client| client.upgrade(upgrade.to).await;
-            watch::carry_out(&upgrade.watch.reach, upgrade.watch.detach, json, text, change)?;
+            membership_change::apply_change(&upgrade.watch.reach, upgrade.watch.detach, json, text, change)?;
         }
-        Command::Issue(asked) => certificates::issue(asked, json)?,
-        Command::Revoke(asked) => certificates::revoke(asked, json)?,
-        Command::Backup(asked) => backup::back_up(asked, json)?,
-        Command::Restore(asked) => backup::restore(asked, json)?,
-        Command::Archive(asked) => archive::show(asked, json)?,
-        Command::Follow(asked) => sites::follow(asked, json)?,
-        Command::Promote(asked) => sites::promote::run(asked, json)?,
-        Command::Fence(asked) => return sites::fence::run(asked, json),
+        Command::Issue(options) => certificates::issue(options, json)?,
+        Command::Revoke(options) => certificates::revoke(options, json)?,
+        Command::Backup(options) => backup::back_up(options, json)?,
+        Command::Restore(options) => backup::restore(options, json)?,
+        Command::Archive(options) => archive::show(options, json)?,
+        Command::Follow(options) => sites::follow(options, json)?,
+        Command::Promote(options) => sites::promote::run(options, json)?,
+        Command::Fence(options) => return sites::fence::run(options, json),
     }
     Ok(Exit::Done)
 }
 
 /// Has a node lead a group; says whether it did so before.
-async fn transfer_leader(reach: &Reach, group: u32, to: u64) -> Result<bool, Failure> {
+async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<bool, Failure> {
     let client = reach.client()?;
     let status = client.status().await.map_err(failure)?;
     // A leader takes nothing in while it hands over, also to one who never takes it.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
-        && let Ok(health) = reach.hasty_client(&node.client_address).map_err(failure)?.health().await
-        && let Some(reason) = fen_api::standing::stop_of(&health, group)
+        && let Ok(health) = reach.probe_client(&node.client_address).map_err(failure)?.health().await
+        && let Some(reason) = fen_api::cluster_status::stop_of(&health, group)
     {
-        return Err(Failure::refused(format!("node {to} cannot lead: {reason}")));
+        return Err(Failure::rejected(format!("node {to} cannot lead: {reason}")));
     }
     client.transfer_leader(group, to).await.map_err(failure)?;
-    Ok(status.groups.iter().any(|told| (told.group, told.leader) == (group, to)))
+    Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
 }
 
 /// Founds a cluster of nodes that are running with these configurations.
-async fn found(
+async fn bootstrap(
     configs: &[Config],
     nodes: Vec<wire::Node>,
     (shards, replicas): (u32, u32),
 ) -> Result<(), Failure> {
     let first = configs.first().ok_or_else(|| Failure::usage("no configuration of any node"))?;
-    let certificates = first.certificates().map_err(|fault| Failure::usage(fault.to_string()))?;
+    let certificates = first.certificates().map_err(|error| Failure::usage(error.to_string()))?;
     let security = certificates.map(|pem| pem.client_security());
     let options = ClientOptions { security, ..ClientOptions::default() };
     // Where others reach it, and where it listens: from its own machine a published port may lead nowhere.
-    let listens = Some(first.client_address).filter(|address| !address.ip().is_unspecified());
-    let listens = listens.map(|address| address.to_string());
+    let listen_address = Some(first.client_address).filter(|address| !address.ip().is_unspecified());
+    let listen_address = listen_address.map(|address| address.to_string());
     let mut addresses: Vec<String> =
-        nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listens).collect();
+        nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listen_address).collect();
     addresses.dedup();
-    let first_look =
-        Client::new(&addresses, options.clone()).map_err(failure)?.reaching_somebody_within(FIRST_ANSWER);
-    if let Err(fault @ ClientFault::Unreachable { .. }) = first_look.status().await {
-        eprintln!("fen: {fault}. It may still be starting: waiting {} s more", options.patience.as_secs());
+    let probe =
+        Client::new(&addresses, options.clone()).map_err(failure)?.reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
+    if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
+        eprintln!("fen: {error}. It may still be starting: waiting {} s more", options.patience.as_secs());
     }
     let client = Client::new(&addresses, options).map_err(failure)?;
     client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)
 }
 
 /// A node as its configuration describes it, under the addresses by which others are to reach it.
-fn node_of(file: &Path) -> Result<wire::Node, Failure> {
-    fen_cluster::config::entry_of(file).map_err(|fault| Failure::usage(fault.to_string()))
+fn read_node_entry(file: &Path) -> Result<wire::Node, Failure> {
+    fen_cluster::config::entry_of(file).map_err(|error| Failure::usage(error.to_string()))
 }

@@ -1,10 +1,10 @@
 //! `fen console`: the web pages. Of a cluster, whose nodes serve them, it prints a link that logs a browser in; of the books in a
 //! directory it serves them itself.
 
-use crate::access::{ask, odd};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::open_existing;
-use crate::reach::{Reach, wait};
+use crate::access::{send_request, unexpected_reply};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::open_existing;
+use crate::connect::{ClusterArgs, block_on};
 use clap::Args;
 use fen_access::request::{AccessReply, Request};
 use fen_api::Client;
@@ -43,19 +43,19 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let tell = |url: &str| say(&if json { format!("{}\n", json!({"url": url})) } else { format!("{url}\n") });
+    let print_url = |url: &str| print_stdout(&if json { format!("{}\n", json!({"url": url})) } else { format!("{url}\n") });
     if let Some(directory) = &arguments.data {
-        wait(serve(directory, arguments.port, json, tell))?;
+        block_on(serve(directory, arguments.port, json, print_url))?;
     } else {
-        let reach = Reach::of(arguments.endpoint.clone(), arguments.certificates.clone());
-        tell(&wait(async { link(&reach.client()?).await })?)?;
+        let connection = ClusterArgs::new(arguments.endpoint.clone(), arguments.certificates.clone());
+        print_url(&block_on(async { login_link(&connection.client()?).await })?)?;
     }
     Ok(Exit::Done)
 }
 
 /// A link to the console of a cluster, for the holder of the client's certificate.
-pub(crate) async fn link(client: &Client) -> Result<String, Failure> {
-    let AccessReply::Link { url } = ask(client, &Request::Link).await? else { return Err(odd()) };
+pub(crate) async fn login_link(client: &Client) -> Result<String, Failure> {
+    let AccessReply::Link { url } = send_request(client, &Request::Link).await? else { return Err(unexpected_reply()) };
     Ok(url)
 }
 
@@ -63,29 +63,29 @@ async fn serve(
     directory: &Path,
     port: u16,
     json: bool,
-    tell: impl Fn(&str) -> Result<(), Failure>,
+    print_url: impl Fn(&str) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let ledger = Arc::new(open_existing(directory)?);
-    let taken = |error: std::io::Error| {
+    let bind_error = |error: std::io::Error| {
         Failure::unreachable(format!("port {port}: {error}"))
             .help("name another one: --port 0 takes any that is free")
     };
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(taken)?;
-    let address = listener.local_addr().map_err(taken)?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(bind_error)?;
+    let address = listener.local_addr().map_err(bind_error)?;
     let logins = Arc::new(Logins::default());
-    tell(&format!("http://{address}{}", logins.link("")))?;
+    print_url(&format!("http://{address}{}", logins.link("")))?;
     if !json {
-        say("Open it in a browser on this machine; it works once. Ctrl-C ends the console.\n")?;
+        print_stdout("Open it in a browser on this machine; it works once. Ctrl-C ends the console.\n")?;
     }
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
     let host = Embedded::new(ledger).with_files(directory.join("batches")).with_customers(customers);
-    let pages = fen_console::routes(Arc::new(host), logins);
+    let router = fen_console::routes(Arc::new(host), logins);
     tokio::select! {
-        never = fen_console::serve(listener, pages) => match never {},
-        _told = terminated.recv() => Ok(()),
-        _told = interrupted.recv() => Ok(()),
+        never = fen_console::serve(listener, router) => match never {},
+        _signal = terminated.recv() => Ok(()),
+        _signal = interrupted.recv() => Ok(()),
     }
 }

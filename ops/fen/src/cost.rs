@@ -1,16 +1,16 @@
 //! `fen cost`: what the core ledger's hardware costs for an account and a year. The arithmetic is `fen-loadgen`'s.
 
 use crate::bench::failure;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_loadgen::RunReport;
 use fen_loadgen::capacity::{Capacity, CostLine, Mean};
 use fen_loadgen::charts::short;
-use fen_loadgen::cost::{Assumption, BankScale, Cost, NOT_COUNTED, Prices, assumptions, cost, scales};
+use fen_loadgen::cost::{Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, assumptions, cost, scales};
 use fen_loadgen::cost::{read_prices, read_report};
-use fen_loadgen::measure::figure;
-use fen_loadgen::room::{Room, room};
+use fen_loadgen::measure::to_f64;
+use fen_loadgen::sizing::{Sizing, sizing};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -51,7 +51,7 @@ struct CostJson<'a> {
     cost: &'a Cost,
     capacity: &'a Capacity,
     scales: &'a [BankScale],
-    room: &'a [Room],
+    room: &'a [Sizing],
     prices: &'a Prices,
     assumptions: &'a [Assumption],
     commit: &'a str,
@@ -61,53 +61,53 @@ struct CostJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let reports: Result<Vec<RunReport>, _> = arguments.run.iter().map(|path| read_report(path)).collect();
-    let reports = reports.map_err(|fault| failure(&fault))?;
-    let prices = read_prices(&arguments.prices).map_err(|fault| failure(&fault))?;
-    let capacity = Capacity::fitted(&reports).map_err(|fault| failure(&fault))?;
+    let reports = reports.map_err(|error| failure(&error))?;
+    let prices = read_prices(&arguments.prices).map_err(|error| failure(&error))?;
+    let capacity = Capacity::fitted(&reports).map_err(|error| failure(&error))?;
     let (cost, scales) = (cost(&capacity, &prices), scales(&capacity, &prices));
     let assumptions = assumptions(&capacity, &prices);
     let payments: BTreeSet<u64> =
         PAYMENTS_PER_DAY.into_iter().chain(arguments.payments_per_day.iter().copied()).collect();
-    let rooms: Vec<Room> =
-        payments.into_iter().map(|payments| room(&capacity, &prices, figure(payments))).collect();
+    let plans: Vec<Sizing> =
+        payments.into_iter().map(|payments| sizing(&capacity, &prices, to_f64(payments))).collect();
     let commit = reports.first().map_or("", |report| report.commit.as_str());
     if json {
-        let whole = CostJson {
+        let output = CostJson {
             cost: &cost,
             capacity: &capacity,
             scales: &scales,
-            room: &rooms,
+            room: &plans,
             prices: &prices,
             assumptions: &assumptions,
             commit,
-            not_counted: NOT_COUNTED,
+            not_counted: EXCLUDED_COSTS,
         };
-        let line = serde_json::to_string(&whole)
-            .map_err(|error| Failure::refused(format!("the cost is not JSON: {error}")))?;
-        say(&(line + "\n"))?;
+        let line = serde_json::to_string(&output)
+            .map_err(|error| Failure::rejected(format!("the cost is not JSON: {error}")))?;
+        print_stdout(&(line + "\n"))?;
     } else {
-        let mut page = words(&prices, &cost, commit);
-        page.push_str(&model(&capacity));
-        page.push_str(&at_scale(&scales));
-        page.push_str(&room_to_plan(&rooms));
-        page.push_str(&weights(&assumptions));
-        say(&page)?;
+        let mut page = format_summary(&prices, &cost, commit);
+        page.push_str(&format_model(&capacity));
+        page.push_str(&format_scales(&scales));
+        page.push_str(&format_capacity_plan(&plans));
+        page.push_str(&format_assumptions(&assumptions));
+        print_stdout(&page)?;
     }
     Ok(Exit::Done)
 }
 
 /// Two digits that count, so that a small share is not shown as nothing.
-fn yuan(value: f64) -> String {
+fn format_yuan(value: f64) -> String {
     if value >= 0.1 { format!("{value:.2}") } else { format!("{value:.4}") }
 }
 
-fn words(prices: &Prices, cost: &Cost, commit: &str) -> String {
+fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
     let mut out = format!(
         "The core ledger's hardware: {} yuan per account and year\n  nodes {}, disk beyond theirs {}, network {}\n\n",
-        yuan(cost.yuan_per_account_year),
-        yuan(cost.nodes_yuan),
-        yuan(cost.disk_yuan),
-        yuan(cost.network_yuan),
+        format_yuan(cost.yuan_per_account_year),
+        format_yuan(cost.nodes_yuan),
+        format_yuan(cost.disk_yuan),
+        format_yuan(cost.network_yuan),
     );
     let share = cost.yuan_per_account_year / REFERENCE_YUAN * 100.0;
     let lines = [
@@ -138,19 +138,19 @@ fn words(prices: &Prices, cost: &Cost, commit: &str) -> String {
 }
 
 /// The capacity model, a line for each figure.
-fn model(capacity: &Capacity) -> String {
-    let (fewest, most) = capacity.shards;
+fn format_model(capacity: &Capacity) -> String {
+    let (shards_min, shards_max) = capacity.shards;
     let mut out = format!(
-        "\nWhat one replica takes, from {} runs with {fewest} to {most} shards and {} to {} accounts\n",
+        "\nWhat one replica takes, from {} runs with {shards_min} to {shards_max} shards and {} to {} accounts\n",
         capacity.runs, capacity.accounts.0, capacity.accounts.1
     );
     let line = |name: &str, line: CostLine, unit: f64| {
-        let farthest = format!("{:.0} %", line.farthest * 100.0);
-        vec![name.to_owned(), short(line.base * unit), short(line.each_shard * unit), farthest]
+        let deviation = format!("{:.0} %", line.farthest * 100.0);
+        vec![name.to_owned(), short(line.base * unit), short(line.each_shard * unit), deviation]
     };
     let mean = |name: &str, mean: Mean| {
-        let between = format!("{} to {}", short(mean.least), short(mean.most));
-        vec![name.to_owned(), short(mean.mean), "-".to_owned(), between]
+        let range = format!("{} to {}", short(mean.least), short(mean.most));
+        vec![name.to_owned(), short(mean.mean), "-".to_owned(), range]
     };
     let rows = [
         line("processor us, a transfer", capacity.cpu_per_transfer, 1e6),
@@ -162,23 +162,23 @@ fn model(capacity: &Capacity) -> String {
     ];
     let columns = [
         Column::Text("figure"),
-        Column::Figure("in itself"),
-        Column::Figure("each shard"),
-        Column::Figure("off, at most"),
+        Column::Number("in itself"),
+        Column::Number("each shard"),
+        Column::Number("off, at most"),
     ];
     out.push_str(&print::table(&columns, rows));
     out
 }
 
 /// What is used up first as the bank grows.
-fn at_scale(scales: &[BankScale]) -> String {
+fn format_scales(scales: &[BankScale]) -> String {
     let columns = [
-        Column::Figure("accounts"),
-        Column::Figure("nodes"),
-        Column::Figure("a million"),
-        Column::Figure("shards"),
+        Column::Number("accounts"),
+        Column::Number("nodes"),
+        Column::Number("a million"),
+        Column::Number("shards"),
         Column::Text("used up first"),
-        Column::Figure("yuan"),
+        Column::Number("yuan"),
     ];
     let rows = scales.iter().map(|scale| {
         vec![
@@ -187,14 +187,14 @@ fn at_scale(scales: &[BankScale]) -> String {
             short(scale.nodes_per_million),
             short(scale.shards),
             format!("{}, by {:.2} nodes", scale.first, scale.nodes_for_first),
-            yuan(scale.yuan_per_account_year),
+            format_yuan(scale.yuan_per_account_year),
         ]
     });
     format!("\nAs the bank grows\n{}", print::table(&columns, rows))
 }
 
 /// So many days, and the last of them.
-fn lasting(days: f64) -> [String; 2] {
+fn days_and_end_date(days: f64) -> [String; 2] {
     const CENTURY_DAYS: f64 = 36_525.0;
     let time = jiff::SignedDuration::try_from_secs_f64(days * 86_400.0).ok().filter(|_| days < CENTURY_DAYS);
     match time.and_then(|time| jiff::Zoned::now().checked_add(time).ok()) {
@@ -204,36 +204,36 @@ fn lasting(days: f64) -> [String; 2] {
 }
 
 /// What payments of a day ask for, and how long the nodes' own disks last.
-fn room_to_plan(rooms: &[Room]) -> String {
+fn format_capacity_plan(plans: &[Sizing]) -> String {
     let columns = [
-        Column::Figure("payments a day"),
-        Column::Figure("processors"),
-        Column::Figure("memory GiB"),
-        Column::Figure("disk GB a day"),
-        Column::Figure("nodes"),
-        Column::Figure("their disks last days"),
+        Column::Number("payments a day"),
+        Column::Number("processors"),
+        Column::Number("memory GiB"),
+        Column::Number("disk GB a day"),
+        Column::Number("nodes"),
+        Column::Number("their disks last days"),
         Column::Text("from today until"),
     ];
-    let rows = rooms.iter().map(|room| {
-        let figures = [
-            room.payments_per_day,
-            room.processors,
-            room.memory_gibibytes,
-            room.disk_gigabytes_per_day,
-            room.nodes,
+    let rows = plans.iter().map(|plan| {
+        let values = [
+            plan.payments_per_day,
+            plan.processors,
+            plan.memory_gibibytes,
+            plan.disk_gigabytes_per_day,
+            plan.nodes,
         ];
-        figures.map(short).into_iter().chain(lasting(room.disk_days)).collect()
+        values.map(short).into_iter().chain(days_and_end_date(plan.disk_days)).collect()
     });
     format!("\nRoom to plan, all replicas\n{}", print::table(&columns, rows))
 }
 
-fn weights(assumptions: &[Assumption]) -> String {
-    let columns = [Column::Text("assumption"), Column::Figure("value"), Column::Figure("yuan, if doubled")];
-    let rows = assumptions.iter().map(|one| vec![one.name.to_owned(), short(one.value), yuan(one.doubled)]);
+fn format_assumptions(assumptions: &[Assumption]) -> String {
+    let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
+    let rows = assumptions.iter().map(|assumption| vec![assumption.name.to_owned(), short(assumption.value), format_yuan(assumption.doubled)]);
     let mut out = "\nWhat is assumed, and the result if it were twice as large\n".to_owned();
     out.push_str(&print::table(&columns, rows));
     out.push_str("\nNot counted\n");
-    for layer in NOT_COUNTED {
+    for layer in EXCLUDED_COSTS {
         let _infallible = writeln!(out, "  {layer}");
     }
     out

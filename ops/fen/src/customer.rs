@@ -4,19 +4,19 @@
 
 mod file;
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
-use crate::loan::{LoanPaper, price};
+use crate::loan::{LoanResponse, format_price};
 use crate::order::{amount, send};
 use crate::print::{self, Column};
-use crate::words::{self, sense, translate};
+use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_connection::{Connection, question};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
-use fen_json::agreement_reply::{AgreedPaper, CustomerPaper, DepositPaper, HoldPaper};
-use fen_json::answers::Minor;
-use fen_json::reply::JsonAnswer as _;
+use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
+use fen_json::responses::Minor;
+use fen_json::reply::JsonResponse as _;
 use fen_ledger::Account;
 use fen_terms::Currency;
 use fen_workflows::customer;
@@ -43,7 +43,7 @@ are shown once drawn.
 Exit codes: 0 the customer has an account or a name, 1 neither.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<Action>,
     /// The customer's number, or one of the customer's accounts.
     #[arg(value_name = "CUSTOMER", required = true, value_parser = id)]
     customer: Option<u128>,
@@ -52,11 +52,11 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     changes: Changes,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     Backup(file::Backup),
     Erase(file::Erase),
     Find(file::Find),
@@ -109,20 +109,20 @@ impl Changes {
     }
 
     /// The record with what is changed; `None` where nothing is.
-    fn applied(
+    fn apply_to(
         &self,
-        known: Option<&CustomerPaper>,
+        current: Option<&CustomerResponse>,
         accounts: &[Account],
     ) -> Result<Option<Map<String, Value>>, Failure> {
-        let before = known.and_then(|known| json!(known).as_object().cloned()).unwrap_or_default();
+        let before = current.and_then(|current| json!(current).as_object().cloned()).unwrap_or_default();
         let mut record = before.clone();
-        let stated = [
+        let specified = [
             ("state", self.state.as_ref().map(|state| json!(state))),
             ("level", self.level.map(|level| json!(level))),
             ("shares_facts", self.shares_facts.map(|shares| json!(shares))),
             ("reference", self.reference.map(|reference| json!(reference.to_string()))),
         ];
-        record.extend(stated.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+        record.extend(specified.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
         if let Some(code) = &self.currency {
             let currency = Currency::from_code(&code.to_uppercase()).ok_or_else(|| {
                 Failure::usage(translate!("'{}' is not an ISO 4217 code such as CNY", code))
@@ -131,9 +131,9 @@ impl Changes {
         }
         if self.limits().next().is_some() {
             let ledger = record.get("ledger").and_then(Value::as_u64).filter(|ledger| *ledger > 0);
-            let own = accounts.first().map(|account| account.ledger.get());
-            let own = own.filter(|own| accounts.iter().all(|account| account.ledger.get() == *own));
-            let ledger = ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(own).ok_or_else(|| {
+            let account_ledger = accounts.first().map(|account| account.ledger.get());
+            let account_ledger = account_ledger.filter(|account_ledger| accounts.iter().all(|account| account.ledger.get() == *account_ledger));
+            let ledger = ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(account_ledger).ok_or_else(|| {
                 Failure::usage("his accounts are in several currencies")
                     .help("name that of the limits by --currency")
             })?;
@@ -151,25 +151,25 @@ impl Changes {
 }
 
 /// The names of the customers of some books, which are open.
-pub(crate) fn file_of(books: &At) -> Result<Arc<dyn CustomerFile>, Failure> {
-    file::of(books)
+pub(crate) fn file_of(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
+    file::open_customer_file(books)
 }
 
 /// What is agreed on accounts.
-fn agreed(desk: &dyn Connection, accounts: &[Account]) -> Result<Vec<Option<AgreedPaper>>, Failure> {
-    Ok(desk.ask(question::Rules(accounts.iter().map(|account| account.id).collect()))?)
+fn agreed(connection: &dyn Connection, accounts: &[Account]) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
+    Ok(connection.run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
-fn record_of(agreed: &[Option<AgreedPaper>]) -> Option<&CustomerPaper> {
+fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
     agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
 }
 
 /// Keeps a record for all of a customer's accounts.
-fn set(desk: &dyn Connection, accounts: &[Account], mut record: Map<String, Value>) -> Result<(), Failure> {
+fn store_record(connection: &dyn Connection, accounts: &[Account], mut record: Map<String, Value>) -> Result<(), Failure> {
     record.retain(|name, _| !name.starts_with("paid_"));
     for account in accounts {
         record.insert("account_id".to_owned(), json!(account.id.to_string()));
-        send(desk, &json!({"op": "set_customer", "events": [record]}))?;
+        send(connection, &json!({"op": "set_customer", "events": [record]}))?;
     }
     Ok(())
 }
@@ -177,52 +177,52 @@ fn set(desk: &dyn Connection, accounts: &[Account], mut record: Map<String, Valu
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(Act::Backup(asked)) => return file::backup(asked, json),
-        Some(Act::Erase(asked)) => return file::erase(asked, json),
-        Some(Act::Find(asked)) => return file::find(asked, json),
-        Some(Act::Import(asked)) => return file::import(asked, json),
-        Some(Act::Restore(asked)) => return file::restore(asked, json),
+        Some(Action::Backup(options)) => return file::backup(options, json),
+        Some(Action::Erase(options)) => return file::erase(options, json),
+        Some(Action::Find(options)) => return file::find(options, json),
+        Some(Action::Import(options)) => return file::import(options, json),
+        Some(Action::Restore(options)) => return file::restore(options, json),
         None => {}
     }
-    let desk = arguments.books.open()?;
+    let connection = arguments.books.open()?;
     let customer = customer::of(arguments.customer.unwrap_or_default());
-    let accounts = customer::accounts(desk.as_ref(), customer)?;
-    let people = file::of(&arguments.books)?;
-    if let Some(stated) = arguments.details.stated() {
-        file::tell_missing(&people.change(vec![(customer, stated)])?);
+    let accounts = customer::accounts(connection.as_ref(), customer)?;
+    let customer_file = file::open_customer_file(&arguments.books)?;
+    if let Some(specified) = arguments.details.specified() {
+        file::report_lagging_nodes(&customer_file.change(vec![(customer, specified)])?);
     }
     // Nodes of an earlier release have no names.
-    let details = people.details(customer).unwrap_or_default();
+    let details = customer_file.details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
-        return Err(Failure::refused(translate!("there is no customer {}", customer))
+        return Err(Failure::rejected(translate!("there is no customer {}", customer))
             .help("`fen search accounts` lists accounts"));
     }
-    let mut rules = agreed(desk.as_ref(), &accounts)?;
-    if let Some(record) = arguments.changes.applied(record_of(&rules), &accounts)? {
+    let mut rules = agreed(connection.as_ref(), &accounts)?;
+    if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // Nobody pays a closed customer, or is paid by him: what he has, and what he owes, would stay for ever.
-            if let Some(left) = customer::unsettled(desk.as_ref(), &accounts)? {
-                return Err(file::unsettled(&left)
+            if let Some(unsettled_item) = customer::unsettled(connection.as_ref(), &accounts)? {
+                return Err(file::unsettled(&unsettled_item)
                     .help("pay out what is there, or have it paid in; `fen loan repay` settles a loan"));
             }
         }
-        set(desk.as_ref(), &accounts, record)?;
-        rules = agreed(desk.as_ref(), &accounts)?;
+        store_record(connection.as_ref(), &accounts, record)?;
+        rules = agreed(connection.as_ref(), &accounts)?;
     }
-    let deposits = desk.ask(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+    let deposits = connection.run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
     let mut loans = Vec::new();
     for account in &accounts {
-        let of_account = customer::loans(desk.as_ref(), account)?;
+        let of_account = customer::loans(connection.as_ref(), account)?;
         loans.extend(of_account.into_iter().map(|loan| (account.ledger.get(), loan)));
     }
-    let told =
+    let report =
         CustomerReport { customer, details: details.unwrap_or_default(), accounts, rules, deposits, loans };
-    say(&if json { told.in_json()? } else { told.in_words() })?;
+    print_stdout(&if json { report.to_json()? } else { report.to_text() })?;
     Ok(Exit::Done)
 }
 
-fn read(text: &str) -> Result<Value, Failure> {
+fn parse_json(text: &str) -> Result<Value, Failure> {
     serde_json::from_str(text)
         .map_err(|error| Failure::unreachable(translate!("the answer cannot be read: {}", error)))
 }
@@ -234,42 +234,42 @@ struct CustomerReport {
     details: CustomerDetails,
     accounts: Vec<Account>,
     /// By account: what is agreed beside its balance.
-    rules: Vec<Option<AgreedPaper>>,
-    deposits: Vec<DepositPaper>,
+    rules: Vec<Option<AgreementsResponse>>,
+    deposits: Vec<DepositResponse>,
     /// With the ledger of each.
-    loans: Vec<(u32, LoanPaper)>,
+    loans: Vec<(u32, LoanResponse)>,
 }
 
 impl CustomerReport {
-    fn in_json(&self) -> Result<String, Failure> {
+    fn to_json(&self) -> Result<String, Failure> {
         let accounts = self.accounts.iter().zip(&self.rules).map(|(account, rules)| {
             let mut text = String::new();
             account.write(&mut text);
-            let mut told = read(&text)?;
+            let mut output = parse_json(&text)?;
             if let Some(agreed) = rules.as_ref().filter(|agreed| !agreed.holds.is_empty()) {
-                told["holds"] = json!(agreed.holds);
+                output["holds"] = json!(agreed.holds);
             }
-            Ok(told)
+            Ok(output)
         });
         let accounts = accounts.collect::<Result<Vec<Value>, Failure>>()?;
-        let loans: Vec<&LoanPaper> = self.loans.iter().map(|(_, loan)| loan).collect();
-        let mut told = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
+        let loans: Vec<&LoanResponse> = self.loans.iter().map(|(_, loan)| loan).collect();
+        let mut output = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
             "deposits": self.deposits});
         if let Some(record) = record_of(&self.rules) {
-            told["record"] = json!(record);
+            output["record"] = json!(record);
         }
         if !self.details.is_empty() {
-            told["details"] = json!(self.details);
+            output["details"] = json!(self.details);
         }
-        Ok(told.to_string() + "\n")
+        Ok(output.to_string() + "\n")
     }
 
     /// Where he is reached; nothing where that is not known.
     fn contacts(&self) -> String {
         let fields = DetailField::ALL.into_iter().skip(1);
-        let known = fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
+        let present = fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
         let rows: Vec<Vec<String>> =
-            known.map(|(field, text)| vec![words::named(field.name()), text.replace('\n', ", ")]).collect();
+            present.map(|(field, text)| vec![i18n::display_name(field.name()), text.replace('\n', ", ")]).collect();
         if rows.is_empty() {
             String::new()
         } else {
@@ -284,7 +284,7 @@ impl CustomerReport {
         let money = |minor: Option<Minor<u128>>| {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
         };
-        let facts = [
+        let fields = [
             ("state", Some(sense(&format!("{} (a customer)", record.state)).to_owned())),
             ("level of identification", Some(record.level.to_string())),
             ("may pay a day", money(record.day_max)),
@@ -296,8 +296,8 @@ impl CustomerReport {
             ("facts may be shared", record.shares_facts.then(|| translate!("yes"))),
             ("reference", Some(record.reference.clone()).filter(|reference| reference != "0")),
         ];
-        let rows = facts.into_iter().filter_map(|(name, fact)| Some(vec![translate(name).to_owned(), fact?]));
-        print::table(&[Column::Text(""), Column::Figure("")], rows) + "\n"
+        let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+        print::table(&[Column::Text(""), Column::Number("")], rows) + "\n"
     }
 
     fn deposits(&self) -> String {
@@ -308,9 +308,9 @@ impl CustomerReport {
             Column::Text("deposit"),
             Column::Text("product"),
             Column::Text("matures on"),
-            Column::Figure("earns on"),
-            Column::Figure("interest posted"),
-            Column::Figure("earned since"),
+            Column::Number("earns on"),
+            Column::Number("interest posted"),
+            Column::Number("earned since"),
         ];
         let rows = self.deposits.iter().map(|deposit| {
             let account = self.accounts.iter().find(|account| account.id.to_string() == deposit.account_id);
@@ -327,14 +327,14 @@ impl CustomerReport {
         String::from("\n") + &print::table(&columns, rows)
     }
 
-    fn in_words(&self) -> String {
+    fn to_text(&self) -> String {
         let Self { customer, accounts, loans, .. } = self;
         let columns = [
             Column::Text("account"),
             Column::Text("currency"),
-            Column::Figure("balance"),
-            Column::Figure("reserved"),
-            Column::Figure("held"),
+            Column::Number("balance"),
+            Column::Number("reserved"),
+            Column::Number("held"),
         ];
         let rows = accounts.iter().zip(&self.rules).map(|(account, rules)| {
             let ledger = account.ledger.get();
@@ -343,7 +343,7 @@ impl CustomerReport {
                 print::currency(ledger),
                 print::balance(account),
                 print::unsigned_money(ledger, account.debits_pending.get()),
-                rules.as_ref().map_or_else(String::new, |agreed| held(agreed, ledger)),
+                rules.as_ref().map_or_else(String::new, |agreed| format_holds(agreed, ledger)),
             ]
         });
         let name = self.details.get(DetailField::Name);
@@ -361,11 +361,11 @@ impl CustomerReport {
             Column::Text("product"),
             Column::Text("state"),
             Column::Text("rate"),
-            Column::Figure("drawn"),
-            Column::Figure("principal owed"),
-            Column::Figure("past due"),
+            Column::Number("drawn"),
+            Column::Number("principal owed"),
+            Column::Number("past due"),
             Column::Text("next due"),
-            Column::Figure("amount"),
+            Column::Number("amount"),
         ];
         let mut rows = Vec::new();
         for (ledger, loan) in loans {
@@ -375,8 +375,8 @@ impl CustomerReport {
             rows.push(vec![
                 id(&loan.id).map_or_else(|_| loan.id.clone(), print::id),
                 loan.product_id.clone(),
-                words::named(&loan.state),
-                price(loan).unwrap_or_default(),
+                i18n::display_name(&loan.state),
+                format_price(loan).unwrap_or_default(),
                 money(loan.drawn.0),
                 money(loan.balances.principal.0),
                 money(loan.overdue.total().0),
@@ -390,8 +390,8 @@ impl CustomerReport {
 }
 
 /// What a court or the bank holds of an account; empty for nothing.
-fn held(agreed: &AgreedPaper, ledger: u32) -> String {
-    match agreed.holds.iter().map(HoldPaper::minor).sum::<Option<u128>>() {
+fn format_holds(agreed: &AgreementsResponse, ledger: u32) -> String {
+    match agreed.holds.iter().map(HoldResponse::minor).sum::<Option<u128>>() {
         Some(0) => String::new(),
         Some(sum) => print::unsigned_money(ledger, sum),
         None => translate!("all"),

@@ -1,13 +1,13 @@
 //! `fen day-end`: closes business days, chunk by chunk, and tells how far they are closed.
 
-use crate::batch::{self, Bank, BatchBooks, run_files};
-use crate::books::At;
+use crate::batch::{self, Bank, BatchLocation, run_files};
+use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::confirm;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::day;
 use crate::progress;
-use crate::words;
+use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::loan::day_end::{DAYS_AT_ONCE_MAX, DayEndReply};
@@ -17,7 +17,7 @@ use fen_json::report::date;
 use fen_ledger::reports::DayEndStatus;
 use fen_terms::Day;
 use fen_workflows::day_end::close_days;
-use fen_workflows::files::Taken;
+use fen_workflows::files::LoadedRules;
 use serde::Serialize;
 use std::path::PathBuf;
 
@@ -36,11 +36,11 @@ It can be interrupted and repeated. A closed day cannot be reopened: on a termin
 Exit codes: 0 closed, 1 cannot be closed (already closed, or too far ahead), 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     /// Close the business date, or all days up to one
     #[command(after_help = "Examples:
   fen day-end run --data ./books
@@ -50,7 +50,7 @@ enum Act {
         #[arg(long, value_name = "DATE", value_parser = day)]
         through: Option<Day>,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
         /// The folder with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
         #[arg(long, value_name = "DIR")]
         files: Option<PathBuf>,
@@ -63,7 +63,7 @@ enum Act {
   fen day-end status --data ./books")]
     Status {
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
 }
 
@@ -78,61 +78,61 @@ struct RunJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Run { through, books, files, rules } => {
+        Action::Run { through, books, files, rules } => {
             let rules = batch::rules(rules.as_deref())?;
-            let place = BatchBooks::from(books.clone()).with_files(files.clone());
+            let location = BatchLocation::from(books.clone()).with_files(files.clone());
             // Who names a bank's first day may begin its books with that.
-            let bank = if through.is_some() { place.open() } else { place.open_existing() };
+            let bank = if through.is_some() { location.open() } else { location.open_existing() };
             close(&bank?, &rules, *through, json)
         }
-        Act::Status { books } => {
+        Action::Status { books } => {
             let status = books.open()?.day_end_status()?;
-            say(&if json { report::day_end_status(&status) + "\n" } else { words(&status) })?;
+            print_stdout(&if json { report::day_end_status(&status) + "\n" } else { format_status(&status) })?;
             Ok(Exit::Done)
         }
     }
 }
 
-fn close(bank: &Bank, rules: &Taken, through: Option<Day>, json: bool) -> Result<Exit, Failure> {
+fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> Result<Exit, Failure> {
     let status = bank.books.day_end_status()?;
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
-            return Err(Failure::refused(translate!(
+            return Err(Failure::rejected(translate!(
                 "{} is before 1970-01-02, where business dates begin",
                 day
             ))
             .help("look at the year"));
         }
         (Some(day), _) => BusinessDate::new(day.number()),
-        (None, Some(today)) => today,
+        (None, Some(current_date)) => current_date,
         (None, None) => {
-            return Err(Failure::refused("the books have no business date yet")
+            return Err(Failure::rejected("the books have no business date yet")
                 .help("name the day to close: --through DATE"));
         }
     };
-    if confirm::is_person_there()
+    if confirm::is_interactive()
         && let Some(question) = question(through, calendar::today())
-        && !confirm::ask(&question)?
+        && !confirm::prompt_yes_no(&question)?
     {
-        return Err(Failure::refused("no day was closed").help("state another day: --through DATE"));
+        return Err(Failure::rejected("no day was closed").help("state another day: --through DATE"));
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
     let progress = progress::items("day-end", days(through) + 1);
-    let mut done = (0_u64, 0_u64);
+    let mut totals = (0_u64, 0_u64);
     let files = |_: &mut _| Ok::<_, Failure>(progress.suspend(|| run_files(bank, rules, json))?.1);
-    let last = close_days(&*bank.books, through, &mut done, files, |(loans, chunks), chunk| {
+    let last = close_days(&*bank.books, through, &mut totals, files, |(loans, chunks), chunk| {
         *loans += u64::from(chunk.loans);
         *chunks += 1;
         progress.set_position(days(chunk.business_date));
     })?;
-    let (loans, chunks) = done;
+    let (loans, chunks) = totals;
     progress.finish_and_clear();
     if json {
         let business_date = date(last.business_date);
-        say(&written(&RunJson { status: last.outcome.status.name(), business_date, loans, chunks })?)?;
+        print_stdout(&to_json_line(&RunJson { status: last.outcome.status.name(), business_date, loans, chunks })?)?;
     } else if is_closed(&last) {
-        say(&translate!(
+        print_stdout(&translate!(
             "Closed through {}: {} {} changed. The business date is {}.\n",
             date(through),
             loans,
@@ -140,9 +140,9 @@ fn close(bank: &Bank, rules: &Taken, through: Option<Day>, json: bool) -> Result
             date(last.business_date)
         ))?;
     } else {
-        return Err(refusal(through, &last));
+        return Err(rejection(through, &last));
     }
-    Ok(if is_closed(&last) { Exit::Done } else { Exit::Refused })
+    Ok(if is_closed(&last) { Exit::Done } else { Exit::Rejected })
 }
 
 /// Whether the day was closed.
@@ -164,26 +164,26 @@ fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
 }
 
 /// Why a day was not closed.
-fn refusal(through: BusinessDate, last: &DayEndReply) -> Failure {
-    let (day, today) = (date(through), date(last.business_date));
+fn rejection(through: BusinessDate, last: &DayEndReply) -> Failure {
+    let (day, business_date) = (date(through), date(last.business_date));
     let status = last.outcome.status.name();
-    let status = words::refusal(status).unwrap_or(status);
+    let status = i18n::rejection(status).unwrap_or(status);
     if last.outcome.status == LoanStatus::DayMustFollowBusinessDate {
         let ahead = through.get() - last.business_date.get();
-        return Failure::refused(translate!(
+        return Failure::rejected(translate!(
             "{} is {} days after the business date {}, and at most {} days are closed at once ({})",
             day,
             ahead,
-            today,
+            business_date,
             DAYS_AT_ONCE_MAX,
             status
         ))
         .help("look at the year; if it is meant, close the days in several steps");
     }
-    Failure::refused(format!("{day}: {status}")).help(translate!("the business date is {}", today))
+    Failure::rejected(format!("{day}: {status}")).help(translate!("the business date is {}", business_date))
 }
 
-fn words(status: &DayEndStatus) -> String {
+fn format_status(status: &DayEndStatus) -> String {
     match (status.business_date, status.last_closed) {
         (None, _) => translate!("There is no business date yet: the first loan event or day-end sets it.\n"),
         (Some(today), None) => {
@@ -195,10 +195,10 @@ fn words(status: &DayEndStatus) -> String {
     }
 }
 
-fn written(answer: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string(answer);
+fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
+    let text = serde_json::to_string(value);
     text.map(|text| text + "\n")
-        .map_err(|error| Failure::refused(translate!("the answer is not JSON: {}", error)))
+        .map_err(|error| Failure::rejected(translate!("the answer is not JSON: {}", error)))
 }
 
 #[cfg(test)]
@@ -206,11 +206,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_to_come_are_asked_about() {
+    fn closing_future_days_needs_confirmation() {
         let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
         let today = day("2026-12-20");
         assert_eq!(question(today, today), None);
-        let first = words(&DayEndStatus { business_date: Some(today), last_closed: None });
+        let first = format_status(&DayEndStatus { business_date: Some(today), last_closed: None });
         assert_eq!(first, "The business date is 2026-12-20, the first of these books.\n");
         let question = question(day("2035-12-31"), today).unwrap();
         assert!(question.starts_with("2035-12-31 is 3298 days after today, 2026-12-20."), "{question}");

@@ -2,25 +2,25 @@
 //!
 //! The rules are `fen-credit`'; here is only their edge. Tested by `ops/fen/tests/decisions.rs`.
 
-mod answer;
+mod output;
 pub(crate) mod line;
-mod pay_out;
+mod disburse;
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
-use crate::model::{ErrorJson, refused, to_line};
-use answer::DecisionJson;
+use crate::model::{ErrorJson, file_failure, to_line};
+use output::DecisionJson;
 use clap::Args;
-use fen_connection::{BooksFault, Connection};
+use fen_connection::{ConnectionError, Connection};
 use fen_credit::{FeatureReader, Scratch, open_policy};
 use fen_export::Address;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
-use fen_workflows::credit::case::{self, Case, Edge, LineFaults};
+use fen_workflows::credit::case::{self, Case, ParseContext, LineErrors};
 use fen_workflows::credit::record::DecisionRecorder;
-use fen_workflows::order::OrderFault;
+use fen_workflows::order::OrderError;
 use std::io::{BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -58,49 +58,49 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let books = books(arguments)?;
-    let desk = LineDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
-    desk.can_pay_out()?;
-    let mut reader = FeatureReader::new(desk.credit.decider().schema());
+    let line_decider = LineDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
+    line_decider.check_disbursable()?;
+    let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let mut scratch = Scratch::default();
-    let edge = Edge { policy: desk.credit.decider().policy(), decided_at: &|_| now() };
-    each_line(&mut |line, number| {
-        let case = line.and_then(|line| case::read(line, number, &mut reader, &edge));
-        let case = case.and_then(|case| match desk.credit.lacks(&case) {
-            Some((field, what)) => Err(LineFaults::new(number, field, what)),
+    let case_context = ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+    for_each_line(&mut |line, number| {
+        let case = line.and_then(|line| case::read(line, number, &mut reader, &case_context));
+        let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
+            Some((field, reason)) => Err(LineErrors::new(number, field, reason)),
             None => Ok(case),
         });
-        let answer = match case {
-            Ok(case) => desk.answer(&case, number, &mut scratch)?,
-            Err(faults) => Err(faults),
+        let output_text = match case {
+            Ok(case) => line_decider.decide_case(&case, number, &mut scratch)?,
+            Err(errors) => Err(errors),
         };
-        match answer {
-            Ok(answer) => Ok(answer),
-            Err(faults) if json => Ok((to_line(&ErrorJson { error: &faults })?, false)),
-            Err(faults) => Ok((faults.words(), false)),
+        match output_text {
+            Ok(output_text) => Ok(output_text),
+            Err(errors) if json => Ok((to_line(&ErrorJson { error: &errors })?, false)),
+            Err(errors) => Ok((errors.to_message(), false)),
         }
     })
 }
 
 /// Decides one case, records it, and says what the command would say.
-pub(crate) fn one(policy: &Path, books: &dyn Connection, line: &str) -> Result<String, Failure> {
-    let desk = LineDecider::open(policy, Some(books), None, false)?;
-    let mut reader = FeatureReader::new(desk.credit.decider().schema());
-    let edge = Edge { policy: desk.credit.decider().policy(), decided_at: &|_| now() };
-    let case = case::read(line.as_bytes(), 1, &mut reader, &edge);
-    let case = case.map_err(|faults| Failure::refused(faults.words()))?;
-    let answer = desk.answer(&case, 1, &mut Scratch::default())?;
-    Ok(answer.map_err(|faults| Failure::refused(faults.words()))?.0)
+pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> Result<String, Failure> {
+    let line_decider = LineDecider::open(policy, Some(books), None, false)?;
+    let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
+    let case_context = ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+    let case = case::read(line.as_bytes(), 1, &mut reader, &case_context);
+    let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
+    let output_text = line_decider.decide_case(&case, 1, &mut Scratch::default())?;
+    Ok(output_text.map_err(|errors| Failure::rejected(errors.to_message()))?.0)
 }
 
 /// The books that decisions are recorded in, if there are any.
 fn books(arguments: &Arguments) -> Result<Option<Arc<dyn Connection>>, Failure> {
-    let at = At::from(arguments.books.clone());
+    let at = LedgerArguments::from(arguments.books.clone());
     match (arguments.books.is_missing(), arguments.disburse) {
         (true, None) => Ok(None),
         (true, Some(_)) => Err(Failure::usage("--disburse needs the books: --data or --endpoint")),
         // Loans are paid out of books that are there; decisions may be the first thing in new ones.
         (false, Some(_)) => Ok(Some(at.open()?)),
-        (false, None) => Ok(Some(at.open_or_new()?)),
+        (false, None) => Ok(Some(at.open_or_create()?)),
     }
 }
 
@@ -109,31 +109,31 @@ fn now() -> u64 {
 }
 
 /// What answers a line, or says what is wrong with it: the text, and whether all was done.
-pub(crate) type Answering<'a> =
-    dyn FnMut(Result<&[u8], LineFaults>, u64) -> Result<(String, bool), Failure> + 'a;
+pub(crate) type LineHandler<'a> =
+    dyn FnMut(Result<&[u8], LineErrors>, u64) -> Result<(String, bool), Failure> + 'a;
 
 /// Answers each line of standard input, before the next one is read.
-pub(crate) fn each_line(answer: &mut Answering) -> Result<Exit, Failure> {
-    let unreadable = |error| Failure::unreachable(format!("standard input cannot be read: {error}"));
-    let unwritable = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> {
+    let read_error = |error| Failure::unreachable(format!("standard input cannot be read: {error}"));
+    let write_error = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
     // As Windows and spreadsheets save them: with a mark, or in UTF-16.
-    let mut input = BufReader::new(TextReader::of_talk(std::io::stdin().lock(), None));
+    let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
     let mut output = fen_export::output();
     let (mut buffer, mut exit) = (Vec::new(), Exit::Done);
     for number in 1_u64.. {
-        let line = match next_line(&mut input, &mut buffer, LINE_SIZE_MAX).map_err(unreadable)? {
+        let line = match next_line(&mut input, &mut buffer, LINE_SIZE_MAX).map_err(read_error)? {
             LineRead::End => break,
             LineRead::TooLong => {
-                Err(LineFaults::new(number, "", format!("the line is longer than {LINE_SIZE_MAX} bytes")))
+                Err(LineErrors::new(number, "", format!("the line is longer than {LINE_SIZE_MAX} bytes")))
             }
             LineRead::Read if buffer.trim_ascii().is_empty() => continue,
             LineRead::Read => Ok(buffer.as_slice()),
         };
-        let (answer, is_done) = answer(line, number)?;
-        if !is_done {
-            exit = Exit::Refused;
+        let (handler, succeeded) = handler(line, number)?;
+        if !succeeded {
+            exit = Exit::Rejected;
         }
-        output.write_all(answer.as_bytes()).and_then(|()| output.flush()).map_err(unwritable)?;
+        output.write_all(handler.as_bytes()).and_then(|()| output.flush()).map_err(write_error)?;
     }
     Ok(exit)
 }
@@ -152,43 +152,43 @@ impl<'b> LineDecider<'b> {
         disburse: Option<u128>,
         json: bool,
     ) -> Result<Self, Failure> {
-        let decider = open_policy(policy).map_err(|fault| refused(policy, &fault))?;
+        let decider = open_policy(policy).map_err(|error| file_failure(policy, &error))?;
         if books.is_none() && decider.policy().sandbox.is_some() {
-            let what = "the policy has a sandbox, which the books count: --data or --endpoint";
-            return Err(Failure::usage(what));
+            let reason = "the policy has a sandbox, which the books count: --data or --endpoint";
+            return Err(Failure::usage(reason));
         }
-        let record = books.map(|books| DecisionRecorder { books, product: disburse });
-        let folder = policy.parent().unwrap_or(Path::new(""));
-        Ok(Self { credit: credit::DecisionService::new(decider, folder, record), json })
+        let recorder = books.map(|books| DecisionRecorder { connection: books, product: disburse });
+        let dir = policy.parent().unwrap_or(Path::new(""));
+        Ok(Self { credit: credit::DecisionService::new(decider, dir, recorder), json })
     }
 
     /// Refuses a product under which nothing could be paid out.
-    fn can_pay_out(&self) -> Result<(), Failure> {
-        let Some(DecisionRecorder { books, product: Some(product) }) = self.credit.record() else {
+    fn check_disbursable(&self) -> Result<(), Failure> {
+        let Some(DecisionRecorder { connection: books, product: Some(product) }) = self.credit.recorder() else {
             return Ok(());
         };
-        pay_out::check(books, product, self.credit.decider())
+        disburse::check(books, product, self.credit.decider())
     }
 
     /// The answer to a case, and whether all was done that was decided; or why the books took nothing of it.
-    fn answer(
+    fn decide_case(
         &self,
         case: &Case,
         number: u64,
         scratch: &mut Scratch,
-    ) -> Result<Result<(String, bool), LineFaults>, Failure> {
-        let (decision, done) = match self.credit.decide(case, scratch) {
+    ) -> Result<Result<(String, bool), LineErrors>, Failure> {
+        let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
-            Err(OrderFault::Books(BooksFault::Refused(reason))) => {
-                return Ok(Err(LineFaults::new(number, "", reason)));
+            Err(OrderError::Books(ConnectionError::Rejected(reason))) => {
+                return Ok(Err(LineErrors::new(number, "", reason)));
             }
-            Err(fault) => return Err(fault.into()),
+            Err(error) => return Err(error.into()),
         };
-        let answer = if self.json {
-            to_line(&DecisionJson::new(&decision, case, &done))?
+        let decide_case = if self.json {
+            to_line(&DecisionJson::new(&decision, case, &recorded))?
         } else {
-            answer::words(&decision, case, number, self.credit.decider(), &done)
+            output::format_decision(&decision, case, number, self.credit.decider(), &recorded)
         };
-        Ok(Ok((answer, done.is_whole())))
+        Ok(Ok((decide_case, recorded.is_complete())))
     }
 }

@@ -2,16 +2,16 @@
 //!
 //! An auditor has the features, the model and the policy; the books have the hashes. Tested by `ops/fen/tests/decisions.rs`.
 
-use crate::books::At;
-use crate::decide::each_line;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::decide::for_each_line;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
-use crate::model::{ErrorJson, refused, to_line};
-use crate::order::{send, tell};
+use crate::model::{ErrorJson, file_failure, to_line};
+use crate::order::{send, print_outcome};
 use clap::{Args, Subcommand};
 use fen_credit::{Decider, Decision, FeatureReader, Request, Scratch, open_policy};
-use fen_workflows::credit::case::{Case, Edge, LineFaults, read};
-use fen_workflows::credit::record::{DecisionRecorder, Recorded};
+use fen_workflows::credit::case::{Case, ParseContext, LineErrors, read};
+use fen_workflows::credit::record::{DecisionRecorder, StoredDecision};
 use serde::Serialize;
 use serde_json::json;
 use std::cell::RefCell;
@@ -25,11 +25,11 @@ use std::path::PathBuf;
   fen decision withdraw 0192f0a1-0000-7000-8000-000000000001 --account 1001 --data ./books")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: What,
+    what: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum What {
+enum Action {
     Check(Check),
     Show(Show),
     Withdraw(Withdraw),
@@ -47,7 +47,7 @@ struct Check {
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Show the recorded decision on a case.
@@ -58,7 +58,7 @@ struct Show {
     /// The case's id, as `fen decide` read it.
     case: String,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Withdraw a customer's consent to data sharing: no later decision uses records that rely on it.
@@ -73,30 +73,30 @@ struct Withdraw {
     #[arg(long, value_parser = id)]
     account: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        What::Check(arguments) => check(arguments, json),
-        What::Show(arguments) => show(arguments, json),
-        What::Withdraw(arguments) => withdraw(arguments, json),
+        Action::Check(arguments) => check(arguments, json),
+        Action::Show(arguments) => show(arguments, json),
+        Action::Withdraw(arguments) => withdraw(arguments, json),
     }
 }
 
 fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let record = DecisionRecorder { books: books.as_ref(), product: None };
-    let Some(found) = record.find(&arguments.case)? else {
-        return Err(Failure::refused(format!("the books have no decision of case {}", arguments.case)));
+    let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
+    let Some(found) = recorder.find(&arguments.case)? else {
+        return Err(Failure::rejected(format!("the books have no decision of case {}", arguments.case)));
     };
     if json {
-        say(&to_line(&found)?)?;
+        print_stdout(&to_line(&found)?)?;
         return Ok(Exit::Done);
     }
-    let Recorded { decision, cause, score, model, policy, features, hash, .. } = &found;
-    say(&format!(
+    let StoredDecision { decision, cause, score, model, policy, features, hash, .. } = &found;
+    print_stdout(&format!(
         "{}: {decision} ({cause}), score {score}, on {}\n  model     {model}\n  policy    {policy}\n  features  {features}\n  \
          decision  {hash}\n",
         arguments.case,
@@ -107,10 +107,10 @@ fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
 
 fn withdraw(arguments: &Withdraw, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let order = json!({"op": "withdraw_consent", "account_id": arguments.account.to_string(),
+    let command = json!({"op": "withdraw_consent", "account_id": arguments.account.to_string(),
         "consent": arguments.consent.to_string()});
-    let outcome = send(books.as_ref(), &order)?;
-    tell(&outcome, &[], "The consent is withdrawn: decisions use its records no more.", json)
+    let outcome = send(books.as_ref(), &command)?;
+    print_outcome(&outcome, &[], "The consent is withdrawn: decisions use its records no more.", json)
 }
 
 #[derive(Serialize)]
@@ -119,18 +119,18 @@ struct CheckedJson<'a> {
     is_repeated: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     differs: Option<&'static str>,
-    recorded: Option<&'a Recorded>,
+    recorded: Option<&'a StoredDecision>,
     hash: String,
 }
 
 fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
-    let decider = open_policy(&arguments.policy).map_err(|fault| refused(&arguments.policy, &fault))?;
+    let decider = open_policy(&arguments.policy).map_err(|error| file_failure(&arguments.policy, &error))?;
     let books = arguments.books.open()?;
-    let record = DecisionRecorder { books: books.as_ref(), product: None };
+    let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
     let (mut reader, mut scratch) = (FeatureReader::new(decider.schema()), Scratch::default());
     let failed = RefCell::new(None);
     let decided_at = |id: Option<&str>| {
-        let found = id.map_or(Ok(None), |id| record.find(id));
+        let found = id.map_or(Ok(None), |id| recorder.find(id));
         found
             .unwrap_or_else(|failure| {
                 failed.replace(Some(failure.into()));
@@ -138,73 +138,73 @@ fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
             })
             .map_or(0, |recorded| recorded.timestamp / 1_000_000_000)
     };
-    let edge = Edge { policy: decider.policy(), decided_at: &decided_at };
-    each_line(&mut |line, number| {
-        let case = line.and_then(|line| read(line, number, &mut reader, &edge));
+    let case_context = ParseContext { policy: decider.policy(), decided_at: &decided_at };
+    for_each_line(&mut |line, number| {
+        let case = line.and_then(|line| read(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match case.id {
             Some(_) => Ok(case),
-            None => Err(LineFaults::new(number, "id", "is missing: by it the books know the case")),
+            None => Err(LineErrors::new(number, "id", "is missing: by it the books know the case")),
         });
         if let Some(failure) = failed.take() {
             return Err(failure);
         }
         match case {
-            Ok(case) => again(&record, &decider, &case, &mut scratch, json),
-            Err(faults) if json => Ok((to_line(&ErrorJson { error: &faults })?, false)),
-            Err(faults) => Ok((faults.words(), false)),
+            Ok(case) => reproduce(&recorder, &decider, &case, &mut scratch, json),
+            Err(errors) if json => Ok((to_line(&ErrorJson { error: &errors })?, false)),
+            Err(errors) => Ok((errors.to_message(), false)),
         }
     })
 }
 
 /// Decides a case again, and says whether it comes out as recorded.
-fn again(
-    record: &DecisionRecorder,
+fn reproduce(
+    recorder: &DecisionRecorder,
     decider: &Decider,
     case: &Case,
     scratch: &mut Scratch,
     json: bool,
 ) -> Result<(String, bool), Failure> {
     let id = case.id.as_deref().unwrap_or_default();
-    let found = record.find(id)?;
+    let found = recorder.find(id)?;
     let request = Request {
         subject: case.subject(),
         amount: case.amount,
         shared: &case.shared,
         ..Request::new(&case.features)
     };
-    let request = found.as_ref().map_or(request, |recorded| recorded.circumstances(&request));
+    let request = found.as_ref().map_or(request, |recorded| recorded.original_request(&request));
     let decision = decider.decide(&request, scratch);
     let differs = match &found {
         None => Some("the books have no decision of this case"),
         Some(recorded) => difference(recorded, &decision),
     };
     let is_repeated = differs.is_none();
-    let answer = if json {
+    let output = if json {
         let hash = decision.hash().to_string();
         to_line(&CheckedJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
     } else {
         match (differs, &found) {
             (None, Some(recorded)) => {
-                let Recorded { decision, score, .. } = recorded;
+                let StoredDecision { decision, score, .. } = recorded;
                 format!("{id}: as recorded on {}: {decision}, score {score}\n", day_of(recorded))
             }
-            (what, _) => format!("{id}: not repeated: {}\n", what.unwrap_or_default()),
+            (description, _) => format!("{id}: not repeated: {}\n", description.unwrap_or_default()),
         }
     };
-    Ok((answer, is_repeated))
+    Ok((output, is_repeated))
 }
 
-fn day_of(recorded: &Recorded) -> &str {
+fn day_of(recorded: &StoredDecision) -> &str {
     recorded.decided_on.as_deref().unwrap_or("an unknown day")
 }
 
 /// The first thing that a decision has otherwise than it is recorded.
-fn difference(recorded: &Recorded, decision: &Decision) -> Option<&'static str> {
+fn difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
     let parts = [
         ("it was decided by another policy", &recorded.policy, decision.policy.to_string()),
         ("it was decided by another model", &recorded.model, decision.model.to_string()),
         ("it was decided from other features", &recorded.features, decision.features.to_string()),
         ("the result is another", &recorded.hash, decision.hash().to_string()),
     ];
-    parts.into_iter().find(|(_, recorded, now)| *recorded != now).map(|(what, _, _)| what)
+    parts.into_iter().find(|(_, recorded, actual)| *recorded != actual).map(|(description, _, _)| description)
 }

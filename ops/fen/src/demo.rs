@@ -6,16 +6,16 @@
 
 mod crash;
 mod load;
-mod purpose;
-mod story;
-mod town;
+mod earmarking;
+mod bank_day;
+mod cluster;
 
-use crate::dev::{console_of, look_after, until_stopped};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{broken, open};
+use crate::dev::{console_link, supervise, until_stopped};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{ledger_stopped, open};
 use crate::print;
-use crate::reach::wait;
-use crate::verify::Finding;
+use crate::connect::block_on;
+use crate::verify::VerifyReport;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use fen_cluster::local::LocalCluster;
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
 
 /// What the tour has to tell machines.
 #[derive(serde::Serialize)]
-struct Tour {
+struct TourReport {
     acknowledged: u64,
     lost: u64,
     doubled: u64,
@@ -58,105 +58,105 @@ struct Tour {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let directory = tempfile::Builder::new()
         .prefix("fen-demo-")
         .tempdir()
         .map_err(|error| Failure::unreachable(format!("no temporary directory can be made: {error}")))?;
-    let books = directory.path().join("books");
-    let talk = |text: &str| if json { Ok(()) } else { say(text) };
+    let ledger_dir = directory.path().join("books");
+    let narrate = |text: &str| if json { Ok(()) } else { print_stdout(text) };
 
-    talk(
+    narrate(
         "Fen keeps double-entry books that cannot lose a posting. A tour; all of it happens now, on this machine.\n",
     )?;
     {
-        let ledger = Arc::new(open(&books)?);
-        talk(&story::tell(&ledger)?)?;
+        let ledger = Arc::new(open(&ledger_dir)?);
+        narrate(&bank_day::run(&ledger)?)?;
         let ledger: Arc<dyn Connection> = ledger;
-        talk(&purpose::tell(&ledger, directory.path())?)?;
+        narrate(&earmarking::run(&ledger, directory.path())?)?;
     }
-    let crash = crash::survive(&books)?;
-    talk(&crash.words())?;
+    let crash = crash::crash_and_recover(&ledger_dir)?;
+    narrate(&crash.describe())?;
 
-    let ledger = open(&books)?;
+    let ledger = open(&ledger_dir)?;
     let load = load::run(&ledger)?;
-    talk(&load.words())?;
-    let folder = directory.path().join("town");
-    let (town, cluster) = town::live(&folder, arguments.keep)?;
-    talk(&town.words())?;
-    let tour = close(&ledger, &crash, &load, &town, begun, talk)?;
+    narrate(&load.describe())?;
+    let cluster_dir = directory.path().join("town");
+    let (cluster_run, cluster) = cluster::run(&cluster_dir, arguments.keep)?;
+    narrate(&cluster_run.text())?;
+    let tour = conclude(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
         let text = serde_json::to_string(&tour);
-        say(&(text.map_err(|error| Failure::refused(format!("the tour is not JSON: {error}")))? + "\n"))?;
+        print_stdout(&(text.map_err(|error| Failure::rejected(format!("the tour is not JSON: {error}")))? + "\n"))?;
     }
     if arguments.keep {
-        wait(keep(cluster, &folder, json))?;
+        block_on(keep(cluster, &cluster_dir, json))?;
     }
-    let is_right = tour.verified
+    let passed = tour.verified
         && [tour.lost, tour.doubled, tour.cluster_lost, tour.cluster_doubled].iter().all(|count| *count == 0);
-    Ok(if is_right { Exit::Done } else { Exit::Refused })
+    Ok(if passed { Exit::Done } else { Exit::Rejected })
 }
 
 /// Leaves the nodes running until Ctrl-C, for who follows the link.
-async fn keep(mut cluster: LocalCluster, folder: &Path, json: bool) -> Result<(), Failure> {
-    let url = console_of(&cluster, Some(folder)).await?;
-    say(&if json {
+async fn keep(mut cluster: LocalCluster, cluster_dir: &Path, json: bool) -> Result<(), Failure> {
+    let url = console_link(&cluster, Some(cluster_dir)).await?;
+    print_stdout(&if json {
         format!("{}\n", serde_json::json!({"url": url}))
     } else {
         format!(
             "\nThe three nodes go on until Ctrl-C. Their console, in a browser on this machine (the link works once; fen console \
              makes another):\n  {url}\n  fen console --endpoint {} --certificates {}\n",
             cluster.endpoints().join(","),
-            folder.display()
+            cluster_dir.display()
         )
     })?;
-    until_stopped(look_after(&mut cluster)).await
+    until_stopped(supervise(&mut cluster)).await
 }
 
 /// The trial balance, and where to look next.
-fn close(
+fn conclude(
     ledger: &Ledger,
-    crash: &crash::Crash,
-    load: &load::Load,
-    town: &town::Town,
-    begun: Instant,
-    talk: impl Fn(&str) -> Result<(), Failure>,
-) -> Result<Tour, Failure> {
-    let audit = ledger.audit().map_err(|fault| broken(&fault))?;
-    let digest = HEXLOWER.encode(&ledger.digest().map_err(|fault| broken(&fault))?);
-    let finding = Finding {
+    crash: &crash::CrashReport,
+    load: &load::LoadReport,
+    cluster_run: &cluster::ClusterDemo,
+    started: Instant,
+    narrate: impl Fn(&str) -> Result<(), Failure>,
+) -> Result<TourReport, Failure> {
+    let audit = ledger.audit().map_err(|error| ledger_stopped(&error))?;
+    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped(&error))?);
+    let finding = VerifyReport {
         audit: &audit,
         notes: &[],
-        passed_over: &[],
+        skipped: &[],
         digest: &digest,
-        seconds: begun.elapsed().as_secs_f64(),
+        seconds: started.elapsed().as_secs_f64(),
     };
-    let right = if finding.is_right() {
+    let conclusion = if finding.passed() {
         "every balance is the sum of its entries"
     } else {
         "THE BOOKS ARE NOT RIGHT"
     };
-    talk(&format!(
-        "{}{}  {} entries added up again: {right}.\n  digest {digest}\n{}",
+    narrate(&format!(
+        "{}{}  {} entries added up again: {conclusion}.\n  digest {digest}\n{}",
         heading("14. The first book's trial balance"),
         finding.trial_balance(),
         print::count(audit.transfers),
-        where_next(begun)
+        next_steps(started)
     ))?;
-    Ok(Tour {
+    Ok(TourReport {
         acknowledged: crash.acknowledged,
         lost: crash.lost,
         doubled: crash.doubled,
         reopened_ms: crash.reopened_ms,
         transfers: load.transfers,
         per_second: load.per_second(),
-        cluster_acknowledged: town.acknowledged,
-        cluster_lost: town.lost,
-        cluster_doubled: town.doubled,
-        cluster_faults: town.faults.clone(),
-        verified: finding.is_right() && town.is_right,
+        cluster_acknowledged: cluster_run.acknowledged,
+        cluster_lost: cluster_run.lost,
+        cluster_doubled: cluster_run.duplicated,
+        cluster_faults: cluster_run.errors.clone(),
+        verified: finding.passed() && cluster_run.is_verified,
         digest: digest.clone(),
-        seconds: begun.elapsed().as_secs_f64(),
+        seconds: started.elapsed().as_secs_f64(),
     })
 }
 
@@ -165,7 +165,7 @@ fn heading(text: &str) -> String {
     format!("\n{text}\n{}\n", "-".repeat(text.chars().count()))
 }
 
-fn where_next(begun: Instant) -> String {
+fn next_steps(started: Instant) -> String {
     format!(
         "{}  fen exec --help              the ledger for programs: JSON in, JSON out\n  \
            fen import --help            a bank's own CSV, by a mapping\n  \
@@ -177,7 +177,7 @@ fn where_next(begun: Instant) -> String {
            README.md, ARCHITECTURE.md   how to embed it, and how it is built\n\n\
          The tour took {:.1} s and leaves nothing behind.\n",
         heading("Where to look next"),
-        begun.elapsed().as_secs_f64()
+        started.elapsed().as_secs_f64()
     )
 }
 

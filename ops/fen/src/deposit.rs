@@ -1,18 +1,18 @@
 //! `fen deposit`: accounts that earn interest, and the products by which they do.
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::calendar;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
-use crate::order::{account, amount, in_json, money, next_step, send, tell};
+use crate::order::{account, amount, to_json_line, money, next_step, send, print_outcome};
 use crate::print::{self, Column};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, question};
-use fen_json::agreement_reply::SweepPaper;
-use fen_json::agreements::product_of_file;
-use fen_json::answers::Minor;
+use fen_json::agreement_reply::SweepView;
+use fen_json::agreements::product_from_file;
+use fen_json::responses::Minor;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -33,18 +33,18 @@ amounts in major units; see docs/deposit-terms.md.
 Exit codes: 0 done, 1 refused or not found, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     /// Put deposit products into force, or new versions of them.
     Product {
         /// The product files, in TOML.
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// Start paying interest on an account, from today.
     Open {
@@ -61,7 +61,7 @@ enum Act {
         #[arg(long, value_name = "DATE")]
         on: Option<String>,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// Post the interest earned so far, and stop paying interest on an account.
     Close {
@@ -69,7 +69,7 @@ enum Act {
         #[arg(value_name = "ACCOUNT", value_parser = id)]
         account: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// Change a transfer's value date. Interest is corrected.
     Value {
@@ -83,7 +83,7 @@ enum Act {
         #[arg(long, value_name = "DATE", value_parser = crate::ids::day)]
         on: fen_terms::Day,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// Sweep an account at the end of each day: money above a ceiling goes to savings, and comes back below a floor.
     Sweep(Sweep),
@@ -93,17 +93,17 @@ enum Act {
         #[arg(value_name = "ACCOUNT", value_parser = id)]
         account: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// Show how an account's interest was calculated: balances, days and rates.
-    Interest(crate::reckoning::OfAccount),
+    Interest(crate::interest_breakdown::InterestArguments),
     /// Show an account's deposit terms and interest.
     Show {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = id)]
         account: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
 }
 
@@ -126,132 +126,132 @@ struct Sweep {
     #[arg(long, conflicts_with_all = ["to", "ceiling", "floor"])]
     end: bool,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
-fn sweep(asked: &Sweep, json: bool) -> Result<Exit, Failure> {
-    let desk = asked.books.open()?;
-    let name = print::id(asked.account);
-    let ids = [("account_id", asked.account)];
-    let mut event = json!({"account_id": asked.account.to_string()});
-    let Some(to) = asked.to else {
-        let outcome = send(desk.as_ref(), &json!({"op": "end_sweep", "events": [event]}))?;
-        return tell(&outcome, &ids, &translate!("The money of account {} stays where it is.", name), json);
+fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
+    let connection = request.books.open()?;
+    let name = print::id(request.account);
+    let ids = [("account_id", request.account)];
+    let mut event = json!({"account_id": request.account.to_string()});
+    let Some(to) = request.to else {
+        let outcome = send(connection.as_ref(), &json!({"op": "end_sweep", "events": [event]}))?;
+        return print_outcome(&outcome, &ids, &translate!("The money of account {} stays where it is.", name), json);
     };
     event["to"] = json!(to.to_string());
-    let ledger = account(desk.as_ref(), asked.account)?.ledger.get();
-    let mut words = Vec::new();
-    for (field, text) in [("ceiling", &asked.ceiling), ("floor", &asked.floor)] {
+    let ledger = account(connection.as_ref(), request.account)?.ledger.get();
+    let mut message_parts = Vec::new();
+    for (field, text) in [("ceiling", &request.ceiling), ("floor", &request.floor)] {
         if let Some(text) = text {
             let minor = amount(text, ledger)?;
             event[field] = json!(minor.to_string());
             let (sum, to) = (money(ledger, minor), print::id(to));
-            words.push(if field == "ceiling" {
+            message_parts.push(if field == "ceiling" {
                 translate!("what is above {} goes to account {}", sum, to)
             } else {
                 translate!("what is missing to {} comes from account {}", sum, to)
             });
         }
     }
-    let outcome = send(desk.as_ref(), &json!({"op": "set_sweep", "events": [event]}))?;
-    let words = translate!("At the end of each day, of account {}: {}.", name, words.join(translate(", ")));
-    tell(&outcome, &ids, &words, json)
+    let outcome = send(connection.as_ref(), &json!({"op": "set_sweep", "events": [event]}))?;
+    let message_parts = translate!("At the end of each day, of account {}: {}.", name, message_parts.join(translate(", ")));
+    print_outcome(&outcome, &ids, &message_parts, json)
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Product { files, books } => put(files, books, json),
-        Act::Open { account, product, renew, on, books } => {
+        Action::Product { files, books } => put_products(files, books, json),
+        Action::Open { account, product, renew, on, books } => {
             let mut event = json!({"account_id": account.to_string(), "product_id": product.to_string(), "renews": renew});
-            let desk = books.open()?;
-            let is_first_day = desk.day_end_status()?.business_date.is_none();
+            let connection = books.open()?;
+            let is_first_day = connection.day_end_status()?.business_date.is_none();
             if let Some(on) = on {
                 event["effective_on"] = json!(on);
             } else if is_first_day {
                 event["effective_on"] = json!(fen_json::report::date(calendar::today()));
             }
-            let outcome = send(desk.as_ref(), &json!({"op": "open_deposit", "events": [event]}))?;
+            let outcome = send(connection.as_ref(), &json!({"op": "open_deposit", "events": [event]}))?;
             let name = print::id(*account);
             let next = next_step("to look at it", &format!("deposit show {name}"), books);
-            tell(
+            print_outcome(
                 &outcome,
                 &[("account_id", *account)],
                 &translate!("Account {} earns from today on.\n{}", name, next),
                 json,
             )
         }
-        Act::Close { account, books } => {
-            let desk = books.open()?;
+        Action::Close { account, books } => {
+            let connection = books.open()?;
             let event = json!({"account_id": account.to_string()});
-            let outcome = send(desk.as_ref(), &json!({"op": "close_deposit", "events": [event]}))?;
+            let outcome = send(connection.as_ref(), &json!({"op": "close_deposit", "events": [event]}))?;
             let name = print::id(*account);
             let next = next_step("to see what was posted", &format!("statement {name}"), books);
-            tell(
+            print_outcome(
                 &outcome,
                 &[("account_id", *account)],
                 &translate!("Account {} earns no more.\n{}", name, next),
                 json,
             )
         }
-        Act::Value { account, transfer, on, books } => {
+        Action::Value { account, transfer, on, books } => {
             let mut event = json!({"account_id": account.to_string(), "transfer_id": transfer.to_string(),
                 "value_on": on.to_string()});
-            let desk = books.open()?;
+            let connection = books.open()?;
             let id = (AccountId::new(*account), TransferId::new(*transfer));
             // What interest that is posted lacks is known to the cent from the account's history alone.
-            if let Ok(correction) = fen_workflows::interest::correction(desk.as_ref(), id.0, id.1, *on) {
+            if let Ok(correction) = fen_workflows::interest::correction(connection.as_ref(), id.0, id.1, *on) {
                 event["interest"] = json!(correction.interest.to_string());
                 event["tax"] = json!(correction.tax.to_string());
             }
-            let outcome = send(desk.as_ref(), &json!({"op": "value_transfer", "events": [event]}))?;
-            let words = translate!("{} counts from {} on.", print::id(*transfer), on);
-            tell(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &words, json)
+            let outcome = send(connection.as_ref(), &json!({"op": "value_transfer", "events": [event]}))?;
+            let message = translate!("{} counts from {} on.", print::id(*transfer), on);
+            print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
-        Act::Sweep(asked) => sweep(asked, json),
-        Act::Reactivate { account, books } => {
+        Action::Sweep(request) => sweep(request, json),
+        Action::Reactivate { account, books } => {
             let event = json!({"account_id": account.to_string()});
-            let desk = books.open()?;
-            let outcome = send(desk.as_ref(), &json!({"op": "reactivate_deposit", "events": [event]}))?;
-            let words = translate!("Account {} pays again.", print::id(*account));
-            tell(&outcome, &[("account_id", *account)], &words, json)
+            let connection = books.open()?;
+            let outcome = send(connection.as_ref(), &json!({"op": "reactivate_deposit", "events": [event]}))?;
+            let message = translate!("Account {} pays again.", print::id(*account));
+            print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
-        Act::Interest(asked) => asked.run(json),
-        Act::Show { account, books } => show(*account, books.open()?.as_ref(), json),
+        Action::Interest(request) => request.run(json),
+        Action::Show { account, books } => show(*account, books.open()?.as_ref(), json),
     }
 }
 
-fn put(files: &[PathBuf], books: &At, json: bool) -> Result<Exit, Failure> {
-    let read = |file: &PathBuf| crate::product::read(file).map(product_of_file);
+fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+    let read = |file: &PathBuf| crate::product::read(file).map(product_from_file);
     let products: Vec<Value> = files.iter().map(read).collect::<Result<_, _>>()?;
-    let desk = books.open_or_new()?;
+    let connection = books.open_or_create()?;
     for (file, product) in files.iter().zip(products) {
-        let outcome = send(desk.as_ref(), &json!({"op": "put_deposit_product", "events": [product]}))?;
-        tell(&outcome, &[], &translate!("{} is in force", file.display()), json)?;
+        let outcome = send(connection.as_ref(), &json!({"op": "put_deposit_product", "events": [product]}))?;
+        print_outcome(&outcome, &[], &translate!("{} is in force", file.display()), json)?;
     }
     Ok(Exit::Done)
 }
 
-fn show(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
-    let Some(told) = desk.ask(question::Deposits(vec![id]))?.pop().flatten() else {
-        return Err(Failure::refused(translate!("account {} is no deposit", print::id(account)))
+    let Some(deposit) = connection.run_report(question::Deposits(vec![id]))?.pop().flatten() else {
+        return Err(Failure::rejected(translate!("account {} is no deposit", print::id(account)))
             .help("`fen deposit open` makes it one"));
     };
     if json {
-        say(&in_json(&told)?)?;
+        print_stdout(&to_json_line(&deposit)?)?;
         return Ok(Exit::Done);
     }
-    let ledger = desk.account(id)?.map_or(0, |account| account.ledger.get());
+    let ledger = connection.account(id)?.map_or(0, |account| account.ledger.get());
     let money = |minor: Minor| Some(print::money(ledger, minor.0));
-    let swept = |end: fn(&SweepPaper) -> Option<Minor<u128>>, way: &str| {
-        let sweep = told.sweep.as_ref()?;
+    let sweep_row = |end: fn(&SweepView) -> Option<Minor<u128>>, direction: &str| {
+        let sweep = deposit.sweep.as_ref()?;
         let (minor, to) = (end(sweep)?.0, sweep.to.parse().ok()?);
         Some(format!(
             "{}{}{} {}",
             print::unsigned_money(ledger, minor),
             translate(", "),
-            translate(way),
+            translate(direction),
             print::id(to)
         ))
     };
@@ -259,23 +259,23 @@ fn show(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failur
         "account {} in {}, product {} (version {})\n\n",
         print::id(account),
         print::currency(ledger),
-        told.product_id,
-        told.product_version
+        deposit.product_id,
+        deposit.product_version
     );
-    let facts = [
-        ("opened on", Some(told.opened_on.clone())),
-        ("matures on", told.matures_on.clone()),
-        ("closed on", told.closed_on.clone()),
-        ("earns on", money(told.earning)),
-        ("interest posted", money(told.interest)),
-        ("tax kept back", money(told.tax)),
-        ("earned since", money(told.accrued)),
-        ("next posting on", told.next_posting_on.clone()),
-        ("dormant since", told.dormant_since.clone()),
-        ("above", swept(|sweep| sweep.ceiling, "goes to")),
-        ("missing to", swept(|sweep| sweep.floor, "comes from")),
+    let fields = [
+        ("opened on", Some(deposit.opened_on.clone())),
+        ("matures on", deposit.matures_on.clone()),
+        ("closed on", deposit.closed_on.clone()),
+        ("earns on", money(deposit.earning)),
+        ("interest posted", money(deposit.interest)),
+        ("tax kept back", money(deposit.tax)),
+        ("earned since", money(deposit.accrued)),
+        ("next posting on", deposit.next_posting_on.clone()),
+        ("dormant since", deposit.dormant_since.clone()),
+        ("above", sweep_row(|sweep| sweep.ceiling, "goes to")),
+        ("missing to", sweep_row(|sweep| sweep.floor, "comes from")),
     ];
-    let rows = facts.into_iter().filter_map(|(name, fact)| Some(vec![translate(name).to_owned(), fact?]));
-    say(&(head + &print::table(&[Column::Text(""), Column::Figure("")], rows)))?;
+    let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+    print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
     Ok(Exit::Done)
 }

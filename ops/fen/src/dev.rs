@@ -3,20 +3,20 @@
 //! Each node is a process of its own, so that one can be killed to see what happens; it is started again after a
 //! moment. Everything lies in one folder: an authority drawn for it, certificates, configurations, data.
 
-use crate::exit::{Exit, Failure, say};
-use crate::reach::{Reach, wait};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, block_on};
 use clap::Args;
-use fen_cluster::local::{Hosts, Layout, LocalCluster, LocalFault, open_consoles};
+use fen_cluster::local::{Hosts, Layout, LocalCluster, LocalError, open_consoles};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The ports of the console, for browsers without a certificate, are counted from so far above the clients'.
-pub(crate) const CONSOLES_ABOVE: u16 = 300;
+pub(crate) const CONSOLE_PORT_OFFSET: u16 = 300;
 /// How long a node that ended stays down.
-const PAUSE_BEFORE_RESTART: Duration = Duration::from_secs(2);
+const RESTART_DELAY: Duration = Duration::from_secs(2);
 /// How often the nodes are looked after.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Run a test cluster on this machine.
 #[derive(Args, Debug)]
@@ -52,47 +52,47 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("this program cannot be found: {error}")))?;
     if !is_plaintext {
-        open_consoles(&files, port.saturating_add(CONSOLES_ABOVE)).map_err(failure)?;
+        open_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
     }
     let mut cluster = LocalCluster::start(&program, &files).map_err(failure)?;
-    wait(until_stopped(async {
-        cluster.found(arguments.shards).await.map_err(failure)?;
+    block_on(until_stopped(async {
+        cluster.bootstrap(arguments.shards).await.map_err(failure)?;
         let certificates = if is_plaintext {
             String::new()
         } else {
             format!(" --certificates {}", arguments.data.display())
         };
-        for place in 0..cluster.size() {
-            let (id, process, _, address) = cluster.node(place);
-            say(&format!("node {id}: process {}, clients {address}\n", process.unwrap_or_default()))?;
+        for index in 0..cluster.size() {
+            let (id, process, _, address) = cluster.node(index);
+            print_stdout(&format!("node {id}: process {}, clients {address}\n", process.unwrap_or_default()))?;
         }
-        let folder = (!is_plaintext).then_some(arguments.data.as_path());
-        let console = console_of(&cluster, folder).await?;
+        let directory = (!is_plaintext).then_some(arguments.data.as_path());
+        let console = console_link(&cluster, directory).await?;
         // At once: who waits for the nodes may close the output when it reads that they are up.
-        say(&format!(
+        print_stdout(&format!(
             "{} nodes are up; Ctrl-C stops them\n  fen cluster status --endpoint {}{certificates}\nconsole: {console}\n",
             cluster.size(),
             cluster.endpoints().join(",")
         ))?;
-        look_after(&mut cluster).await
+        supervise(&mut cluster).await
     }))?;
     Ok(Exit::Done)
 }
 
 /// A link to the console of the first node, for the holder of the client's certificate in a folder.
-pub(crate) async fn console_of(cluster: &LocalCluster, folder: Option<&Path>) -> Result<String, Failure> {
-    let reach = Reach::of(cluster.endpoints().into_iter().take(1).collect(), folder.map(Path::to_owned));
+pub(crate) async fn console_link(cluster: &LocalCluster, directory: Option<&Path>) -> Result<String, Failure> {
+    let reach = ClusterArgs::new(cluster.endpoints().into_iter().take(1).collect(), directory.map(Path::to_owned));
     // A token of the bank's issuer means nothing to these nodes.
-    crate::console::link(&reach.client_without_token()?).await
+    crate::console::login_link(&reach.client_without_token()?).await
 }
 
-fn failure(fault: LocalFault) -> Failure {
-    match fault {
-        LocalFault::AnotherLayout(_) | LocalFault::AnotherSecurity { .. } | LocalFault::Config(_) => {
-            Failure::usage(fault.to_string())
+fn failure(error: LocalError) -> Failure {
+    match error {
+        LocalError::LayoutMismatch(_) | LocalError::SecurityMismatch { .. } | LocalError::Config(_) => {
+            Failure::usage(error.to_string())
         }
-        LocalFault::Broken { .. } | LocalFault::Certificates(_) => Failure::unreachable(fault.to_string()),
-        LocalFault::Client(fault) => crate::reach::failure(fault),
+        LocalError::Io { .. } | LocalError::Certificates(_) => Failure::unreachable(error.to_string()),
+        LocalError::Client(error) => crate::connect::failure(error),
     }
 }
 
@@ -102,27 +102,27 @@ pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     tokio::select! {
-        _told = terminated.recv() => Ok(()),
-        _told = interrupted.recv() => Ok(()),
-        done = work => done,
+        _signal = terminated.recv() => Ok(()),
+        _signal = interrupted.recv() => Ok(()),
+        result = work => result,
     }
 }
 
 /// Starts nodes again that have ended, for ever.
-pub(crate) async fn look_after(cluster: &mut LocalCluster) -> Result<(), Failure> {
+pub(crate) async fn supervise(cluster: &mut LocalCluster) -> Result<(), Failure> {
     let mut down_since: Vec<Option<Instant>> = vec![None; cluster.size()];
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        for (place, down_since) in down_since.iter_mut().enumerate() {
-            if let Some(status) = cluster.has_ended(place) {
-                let (_, _, file, _) = cluster.node(place);
-                say(&format!("{} ended ({status}); it is started again\n", file.display()))?;
+        tokio::time::sleep(POLL_INTERVAL).await;
+        for (index, down_since) in down_since.iter_mut().enumerate() {
+            if let Some(status) = cluster.exit_status(index) {
+                let (_, _, file, _) = cluster.node(index);
+                print_stdout(&format!("{} ended ({status}); it is started again\n", file.display()))?;
                 *down_since = Some(Instant::now());
-            } else if down_since.is_some_and(|since| since.elapsed() >= PAUSE_BEFORE_RESTART) {
-                cluster.start_node(place).map_err(failure)?;
+            } else if down_since.is_some_and(|since| since.elapsed() >= RESTART_DELAY) {
+                cluster.start_node(index).map_err(failure)?;
                 *down_since = None;
-                let (_, process, file, _) = cluster.node(place);
-                say(&format!("{} is process {}\n", file.display(), process.unwrap_or_default()))?;
+                let (_, process, file, _) = cluster.node(index);
+                print_stdout(&format!("{} is process {}\n", file.display(), process.unwrap_or_default()))?;
             }
         }
     }

@@ -7,20 +7,20 @@
 //! **Limits.** A line has at most 16 MiB, a command at most 8,189 events.
 //! Tested in the modules below, and through the binary in `ops/fen/tests/exec.rs`.
 
-use crate::books::{cluster_within, reach};
-use crate::decide::line::{self, Desks};
+use crate::books::{cluster_with_timeout, reach};
+use crate::decide::line::{self, PolicyCache};
 use crate::exit::{Exit, Failure};
-use crate::faults::{broken, open};
+use crate::errors::{ledger_stopped, open};
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
-use crate::reach::PATIENCE;
+use crate::connect::DEFAULT_TIMEOUT;
 use clap::{Args, ValueEnum};
-use fen_book::Stamp;
-use fen_connection::{BooksFault, Connection};
+use fen_book::Timestamp;
+use fen_connection::{ConnectionError, Connection};
 use fen_export::Address;
-use fen_json::order::{ExecCommand, order};
-use fen_json::reply::refusal;
-use fen_json::{Json, Path, Wrong, numbers_as_text, parse};
-use fen_ledger::{Fault, Ledger};
+use fen_json::command::{ExecCommand, parse_command};
+use fen_json::reply::error_reply;
+use fen_json::{Json, Path, FieldError, quote_large_numbers, parse};
+use fen_ledger::{LedgerError, Ledger};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::Field;
 use std::fs::File;
@@ -29,7 +29,7 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::sync::Arc;
 
 /// Where the clock of an in-memory ledger starts: 2020-01-01T00:00Z, so that there is a past to import from.
-pub(crate) const MEMORY_START: Stamp = Stamp::new(1_577_836_800_000_000_000);
+pub(crate) const MEMORY_START: Timestamp = Timestamp::new(1_577_836_800_000_000_000);
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
 #[derive(Args, Debug)]
@@ -118,7 +118,7 @@ Without --data or --endpoint the ledger is in memory. Its clock starts at 2020-0
 Exit codes: 0 every line was carried out or refused by a status, 1 a line got an error, 3 the ledger cannot be opened, or stopped."#)]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    place: ExecBooks,
+    place: ExecLedger,
     /// Print whole numbers that can pass 2^53 as strings, for JavaScript and other languages whose numbers are doubles
     #[arg(long, value_name = "FORM")]
     numbers: Option<NumberForm>,
@@ -132,15 +132,15 @@ enum NumberForm {
 }
 
 /// Writes answers in that form; each comes in one piece.
-struct AnswerWriter<W>(W, Option<NumberForm>);
+struct ReplyWriter<W>(W, Option<NumberForm>);
 
-impl<W: Write> Write for AnswerWriter<W> {
-    fn write(&mut self, answer: &[u8]) -> std::io::Result<usize> {
-        match (self.1, std::str::from_utf8(answer)) {
-            (Some(NumberForm::Text), Ok(text)) => self.0.write_all(numbers_as_text(text).as_bytes())?,
-            (None, _) | (_, Err(_)) => self.0.write_all(answer)?,
+impl<W: Write> Write for ReplyWriter<W> {
+    fn write(&mut self, reply: &[u8]) -> std::io::Result<usize> {
+        match (self.1, std::str::from_utf8(reply)) {
+            (Some(NumberForm::Text), Ok(text)) => self.0.write_all(quote_large_numbers(text).as_bytes())?,
+            (None, _) | (_, Err(_)) => self.0.write_all(reply)?,
         }
-        Ok(answer.len())
+        Ok(reply.len())
     }
 
     fn flush(&mut self) -> std::io::Result<()> {
@@ -153,7 +153,7 @@ impl<W: Write> Write for AnswerWriter<W> {
 #[command(mut_arg("data", |data| data.help(
     "The ledger's data directory. Created if missing. Without it the ledger is in memory"
 )))]
-pub(crate) struct ExecBooks {
+pub(crate) struct ExecLedger {
     #[command(flatten)]
     books: Address,
 }
@@ -161,20 +161,20 @@ pub(crate) struct ExecBooks {
 /// Runs the command on standard input and output.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let mut input = std::io::stdin().lock();
-    let mut output = AnswerWriter(fen_export::output(), arguments.numbers);
-    let way = if is_regular_file(std::io::stdin().as_fd()) { Way::File } else { Way::Talk };
-    if is_wide(&mut input)? {
-        let mut input = BufReader::new(TextReader::of_talk(input, None));
-        return answer_lines(&arguments.place, way, &mut input, &mut output);
+    let mut output = ReplyWriter(fen_export::output(), arguments.numbers);
+    let input_mode = if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
+    if is_utf16(&mut input)? {
+        let mut input = BufReader::new(TextReader::interactive(input, None));
+        return execute_lines(&arguments.place, input_mode, &mut input, &mut output);
     }
-    answer_lines(&arguments.place, way, &mut input, &mut output)
+    execute_lines(&arguments.place, input_mode, &mut input, &mut output)
 }
 
 /// How lines come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Way {
+pub(crate) enum InputMode {
     /// From somebody who may wait for each reply before the next line.
-    Talk,
+    Interactive,
     /// From a file, at whose end empty lines are no commands.
     File,
 }
@@ -185,60 +185,60 @@ fn is_regular_file(input: BorrowedFd<'_>) -> bool {
 }
 
 /// Whether the input is UTF-16, as some shells write files; a mark of UTF-8 before it is taken away.
-fn is_wide(input: &mut impl BufRead) -> Result<bool, Failure> {
-    let begin = input.fill_buf().map_err(unreadable)?;
-    if begin.starts_with(b"\xef\xbb\xbf") {
+fn is_utf16(input: &mut impl BufRead) -> Result<bool, Failure> {
+    let prefix = input.fill_buf().map_err(stdin_failure)?;
+    if prefix.starts_with(b"\xef\xbb\xbf") {
         input.consume(3);
         return Ok(false);
     }
-    Ok(begin.starts_with(b"\xff\xfe")
-        || begin.starts_with(b"\xfe\xff")
-        || begin.iter().take(2).any(|byte| *byte == 0))
+    Ok(prefix.starts_with(b"\xff\xfe")
+        || prefix.starts_with(b"\xfe\xff")
+        || prefix.iter().take(2).any(|byte| *byte == 0))
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
-fn unreadable(error: std::io::Error) -> Failure {
+fn stdin_failure(error: std::io::Error) -> Failure {
     Failure::unreachable(format!("standard input cannot be read: {error}"))
 }
 
 /// Carries out every line and answers it.
-pub(crate) fn answer_lines(
-    place: &ExecBooks,
-    way: Way,
+pub(crate) fn execute_lines(
+    location: &ExecLedger,
+    input_mode: InputMode,
     input: &mut impl BufRead,
     output: &mut impl Write,
 ) -> Result<Exit, Failure> {
-    let books = place.open()?;
-    let clock = if place.is_memory() { Clock::Own } else { Clock::OfTheWorld };
-    let mut desks = Desks::default();
-    let mut ask = |line: &str, asked: LineRequest<'_>| match asked {
-        LineRequest::Decision(fields) => desks.answer(books.as_ref(), fields),
-        LineRequest::Order(order) => carry_out(books.as_ref(), line, order),
+    let books = location.open()?;
+    let clock = if location.is_memory() { Clock::Simulated } else { Clock::Wall };
+    let mut decision_services = PolicyCache::default();
+    let mut handle = |line: &str, request: LineRequest<'_>| match request {
+        LineRequest::Decision(fields) => decision_services.decide_line(books.as_ref(), fields),
+        LineRequest::Command(command) => execute(books.as_ref(), line, command),
     };
-    session((clock, way), input, output, &mut ask)
+    session((clock, input_mode), input, output, &mut handle)
 }
 
 /// An order to the books.
-fn carry_out(books: &dyn Connection, line: &str, order: ExecCommand) -> Replied {
-    match books.execute_order(line, order) {
+fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResult {
+    match books.execute_parsed(line, command) {
         Ok(reply) => Ok(Ok(reply)),
         // What one ledger would do and several shards cannot: an answer to this line, not the end.
-        Err(BooksFault::Refused(reason)) => Ok(Err(Path::Line.wrong(reason))),
-        Err(BooksFault::Ledger(end @ Fault::ClockAtItsEnd)) => {
-            Ok(Err(Path::Line.wrong(format!("{end}; nothing more can be posted"))))
+        Err(ConnectionError::Rejected(reason)) => Ok(Err(Path::Root.error(reason))),
+        Err(ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd)) => {
+            Ok(Err(Path::Root.error(format!("{end}; nothing more can be posted"))))
         }
         // Nothing of the line was done, and the ledger goes on.
-        Err(BooksFault::Ledger(
-            fault @ (Fault::DiskFull(_) | Fault::TooLarge { .. } | Fault::Unreadable(_)),
-        )) => Ok(Err(Path::Line.wrong(fault.to_string()))),
-        Err(BooksFault::Ledger(fault)) => Err(broken(&fault)),
-        Err(fault @ (BooksFault::Cursor(_) | BooksFault::Setup(_) | BooksFault::Unreachable(_))) => {
-            Err(fault.into())
+        Err(ConnectionError::Ledger(
+            error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
+        )) => Ok(Err(Path::Root.error(error.to_string()))),
+        Err(ConnectionError::Ledger(error)) => Err(ledger_stopped(&error)),
+        Err(error @ (ConnectionError::Cursor(_) | ConnectionError::Config(_) | ConnectionError::Unreachable(_))) => {
+            Err(error.into())
         }
     }
 }
 
-impl ExecBooks {
+impl ExecLedger {
     /// Whether it is nowhere but in memory, and gone when the command ends.
     pub(crate) fn is_memory(&self) -> bool {
         self.books.is_missing()
@@ -248,7 +248,7 @@ impl ExecBooks {
         Ok(match &self.books.data {
             Some(directory) => Arc::new(open(directory)?),
             None if self.is_memory() => Arc::new(Ledger::in_memory(MEMORY_START)),
-            None => Arc::new(cluster_within(&reach(&self.books), PATIENCE)?),
+            None => Arc::new(cluster_with_timeout(&reach(&self.books), DEFAULT_TIMEOUT)?),
         })
     }
 }
@@ -257,90 +257,90 @@ impl ExecBooks {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Clock {
     /// Its own, moved by events and `tick`.
-    Own,
+    Simulated,
     /// Real time: `tick` is refused.
-    OfTheWorld,
+    Wall,
 }
 
 /// A line's reply, or what is wrong with the line, or why there are no more replies.
-type Replied = Result<Result<String, Wrong>, Failure>;
+type LineResult = Result<Result<String, FieldError>, Failure>;
 
 /// Answers line after line until the input ends.
 fn session(
-    (clock, way): (Clock, Way),
+    (clock, input_mode): (Clock, InputMode),
     input: &mut impl BufRead,
     output: &mut impl Write,
-    ask: &mut dyn FnMut(&str, LineRequest<'_>) -> Replied,
+    handle: &mut dyn FnMut(&str, LineRequest<'_>) -> LineResult,
 ) -> Result<Exit, Failure> {
-    let unwritable = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+    let stdout_failure = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
     let mut exit = Exit::Done;
     let mut buffer = Vec::new();
     // Empty lines of a file are answered when another line shows that they stand between commands.
     let mut empty = Vec::new();
     for number in 1_u64.. {
-        let read = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(unreadable)? {
+        let parsed = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(stdin_failure)? {
             LineRead::End => break,
             LineRead::TooLong => {
-                Err(Path::Line.wrong(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
+                Err(Path::Root.error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
             }
-            LineRead::Read if way == Way::File && buffer.trim_ascii().is_empty() => {
+            LineRead::Read if input_mode == InputMode::File && buffer.trim_ascii().is_empty() => {
                 empty.push(number);
                 continue;
             }
-            LineRead::Read => read(&buffer, clock),
+            LineRead::Read => parse_line(&buffer, clock),
         };
         for number in empty.drain(..) {
-            exit = Exit::Refused;
-            let reply = refusal(number, &is_empty()) + "\n";
-            output.write_all(reply.as_bytes()).map_err(unwritable)?;
+            exit = Exit::Rejected;
+            let reply = error_reply(number, &empty_line_error()) + "\n";
+            output.write_all(reply.as_bytes()).map_err(stdout_failure)?;
         }
-        let replied = match read {
-            Ok((line, asked)) => ask(line, asked)?,
-            Err(wrong) => Err(wrong),
+        let result = match parsed {
+            Ok((line, request)) => handle(line, request)?,
+            Err(line_error) => Err(line_error),
         };
-        let mut reply = replied.unwrap_or_else(|wrong| {
-            exit = Exit::Refused;
-            refusal(number, &wrong)
+        let mut reply = result.unwrap_or_else(|line_error| {
+            exit = Exit::Rejected;
+            error_reply(number, &line_error)
         });
         reply.push('\n');
-        output.write_all(reply.as_bytes()).and_then(|()| output.flush()).map_err(unwritable)?;
+        output.write_all(reply.as_bytes()).and_then(|()| output.flush()).map_err(stdout_failure)?;
     }
     Ok(exit)
 }
 
-fn is_empty() -> Wrong {
-    Path::Line.wrong("the line is empty; a command is {\"op\": NAME, ...}")
+fn empty_line_error() -> FieldError {
+    Path::Root.error("the line is empty; a command is {\"op\": NAME, ...}")
 }
 
 /// What a line asks for.
 enum LineRequest<'l> {
     /// An order to the books.
-    Order(ExecCommand),
+    Command(ExecCommand),
     /// A decision, by these fields.
     Decision(Vec<Field<'l>>),
 }
 
 /// A line and what it asks for, or what is wrong with it.
-fn read(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), Wrong> {
+fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), FieldError> {
     let text = std::str::from_utf8(line)
-        .map_err(|error| Path::Line.wrong(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
+        .map_err(|error| Path::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
     if text.trim().is_empty() {
-        return Err(is_empty());
+        return Err(empty_line_error());
     }
     let json = parse(text).map_err(|malformed| {
-        let is_cut = malformed.column > text.trim_end().len();
-        let more = if is_cut { "; a command stands whole in one line" } else { "" };
-        Path::Line.wrong(format!("{malformed}{more}"))
+        let is_truncated = malformed.column > text.trim_end().len();
+        let hint = if is_truncated { "; a command stands whole in one line" } else { "" };
+        Path::Root.error(format!("{malformed}{hint}"))
     })?;
     let is_decision = matches!(&json, Json::Object(fields) if line::is_decision(fields));
     if is_decision && let Json::Object(fields) = json {
         return Ok((text, LineRequest::Decision(fields)));
     }
-    let order = order(&json)?;
-    if clock == Clock::OfTheWorld && matches!(order, ExecCommand::Tick(_)) {
-        return Err(Path::Line
+    let command = parse_command(&json)?;
+    if clock == Clock::Wall && matches!(command, ExecCommand::Tick(_)) {
+        return Err(Path::Root
             .field("op")
-            .wrong("tick moves the clock of an in-memory ledger only; leave out --data and --endpoint"));
+            .error("tick moves the clock of an in-memory ledger only; leave out --data and --endpoint"));
     }
-    Ok((text, LineRequest::Order(order)))
+    Ok((text, LineRequest::Command(command)))
 }

@@ -1,6 +1,6 @@
 //! How a command of `fen` ends: the exit codes, and the sentence that goes to stderr.
 
-use crate::words::translate_fault;
+use crate::i18n::translate_error;
 use std::fmt;
 use std::process::ExitCode;
 
@@ -10,7 +10,7 @@ pub(crate) enum Exit {
     /// Done, and nothing was found wrong.
     Done,
     /// The input was refused, or something was found wrong.
-    Refused,
+    Rejected,
     /// The command was called wrongly.
     Usage,
     /// What it needs cannot be reached or opened.
@@ -22,7 +22,7 @@ impl Exit {
     pub(crate) fn code(self) -> u8 {
         match self {
             Self::Done => 0,
-            Self::Refused => 1,
+            Self::Rejected => 1,
             Self::Usage => 2,
             Self::Unreachable => 3,
         }
@@ -36,7 +36,7 @@ impl From<Exit> for ExitCode {
 }
 
 /// Commands that are whole but for the books.
-const WHOLE: [&str; 10] = [
+const COMPLETE_COMMANDS: [&str; 10] = [
     "batch run",
     "batch standing list",
     "batch status",
@@ -53,44 +53,44 @@ const WHOLE: [&str; 10] = [
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Failure {
     exit: Exit,
-    what: String,
+    message: String,
     help: Option<String>,
 }
 
 impl Failure {
     /// What `translate!` did not make is translated here: texts without parts, and what layers below say.
-    fn of(exit: Exit, what: &str) -> Self {
-        Self { exit, what: translate_fault(what), help: None }
+    fn new(exit: Exit, message: &str) -> Self {
+        Self { exit, message: translate_error(message), help: None }
     }
 
     /// The input is wrong, or was refused.
-    pub(crate) fn refused(what: impl Into<String>) -> Self {
-        Self::of(Exit::Refused, &what.into())
+    pub(crate) fn rejected(message: impl Into<String>) -> Self {
+        Self::new(Exit::Rejected, &message.into())
     }
 
     /// The command, a configuration or a mapping is wrong.
-    pub(crate) fn usage(what: impl Into<String>) -> Self {
-        Self::of(Exit::Usage, &what.into())
+    pub(crate) fn usage(message: impl Into<String>) -> Self {
+        Self::new(Exit::Usage, &message.into())
     }
 
     /// Something cannot be opened, read, written or reached.
-    pub(crate) fn unreachable(what: impl Into<String>) -> Self {
-        Self::of(Exit::Unreachable, &what.into())
+    pub(crate) fn unreachable(message: impl Into<String>) -> Self {
+        Self::new(Exit::Unreachable, &message.into())
     }
 
     /// Adds what the reader can do about it.
     #[must_use]
     pub(crate) fn help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(translate_fault(&help.into())), ..self }
+        Self { help: Some(translate_error(&help.into())), ..self }
     }
 
     /// With the books named in every command that the help proposes whole, so that it can be pasted.
     #[must_use]
-    pub(crate) fn with_books(self, books: &str) -> Self {
+    pub(crate) fn with_ledger_arguments(self, books: &str) -> Self {
         let complete = |help: String, command: &&str| {
             help.replace(&format!("`fen {command}`"), &format!("`fen {command}{books}`"))
         };
-        Self { help: self.help.map(|help| WHOLE.iter().fold(help, complete)), ..self }
+        Self { help: self.help.map(|help| COMPLETE_COMMANDS.iter().fold(help, complete)), ..self }
     }
 
     /// How the process ends because of it.
@@ -101,7 +101,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.what)?;
+        f.write_str(&self.message)?;
         match &self.help {
             Some(help) => f.write_str(&translate!("\n  help: {}", help)),
             None => Ok(()),
@@ -110,7 +110,7 @@ impl fmt::Display for Failure {
 }
 
 /// Prints to standard output. Who closed it has read enough: that ends the command, quietly.
-pub(crate) fn say(text: &str) -> Result<(), Failure> {
+pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     use std::io::Write as _;
     let mut out = fen_export::output();
     out.write_all(text.as_bytes())
@@ -119,8 +119,8 @@ pub(crate) fn say(text: &str) -> Result<(), Failure> {
 }
 
 /// Prints to standard error, where somebody may or may not read it.
-pub(crate) fn tell_aside(words: fmt::Arguments<'_>) {
+pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     use std::io::Write as _;
     // Nobody is left who could be told that it failed.
-    std::io::stderr().write_fmt(words).unwrap_or_default();
+    std::io::stderr().write_fmt(message).unwrap_or_default();
 }

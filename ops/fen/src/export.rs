@@ -1,10 +1,10 @@
 //! `fen export`: records of any range as CSV. Parquet is made by `fen-parquet`, a binary of its own (`ops/parquet`).
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_export::{
-    ExportFault, Selection, What, spreadsheet, write_accounts, write_customers, write_deposits,
+    ExportError, Selection, ExportKind, spreadsheet, write_accounts, write_customers, write_deposits,
     write_instalments, write_loan_table, write_loans, write_transfers,
 };
 use std::path::PathBuf;
@@ -40,8 +40,8 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     selection: Selection,
     /// What to export.
-    #[arg(long, value_enum, default_value_t = What::Transfers)]
-    what: What,
+    #[arg(long, value_enum, default_value_t = ExportKind::Transfers)]
+    what: ExportKind,
     /// Format for spreadsheets: amounts in major units, readable dates, ids that keep all their digits.
     #[arg(long)]
     spreadsheet: bool,
@@ -53,34 +53,34 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let write = match (arguments.what, arguments.spreadsheet) {
-        (What::Transfers, false) => write_transfers,
-        (What::Accounts, false) => write_accounts,
-        (What::Transfers, true) => spreadsheet::write_transfers,
-        (What::Accounts, true) => spreadsheet::write_accounts,
-        (What::Loans, false) if arguments.selection.as_of().is_some() => write_loan_table,
-        (What::Loans, false) => write_loans,
-        (What::Instalments, false) => write_instalments,
-        (What::Deposits, false) => write_deposits,
-        (What::Customers, false) => write_customers,
-        (What::Loans | What::Instalments | What::Deposits | What::Customers, true) => {
-            let words = "--spreadsheet is for transfers and accounts";
-            return Err(Failure::usage(words).help("`fen portfolio` and `fen loan` show loans to people"));
+        (ExportKind::Transfers, false) => write_transfers,
+        (ExportKind::Accounts, false) => write_accounts,
+        (ExportKind::Transfers, true) => spreadsheet::write_transfers,
+        (ExportKind::Accounts, true) => spreadsheet::write_accounts,
+        (ExportKind::Loans, false) if arguments.selection.as_of().is_some() => write_loan_table,
+        (ExportKind::Loans, false) => write_loans,
+        (ExportKind::Instalments, false) => write_instalments,
+        (ExportKind::Deposits, false) => write_deposits,
+        (ExportKind::Customers, false) => write_customers,
+        (ExportKind::Loans | ExportKind::Instalments | ExportKind::Deposits | ExportKind::Customers, true) => {
+            let message = "--spreadsheet is for transfers and accounts";
+            return Err(Failure::usage(message).help("`fen portfolio` and `fen loan` show loans to people"));
         }
     };
-    let written = write(&arguments.selection, arguments.out.as_deref()).map_err(|fault| failure(&fault))?;
+    let written = write(&arguments.selection, arguments.out.as_deref()).map_err(|error| failure(&error))?;
     if let Some(path) = &arguments.out {
         let records = plural(written.records, "row", "rows");
-        let words = format!("{}: {} {records}\n", path.display(), count(written.records));
-        let object = serde_json::json!({ "records": written.records, "damaged": written.damaged });
-        say(&if json { format!("{object}\n") } else { words })?;
+        let message = format!("{}: {} {records}\n", path.display(), count(written.records));
+        let object = serde_json::json!({ "records": written.records, "damaged": written.corrupt });
+        print_stdout(&if json { format!("{object}\n") } else { message })?;
     }
-    Ok(if written.damaged == 0 { Exit::Done } else { Exit::Refused })
+    Ok(if written.corrupt == 0 { Exit::Done } else { Exit::Rejected })
 }
 
-fn failure(fault: &ExportFault) -> Failure {
-    match fault {
-        ExportFault::Usage(words) => Failure::usage(words),
-        ExportFault::Unreachable(words) => Failure::unreachable(words),
-        ExportFault::Value(words) => Failure::refused(words),
+fn failure(error: &ExportError) -> Failure {
+    match error {
+        ExportError::Usage(message) => Failure::usage(message),
+        ExportError::Unreachable(message) => Failure::unreachable(message),
+        ExportError::Value(message) => Failure::rejected(message),
     }
 }

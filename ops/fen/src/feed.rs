@@ -3,16 +3,16 @@
 //! Each line bears the position behind it: a reader that was interrupted goes on from the last one that it has dealt
 //! with, and so gets every change at least once. Tested by `ops/fen/tests/feed.rs`.
 
-use crate::books::{At, BooksLocation};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{open_existing, refused_or_broken};
+use crate::books::{LedgerArguments, LedgerLocation};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{open_existing, ledger_failure};
 use crate::ids;
-use crate::reach::{Reach, failure, wait};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{records, wire};
 use fen_json::report;
-use fen_ledger::{FeedAsked, FeedPosition, Ledger};
-use fen_store::disk::{OpenFault, RealDisk};
+use fen_ledger::{FeedRequest, FeedPosition, Ledger};
+use fen_store::disk::{OpenError, RealDisk};
 use std::path::Path;
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ waits, and reads whenever it is free.
 If part of the history is damaged, a line {\"position\", \"gap\"} says which records are missing, and the feed continues; at its end the command exits 1.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// Keep waiting for new changes.
     #[arg(long)]
     follow: bool,
@@ -56,60 +56,60 @@ pub(crate) struct Arguments {
 }
 
 /// Changes that are written at once.
-const PAGE: u32 = 8_189;
+const PAGE_CHANGES: u32 = 8_189;
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    match arguments.books.place() {
-        BooksLocation::Directory(data) => of_directory(arguments, data),
-        BooksLocation::Cluster(reach) => wait(of_cluster(arguments, &reach)),
+    match arguments.books.location() {
+        LedgerLocation::Directory(data) => run_local(arguments, data),
+        LedgerLocation::Cluster(reach) => block_on(run_on_cluster(arguments, &reach)),
     }
 }
 
-fn of_directory(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
+fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
     let from = arguments.from.as_deref().map_or(Ok(FeedPosition::BEGIN), str::parse);
-    let from = from.map_err(|fault| Failure::usage(format!("--from: {fault}")))?;
-    let mut asked = FeedAsked {
+    let from = from.map_err(|error| Failure::usage(format!("--from: {error}")))?;
+    let mut request = FeedRequest {
         from,
-        limit: PAGE,
+        limit: PAGE_CHANGES,
         ledger: arguments.ledger,
         code: arguments.code,
         product: arguments.product,
     };
-    let mut left = arguments.limit.unwrap_or(u64::MAX);
-    let (mut exit, mut has_missed) = (Exit::Done, false);
+    let mut remaining = arguments.limit.unwrap_or(u64::MAX);
+    let (mut exit, mut has_retried) = (Exit::Done, false);
     loop {
         // Opened anew each time, so that others can write between.
         match open_existing(data) {
             Ok(ledger) => {
-                has_missed = false;
-                if tell(&ledger, &mut asked, &mut left)? == Exit::Refused {
-                    exit = Exit::Refused;
+                has_retried = false;
+                if print_changes(&ledger, &mut request, &mut remaining)? == Exit::Rejected {
+                    exit = Exit::Rejected;
                 }
             }
             // Held by somebody else, or let go of just now.
-            Err(_) if arguments.follow && data.is_dir() && (is_held(data) || !has_missed) => {
-                has_missed = true;
-                std::thread::sleep(LOOK_EVERY);
+            Err(_) if arguments.follow && data.is_dir() && (is_locked(data) || !has_retried) => {
+                has_retried = true;
+                std::thread::sleep(POLL_INTERVAL);
                 continue;
             }
             Err(failure) => return Err(failure),
         }
-        if left == 0 || !arguments.follow {
+        if remaining == 0 || !arguments.follow {
             return Ok(exit);
         }
         while RealDisk::last_holder(data).is_none_or(|holder| holder == std::process::id()) {
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 /// Tells all that there is from a position on.
-fn tell(ledger: &Ledger, asked: &mut FeedAsked, left: &mut u64) -> Result<Exit, Failure> {
+fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64) -> Result<Exit, Failure> {
     let mut exit = Exit::Done;
-    while *left > 0 {
-        asked.limit = u32::try_from(*left).unwrap_or(PAGE).min(PAGE);
-        let page = ledger.feed(asked).map_err(|fault| refused_or_broken(&fault))?;
+    while *remaining > 0 {
+        request.limit = u32::try_from(*remaining).unwrap_or(PAGE_CHANGES).min(PAGE_CHANGES);
+        let page = ledger.feed(request).map_err(|error| ledger_failure(&error))?;
         let mut out = String::new();
         for (position, change) in &page.changes {
             report::feed::change(&mut out, &position.to_string(), change);
@@ -117,11 +117,11 @@ fn tell(ledger: &Ledger, asked: &mut FeedAsked, left: &mut u64) -> Result<Exit, 
         for gap in &page.gaps {
             let records = (gap.records.start.get(), gap.records.end.get().saturating_sub(1));
             report::feed::gap(&mut out, &page.next.to_string(), records, &gap.reason);
-            exit = Exit::Refused;
+            exit = Exit::Rejected;
         }
-        say(&out)?;
-        *left -= u64::try_from(page.changes.len()).unwrap_or(*left).min(*left);
-        asked.from = page.next;
+        print_stdout(&out)?;
+        *remaining -= u64::try_from(page.changes.len()).unwrap_or(*remaining).min(*remaining);
+        request.from = page.next;
         if page.is_end {
             break;
         }
@@ -130,15 +130,15 @@ fn tell(ledger: &Ledger, asked: &mut FeedAsked, left: &mut u64) -> Result<Exit, 
 }
 
 /// How often a directory is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Whether somebody else holds the directory open.
-fn is_held(data: &Path) -> bool {
-    matches!(RealDisk::open(data), Err(OpenFault::Locked { .. }))
+fn is_locked(data: &Path) -> bool {
+    matches!(RealDisk::open(data), Err(OpenError::Locked { .. }))
 }
 
-async fn of_cluster(arguments: &Arguments, reach: &Reach) -> Result<Exit, Failure> {
-    let asked = wire::FeedRequest {
+async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Exit, Failure> {
+    let request = wire::FeedRequest {
         from: arguments.from.clone().unwrap_or_default(),
         ledger: arguments.ledger,
         code: arguments.code.map(u32::from),
@@ -146,15 +146,15 @@ async fn of_cluster(arguments: &Arguments, reach: &Reach) -> Result<Exit, Failur
         follow: arguments.follow,
         limit: 0,
     };
-    let mut feed = reach.client()?.feed(asked);
-    let mut left = arguments.limit.unwrap_or(u64::MAX);
+    let mut feed = reach.client()?.feed(request);
+    let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let mut exit = Exit::Done;
-    while left > 0 {
+    while remaining > 0 {
         let Some(page) = feed.page().await.map_err(failure)? else { break };
         let mut out = String::new();
-        let changes = page.changes.iter().take(usize::try_from(left).unwrap_or(usize::MAX));
+        let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));
         for message in changes {
-            left -= 1;
+            remaining -= 1;
             let change = fen_api::feed::change(message)
                 .map_err(|reason| Failure::unreachable(format!("a change cannot be read: {reason}")))?;
             if let Some(change) = change {
@@ -164,9 +164,9 @@ async fn of_cluster(arguments: &Arguments, reach: &Reach) -> Result<Exit, Failur
         for gap in &page.gaps {
             let records = (gap.first_record, gap.last_record);
             report::feed::gap(&mut out, &page.position, records, &gap.reason);
-            exit = Exit::Refused;
+            exit = Exit::Rejected;
         }
-        say(&out)?;
+        print_stdout(&out)?;
     }
     Ok(exit)
 }

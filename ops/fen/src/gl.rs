@@ -11,11 +11,11 @@ mod period;
 mod reconcile;
 mod statements;
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use clap::{Args, Subcommand};
 use fen_accounting::rates::Rates;
-use fen_accounting::{AccountKind, AccountingFault, Chart, DebitsAndCredits, PostingSide};
+use fen_accounting::{AccountKind, AccountingError, Chart, DebitsAndCredits, PostingSide};
 use fen_ledger::Total;
 use std::path::{Path, PathBuf};
 
@@ -32,11 +32,11 @@ use std::path::{Path, PathBuf};
 The chart of accounts is the file chart.toml in the current folder, unless --chart names another. ops/examples/gl has two examples.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     Chart(chart::Arguments),
     Day(day::Arguments),
     BalanceSheet(statements::BalanceSheet),
@@ -52,22 +52,22 @@ enum Act {
 
 /// Books, and the chart by which they are told.
 #[derive(Args, Debug)]
-struct Charted {
+struct ChartArguments {
     /// The chart of accounts, in TOML or CSV.
     #[arg(long, value_name = "FILE", default_value = "chart.toml")]
     chart: PathBuf,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
-impl Charted {
+impl ChartArguments {
     fn read(&self) -> Result<Chart, Failure> {
         read_chart(&self.chart)
     }
 
     /// Both as arguments, for a command that is printed to be pasted.
     fn arguments(&self) -> String {
-        let chart = crate::print::pasted(&self.chart.display().to_string());
+        let chart = crate::print::shell_quote(&self.chart.display().to_string());
         let chart = if chart == "chart.toml" { String::new() } else { format!(" --chart {chart}") };
         chart + &self.books.arguments()
     }
@@ -76,32 +76,32 @@ impl Charted {
 /// Reads a chart, and names all that is wrong with it.
 fn read_chart(path: &Path) -> Result<Chart, Failure> {
     let name = path.display();
-    let is_csv = path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("csv"));
-    let unreadable = |error: std::io::Error| {
+    let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
+    let read_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{name}: {error}"))
             .help("name the chart of accounts by --chart FILE; ops/examples/gl has two to begin with")
     };
     let chart = if is_csv {
-        Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(unreadable)?)
+        Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(read_failure)?)
     } else {
-        Chart::parse(&fen_tabular::read_document_file(path).map_err(unreadable)?)
+        Chart::parse(&fen_tabular::read_document_file(path).map_err(read_failure)?)
     };
-    chart.map_err(|faults| {
-        let faults: Vec<String> = faults.iter().map(|fault| format!("{name}: {fault}")).collect();
-        Failure::refused(faults.join("\n"))
+    chart.map_err(|errors| {
+        let errors: Vec<String> = errors.iter().map(|error| format!("{name}: {error}")).collect();
+        Failure::rejected(errors.join("\n"))
     })
 }
 
 fn read_rates(chart: &Chart, path: &Path) -> Result<Rates, Failure> {
-    Rates::read(chart.currency, path).map_err(|what| Failure::refused(format!("{}: {what}", path.display())))
+    Rates::read(chart.currency, path).map_err(|reason| Failure::rejected(format!("{}: {reason}", path.display())))
 }
 
-impl From<AccountingFault> for Failure {
-    fn from(fault: AccountingFault) -> Self {
-        let help = fault.help().map(str::to_owned);
-        let failure = match fault {
-            AccountingFault::Books(fault) => return fault.into(),
-            AccountingFault::Refused { .. } | AccountingFault::Damaged(_) => Self::refused(fault.to_string()),
+impl From<AccountingError> for Failure {
+    fn from(error: AccountingError) -> Self {
+        let help = error.help().map(str::to_owned);
+        let failure = match error {
+            AccountingError::Books(error) => return error.into(),
+            AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => Self::rejected(error.to_string()),
         };
         match help {
             Some(help) => failure.help(help),
@@ -117,29 +117,29 @@ fn money(ledger: u32, total: Total) -> String {
 
 /// The same for programs, without thousands signs.
 fn plain_money(ledger: u32, total: Total) -> String {
-    total.get().map_or_else(|| total.to_string(), |minor| fen_payments::figure::money(minor, ledger))
+    total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::money(minor, ledger))
 }
 
 /// A balance as its kind of account counts it: what is on the other side is negative.
 fn signed(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
     let (side, amount) = sum.net();
-    let is_own = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();
-    (if is_own { "" } else { "-" }, amount)
+    let is_normal_side = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();
+    (if is_normal_side { "" } else { "-" }, amount)
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Chart(arguments) => chart::run(arguments, json),
-        Act::Day(arguments) => day::run(arguments, json),
-        Act::BalanceSheet(arguments) => statements::balance_sheet(arguments, json),
-        Act::Income(arguments) => statements::income(arguments, json),
-        Act::Close(arguments) => close::run(arguments, json),
-        Act::Adjust(arguments) => adjust::adjust(arguments, json),
-        Act::Reopen(arguments) => period::reopen(arguments, json),
-        Act::Positions(arguments) => exchange::positions(arguments, json),
-        Act::Revalue(arguments) => exchange::revalue(arguments, json),
-        Act::Exchange(arguments) => exchange::exchange(arguments, json),
-        Act::Reconcile(arguments) => reconcile::run(arguments, json),
+        Action::Chart(arguments) => chart::run(arguments, json),
+        Action::Day(arguments) => day::run(arguments, json),
+        Action::BalanceSheet(arguments) => statements::balance_sheet(arguments, json),
+        Action::Income(arguments) => statements::income(arguments, json),
+        Action::Close(arguments) => close::run(arguments, json),
+        Action::Adjust(arguments) => adjust::adjust(arguments, json),
+        Action::Reopen(arguments) => period::reopen(arguments, json),
+        Action::Positions(arguments) => exchange::positions(arguments, json),
+        Action::Revalue(arguments) => exchange::revalue(arguments, json),
+        Action::Exchange(arguments) => exchange::exchange(arguments, json),
+        Action::Reconcile(arguments) => reconcile::run(arguments, json),
     }
 }

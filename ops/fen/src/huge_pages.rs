@@ -10,14 +10,14 @@ use std::path::Path;
 const LARGE_BYTES: u64 = 64 << 20;
 
 /// Whether the books in a directory take much memory.
-pub(crate) fn are_large(directory: &Path) -> bool {
+pub(crate) fn is_large_ledger(directory: &Path) -> bool {
     let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
     files.flatten().filter_map(|file| file.metadata().ok()).any(|file| file.len() >= LARGE_BYTES)
 }
 
 /// Starts the program anew with huge pages, where there is something to gain; comes back where not.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
-pub(crate) fn take() {
+pub(crate) fn enable() {
     use std::os::unix::process::CommandExt as _;
     use std::{env, process::Command};
     const VARIABLE: &str = "GLIBC_TUNABLES";
@@ -27,14 +27,14 @@ pub(crate) fn take() {
     }
     let Ok(program) = env::current_exe() else { return };
     let mut arguments = env::args_os();
-    let mut anew = Command::new(program);
+    let mut command = Command::new(program);
     if let Some(name) = arguments.next() {
-        anew.arg0(name);
+        command.arg0(name);
     }
     // It comes back only with a fault: then small pages do.
-    let _small_pages_do = anew.args(arguments).env(VARIABLE, "glibc.malloc.hugetlb=1").exec();
+    let _exec_error = command.args(arguments).env(VARIABLE, "glibc.malloc.hugetlb=1").exec();
 }
 
 /// Elsewhere nothing is known to help.
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-pub(crate) fn take() {}
+pub(crate) fn enable() {}

@@ -5,7 +5,7 @@ use fen_terms::Day;
 
 /// Reads an id: decimal, `0x` hexadecimal or a UUID, or the IBAN of an account; for `value_parser`.
 pub(crate) fn id(text: &str) -> Result<u128, String> {
-    fen_json::id_of(text.trim()).or_else(|wrong| fen_payments::figure::typed_iban(text).ok_or(wrong))
+    fen_json::parse_id(text.trim()).or_else(|error| fen_payments::values::lenient_iban(text).ok_or(error))
 }
 
 /// Reads a day; for `value_parser`.

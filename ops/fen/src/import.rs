@@ -13,53 +13,53 @@
 //! **Deliberately absent.** A language of expressions in mappings: a rule is a list of column values.
 
 mod accounts;
-mod books;
+mod target;
 mod check;
-mod contrary;
+mod misread;
 mod date;
 mod days;
 mod exported;
 mod guess;
-mod judge;
+mod balance_check;
 mod key;
 mod loans;
 mod mapping;
-mod mark;
-mod names;
-mod places;
+mod checkpoint;
+mod row_ids;
+mod columns;
 mod posting;
 mod report;
 mod row;
-mod running;
+mod running_balance;
 mod source;
 mod spool;
-mod stamps;
+mod timestamps;
 mod statement;
-mod sums;
-mod trend;
-mod words;
+mod summary_rows;
+mod row_order;
+mod column_names;
 
 pub(crate) use statement::statements;
 
 use crate::books::{cluster_for_long_work, reach};
 use crate::exit::{Exit, Failure};
-use crate::faults::open;
+use crate::errors::open;
 use crate::progress;
-use books::ImportBooks;
+use target::ImportTarget;
 use check::{Checked, check};
 use clap::Args;
-use contrary::Evidence;
+use misread::Evidence;
 use days::Days;
 use fen_book::{AccountId, EVENTS_MAX};
 use fen_export::Address;
 use fen_ledger::{Clock as _, Ledger, SystemClock};
-use fen_tabular::{AmountForm, read_document_file};
-use judge::{Judge, Judged};
-use loans::{LoanMapping, is_of_loans};
+use fen_tabular::{AmountFormat, read_document_file};
+use balance_check::{BalanceChecker, CheckedRow};
+use loans::{LoanMapping, is_loan_mapping};
 use mapping::{AccountNaming, ImportedKind, Mapping, OpeningRule};
-use mark::MarkFile;
-use names::{Names, RowId};
-use posting::{BatchPosting, contra_id};
+use checkpoint::CheckpointFile;
+use row_ids::{IdAssigner, RowId};
+use posting::{BatchPoster, contra_id};
 use report::{LedgerTotals, Report, Summary};
 use source::derived_account;
 use std::collections::BTreeMap;
@@ -112,41 +112,41 @@ fn batch_size(text: &str) -> Result<usize, String> {
 
 impl Arguments {
     /// The books that rows go into; for a rehearsal some in memory.
-    fn books(&self) -> Result<ImportBooks, Failure> {
+    fn books(&self) -> Result<ImportTarget, Failure> {
         match &self.books.data {
-            Some(directory) => Ok(ImportBooks(Arc::new(open(directory)?))),
+            Some(directory) => Ok(ImportTarget(Arc::new(open(directory)?))),
             None if self.books.endpoint.is_empty() => {
-                Ok(ImportBooks(Arc::new(Ledger::in_memory(SystemClock.now()))))
+                Ok(ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now()))))
             }
-            None => Ok(ImportBooks(Arc::new(cluster_for_long_work(&reach(&self.books))?))),
+            None => Ok(ImportTarget(Arc::new(cluster_for_long_work(&reach(&self.books))?))),
         }
     }
 
     /// The books for so many rows: a rehearsal of many is kept in a folder while it goes on, which is given too.
-    fn books_for(&self, rows: u64) -> Result<(ImportBooks, Option<TempDir>), Failure> {
+    fn open_ledger_for_rows(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
             return Ok((self.books()?, None));
         }
-        let folder = tempfile::tempdir()
+        let temp_directory = tempfile::tempdir()
             .map_err(|error| Failure::unreachable(format!("there is no place for a rehearsal: {error}")))?;
-        Ok((ImportBooks(Arc::new(open(folder.path())?)), Some(folder)))
+        Ok((ImportTarget(Arc::new(open(temp_directory.path())?)), Some(temp_directory)))
     }
 }
 
 /// Proposes a mapping, or imports what needs none; `named` is what the first file is called, where it is the copy of a pipe.
-fn without_mapping(arguments: &Arguments, named: Option<&Path>, json: bool) -> Result<Exit, Failure> {
+fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     if arguments.guess {
         let file = arguments.files.first();
-        return file.map_or(Ok(Exit::Usage), |file| guess::run(file, named.unwrap_or(file), json));
+        return file.map_or(Ok(Exit::Usage), |file| guess::run(file, original_name.unwrap_or(file), json));
     }
     let mut files = Vec::with_capacity(arguments.files.len());
     for path in &arguments.files {
-        let what = exported::what(path)?.ok_or_else(|| {
+        let kind = exported::detect_kind(path)?.ok_or_else(|| {
             let path = path.display();
             Failure::usage(format!("{path}: --map is missing: nothing says what the columns mean"))
                 .help(format!("`fen import --guess {path}` proposes a mapping"))
         })?;
-        files.push((what, path.clone()));
+        files.push((kind, path.clone()));
     }
     if arguments.books.endpoint.is_empty() {
         return exported::run(&files, arguments.books.data.as_deref(), json);
@@ -156,37 +156,37 @@ fn without_mapping(arguments: &Arguments, named: Option<&Path>, json: bool) -> R
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let copies = copies_of_pipes(&arguments.files)?;
-    let Some((folder, files)) = copies else { return run_on(arguments, None, json) };
-    let named = arguments.files.first().map(PathBuf::as_path);
-    let done = run_on(&Arguments { files, ..arguments.clone() }, named, json);
-    drop(folder);
-    done
+    let copies = copy_pipes(&arguments.files)?;
+    let Some((temp_directory, files)) = copies else { return run_on(arguments, None, json) };
+    let original_name = arguments.files.first().map(PathBuf::as_path);
+    let result = run_on(&Arguments { files, ..arguments.clone() }, original_name, json);
+    drop(temp_directory);
+    result
 }
 
 /// Files are gone through several times, which a pipe is not: copies of all where one is among them, and their folder.
-fn copies_of_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Failure> {
+fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Failure> {
     let is_pipe =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir());
     if !files.iter().any(is_pipe) {
         return Ok(None);
     }
-    let unkept = |error| Failure::unreachable(format!("there is no place for what the pipe says: {error}"));
-    let folder = tempfile::tempdir().map_err(unkept)?;
-    let mut kept = Vec::with_capacity(files.len());
+    let copy_error = |error| Failure::unreachable(format!("there is no place for what the pipe says: {error}"));
+    let temp_directory = tempfile::tempdir().map_err(copy_error)?;
+    let mut paths = Vec::with_capacity(files.len());
     for (path, number) in files.iter().zip(1..) {
         if !is_pipe(path) {
-            kept.push(path.clone());
+            paths.push(path.clone());
             continue;
         }
         let name = path.file_name().map_or_else(|| "pipe".into(), |name| name.to_string_lossy().into_owned());
-        let copy = folder.path().join(format!("{number}-{name}"));
-        let unreadable = |error| Failure::unreachable(format!("{}: {error}", path.display()));
-        let mut pipe = fs::File::open(path).map_err(unreadable)?;
-        std::io::copy(&mut pipe, &mut fs::File::create(&copy).map_err(unkept)?).map_err(unreadable)?;
-        kept.push(copy);
+        let copy = temp_directory.path().join(format!("{number}-{name}"));
+        let read_error = |error| Failure::unreachable(format!("{}: {error}", path.display()));
+        let mut pipe = fs::File::open(path).map_err(read_error)?;
+        std::io::copy(&mut pipe, &mut fs::File::create(&copy).map_err(copy_error)?).map_err(read_error)?;
+        paths.push(copy);
     }
-    Ok(Some((folder, kept)))
+    Ok(Some((temp_directory, paths)))
 }
 
 /// The text of a mapping.
@@ -197,51 +197,51 @@ fn read_mapping(map: &Path) -> Result<String, Failure> {
     })
 }
 
-fn run_on(arguments: &Arguments, named: Option<&Path>, json: bool) -> Result<Exit, Failure> {
-    let begun = Instant::now();
-    let Some(map) = &arguments.map else { return without_mapping(arguments, named, json) };
+fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
+    let started_at = Instant::now();
+    let Some(map) = &arguments.map else { return without_mapping(arguments, original_name, json) };
     let text = read_mapping(map)?;
-    if is_of_loans(&text) {
+    if is_loan_mapping(&text) {
         return loans::run(&arguments.files, &LoanMapping::read(map, &text)?, || arguments.books(), json);
     }
     let mapping = Mapping::read(map, &text)?;
-    let rule = BalanceRule::of(&mapping)?;
+    let rule = BalanceRule::from_mapping(&mapping)?;
     // Rows are sorted beside the books where these are there already; a file that is refused makes none.
-    let place = arguments.books.data.as_deref().filter(|directory| directory.is_dir());
-    let mut checked = check(&arguments.files, &mapping, &text, place)?;
+    let location = arguments.books.data.as_deref().filter(|directory| directory.is_dir());
+    let mut checked = check(&arguments.files, &mapping, &text, location)?;
     rule.check(&mapping, &checked)?;
-    let doubtful = checked.accounts.doubtful().filter(|_| mapping.account.id.is_none());
-    for doubt in doubtful.iter().chain(&checked.doubts) {
-        eprintln!("fen: warning: {doubt}");
+    let ambiguous_name = checked.accounts.ambiguous_name_warning().filter(|_| mapping.account.id.is_none());
+    for warning in ambiguous_name.iter().chain(&checked.warnings) {
+        eprintln!("fen: warning: {warning}");
     }
 
-    let reach = reach(&arguments.books);
+    let cluster_address = reach(&arguments.books);
     // The books are closed before their folder is removed.
-    let (_rehearsed_in, ledger) = {
-        let (ledger, folder) = arguments.books_for(checked.rows)?;
-        (folder, ledger)
+    let (_dry_run_directory, ledger) = {
+        let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.rows)?;
+        (temp_directory, ledger)
     };
-    checked.accounts.settle(&ledger)?;
+    checked.accounts.resolve_former_ids(&ledger)?;
     if mapping.account.id != Some(AccountNaming::Number) {
         let namespace = mapping.namespace();
-        checked.accounts.settle_numbers(&ledger, &|name| derived_account(namespace, name))?;
+        checked.accounts.resolve_leading_zeros(&ledger, &|name| derived_account(namespace, name))?;
     }
-    let place = arguments.books.data.as_ref().map(|directory| directory.display().to_string());
-    let place = place.or_else(|| Some(reach.addresses()).filter(|addresses| !addresses.is_empty()));
+    let location = arguments.books.data.as_ref().map(|directory| directory.display().to_string());
+    let location = location.or_else(|| Some(cluster_address.addresses()).filter(|addresses| !addresses.is_empty()));
     let imports = imports_directory(arguments.books.data.as_deref())?;
     let report_path = arguments
         .report
         .clone()
         .or_else(|| imports.as_ref().map(|dir| dir.join(checked.fingerprint.clone() + ".csv")));
-    let mark = MarkFile::new(imports.as_deref(), &checked.fingerprint);
+    let mark = CheckpointFile::new(imports.as_deref(), &checked.fingerprint);
     let skip = mark.rows_present(mapping.records, &ledger);
-    let posting = BatchPosting::new(&ledger, &mapping, arguments.batch, skip)?;
-    let has_past = posting.has_past();
+    let posting = BatchPoster::new(&ledger, &mapping, arguments.batch, skip)?;
+    let has_history = posting.has_history();
     let mut import = Import {
         posting,
-        judge: rule.judge(&mapping),
+        balance_checker: rule.checker(&mapping),
         report: Report::new(report_path, plain_form(&mapping))?,
-        names: Names::new(mapping.namespace(), mapping.tells_equal_rows_apart(), has_past),
+        names: IdAssigner::new(mapping.namespace(), mapping.distinguishes_equal_rows(), has_history),
         mark,
     };
     let overlapping = import.post(&mapping, &checked)?;
@@ -253,10 +253,10 @@ fn run_on(arguments: &Arguments, named: Option<&Path>, json: bool) -> Result<Exi
     let summary = Summary {
         records: mapping.records,
         file: &files.join(", "),
-        place: place.as_deref(),
-        figures: import.judge.figures(),
+        location: location.as_deref(),
+        balance_counts: import.balance_checker.counts(),
         posted,
-        passed_over: &checked.passed_over,
+        skipped_lines: &checked.ignored_lines,
         skipped: checked.skipped,
         overlapping,
         accounts: checked.accounts.len() as u64,
@@ -265,12 +265,12 @@ fn run_on(arguments: &Arguments, named: Option<&Path>, json: bool) -> Result<Exi
         breaks: &breaks,
         report: report_path.as_deref(),
         digest: ledger.digest()?,
-        seconds: begun.elapsed().as_secs_f64(),
+        seconds: started_at.elapsed().as_secs_f64(),
     };
-    let text = if json { summary.json()? + "\n" } else { summary.words() };
-    crate::exit::say(&text)?;
-    let is_whole = posted.refused == 0 && posted.repeated == 0;
-    Ok(if is_whole { Exit::Done } else { Exit::Refused })
+    let text = if json { summary.json()? + "\n" } else { summary.to_text() };
+    crate::exit::print_stdout(&text)?;
+    let is_complete = posted.rejected == 0 && posted.duplicates == 0;
+    Ok(if is_complete { Exit::Done } else { Exit::Rejected })
 }
 
 /// Where marks and reports are kept: beside the books that they speak of.
@@ -284,11 +284,11 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
 
 /// One import under way.
 struct Import<'a> {
-    posting: BatchPosting<'a>,
-    judge: Judge,
+    posting: BatchPoster<'a>,
+    balance_checker: BalanceChecker,
     report: Report,
-    names: Names,
-    mark: MarkFile,
+    names: IdAssigner,
+    mark: CheckpointFile,
 }
 
 impl Import<'_> {
@@ -302,13 +302,13 @@ impl Import<'_> {
             if day.is_empty() {
                 break;
             }
-            let day = self.judge.day(day);
-            let names = self.names.of_day(&day);
-            for (judged, name) in day.iter().zip(names) {
-                self.report.take(judged, &checked.accounts)?;
-                let id = id_in_ledger(judged, &name, mapping, checked);
-                if self.posting.push(&judged.row, name, &checked.accounts)? {
-                    self.note(id);
+            let day = self.balance_checker.check_day(day);
+            let names = self.names.assign_day(&day);
+            for (checked_row, name) in day.iter().zip(names) {
+                self.report.record_row(checked_row, &checked.accounts)?;
+                let id = id_in_ledger(checked_row, &name, mapping, checked);
+                if self.posting.push(&checked_row.row, name, &checked.accounts)? {
+                    self.save_progress(id);
                 }
                 last = Some(id);
                 bar.inc(1);
@@ -316,16 +316,16 @@ impl Import<'_> {
         }
         self.posting.flush()?;
         if let Some(last) = last {
-            self.note(last);
+            self.save_progress(last);
         }
         bar.finish_and_clear();
         Ok(days.overlapping())
     }
 
     /// Notes how far the import is, unless a row was turned away: then every later import must meet it again.
-    fn note(&self, last: u128) {
+    fn save_progress(&self, last: u128) {
         let posted = self.posting.posted();
-        if posted.refused + posted.repeated == 0 {
+        if posted.rejected + posted.duplicates == 0 {
             self.mark.write(posted.created + posted.present, last);
         } else {
             self.mark.remove();
@@ -335,7 +335,7 @@ impl Import<'_> {
     /// Reads every account of the import back: how many hold the sum of their rows, and the totals.
     fn read_back(
         &self,
-        ledger: &ImportBooks,
+        ledger: &ImportTarget,
         mapping: &Mapping,
         checked: &Checked,
     ) -> Result<(u64, Vec<LedgerTotals>), Failure> {
@@ -343,38 +343,38 @@ impl Import<'_> {
         for (account, index) in checked.accounts.iter().zip(0_u32..) {
             let bank = mapping.contra.iter().map(|rule| (contra_id(account.ledger, rule.number), None));
             expected.extend(bank);
-            expected.insert(account.id, Some(self.judge.sum(index)));
+            expected.insert(account.id, Some(self.balance_checker.sum(index)));
         }
         let ids: Vec<AccountId> = expected.keys().copied().map(AccountId::new).collect();
-        let mut agree = 0;
+        let mut matching = 0;
         let mut totals: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
         for ids in ids.chunks(EVENTS_MAX) {
             for account in ledger.accounts(ids.to_vec())?.into_iter().flatten() {
                 let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
                 if let Some(Some(sum)) = expected.get(&account.id.get()) {
                     let same_size = credits.abs_diff(debits) == sum.unsigned_abs();
-                    agree += u64::from(same_size && (credits >= debits) == (*sum >= 0));
+                    matching += u64::from(same_size && (credits >= debits) == (*sum >= 0));
                 }
                 let number = account.ledger.get();
                 totals.entry(number).or_insert_with(|| LedgerTotals::of(number)).add(debits, credits);
             }
         }
-        Ok((agree, totals.into_values().collect()))
+        Ok((matching, totals.into_values().collect()))
     }
 }
 
 /// What the ledger knows a row by.
-fn id_in_ledger(judged: &Judged, name: &RowId, mapping: &Mapping, checked: &Checked) -> u128 {
+fn id_in_ledger(checked_row: &CheckedRow, name: &RowId, mapping: &Mapping, checked: &Checked) -> u128 {
     match mapping.records {
         ImportedKind::Transfers => name.id,
-        ImportedKind::Accounts => checked.accounts.get(judged.row.account).id,
+        ImportedKind::Accounts => checked.accounts.get(checked_row.row.account).id,
     }
 }
 
 /// Amounts of the mapping's currency as reports and the mapping itself have them: with a point.
-fn plain_form(mapping: &Mapping) -> AmountForm {
+fn plain_form(mapping: &Mapping) -> AmountFormat {
     let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
-    AmountForm { decimal: Some('.'), ..AmountForm::of(decimals) }
+    AmountFormat { decimal: Some('.'), ..AmountFormat::of(decimals) }
 }
 
 /// How printed balances are compared.
@@ -385,18 +385,18 @@ struct BalanceRule {
 }
 
 impl BalanceRule {
-    fn of(mapping: &Mapping) -> Result<Self, Failure> {
+    fn from_mapping(mapping: &Mapping) -> Result<Self, Failure> {
         let Some(rule) = &mapping.balance else {
             return Ok(Self { rounding: 0, opening: OpeningRule::Zero });
         };
         let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_form(mapping).read(text));
         let rounding = rounding
-            .map_err(|fault| Failure::usage(format!("balance.rounding: {fault}")).help(fault.help()))?;
+            .map_err(|error| Failure::usage(format!("balance.rounding: {error}")).help(error.help()))?;
         Ok(Self { rounding, opening: rule.opening })
     }
 
-    fn judge(self, mapping: &Mapping) -> Judge {
-        Judge::new(mapping.order, self.rounding, self.opening)
+    fn checker(self, mapping: &Mapping) -> BalanceChecker {
+        BalanceChecker::new(mapping.order, self.rounding, self.opening)
     }
 
     /// Goes through the rows once without posting: the printed balances may say that they are misread.
@@ -404,7 +404,7 @@ impl BalanceRule {
         if mapping.balance.is_none() {
             return Ok(());
         }
-        let mut judge = self.judge(mapping);
+        let mut checker = self.checker(mapping);
         let mut evidence = Evidence::default();
         let mut days = Days::new(&checked.spool, checked.convention)?;
         loop {
@@ -412,11 +412,11 @@ impl BalanceRule {
             if day.is_empty() {
                 break;
             }
-            judge.day(day).iter().for_each(|judged| evidence.look(judged, self.rounding));
+            checker.check_day(day).iter().for_each(|checked_row| evidence.observe(checked_row, self.rounding));
         }
         match evidence.objection() {
             None => Ok(()),
-            Some((what, help)) => Err(Failure::refused(format!("{what}; nothing was imported")).help(help)),
+            Some((message, help)) => Err(Failure::rejected(format!("{message}; nothing was imported")).help(help)),
         }
     }
 }

@@ -2,14 +2,14 @@
 //!
 //! The arithmetic is `fen-deposits`'; here is only its edge. The answer is one line of JSON, or with `--table` a table.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
-use crate::reckoning;
+use crate::interest_breakdown;
 use crate::schedule::read_terms;
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use clap::Args;
-use fen_deposits::{Deposit, Interest, Reckoning, interest};
-use fen_json::{Wrong, deposits, parse};
+use fen_deposits::{Deposit, Interest, InterestBreakdown, interest};
+use fen_json::{FieldError, deposits, parse};
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -53,35 +53,35 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
-        Failure::refused(translate!("the terms are {}", malformed.in_lines(&text)))
+        Failure::rejected(translate!("the terms are {}", malformed.display_with_line(&text)))
             .help("`fen interest --help` shows terms")
     })?;
-    let (deposit, currency) = deposits::deposit(&json).map_err(|wrong| refused(&wrong))?;
+    let (deposit, currency) = deposits::deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let earned = interest(&deposit)
-        .map_err(|status| Failure::refused(format!("{}: {status}", status.field())).help(status.help()))?;
-    let reckoned = if arguments.reckoned { reckoned(&deposit, arguments.daily)? } else { Vec::new() };
+        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
+    let details = if arguments.reckoned { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
     if arguments.table {
-        let each = reckoned.iter().map(|told| {
-            let last = told.to.plus_days(-1).unwrap_or(told.to);
-            translate!("\n  {} to {}\n\n{}", told.from, last, reckoning::table(told, currency))
+        let detail_tables = details.iter().map(|detail| {
+            let last = detail.to.plus_days(-1).unwrap_or(detail.to);
+            translate!("\n  {} to {}\n\n{}", detail.from, last, interest_breakdown::table(detail, currency))
         });
-        say(&(table(&earned, currency) + &each.collect::<String>()))?;
+        print_stdout(&(table(&earned, currency) + &detail_tables.collect::<String>()))?;
         return Ok(Exit::Done);
     }
-    let told: Vec<Value> = reckoned.iter().map(|told| reckoning::as_json(told, currency)).collect();
-    say(&json_line(&earned, currency, arguments.reckoned.then_some(told)))?;
+    let detail: Vec<Value> = details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
+    print_stdout(&json_line(&earned, currency, arguments.reckoned.then_some(detail)))?;
     Ok(Exit::Done)
 }
 
-fn reckoned(deposit: &Deposit, each_day: bool) -> Result<Vec<Reckoning>, Failure> {
-    let told = fen_deposits::reckoning(deposit, each_day)
-        .map_err(|status| Failure::refused(format!("{}: {status}", status.field())).help(status.help()))?;
-    Ok(told.unwrap_or_default())
+fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBreakdown>, Failure> {
+    let details = fen_deposits::breakdown(deposit, each_day)
+        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
+    Ok(details.unwrap_or_default())
 }
 
-fn refused(wrong: &Wrong) -> Failure {
-    let place = if wrong.field.is_empty() { translate("the terms") } else { wrong.field.as_str() };
-    Failure::refused(format!("{place}: {}", wrong.reason)).help("`fen interest --help` names every field")
+fn invalid_terms(invalid: &FieldError) -> Failure {
+    let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
+    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen interest --help` names every field")
 }
 
 /// Minor units in major ones, with their sign.
@@ -90,20 +90,20 @@ fn money(amount: i128, currency: Currency) -> String {
     format!("{sign}{}", Money::new(amount.unsigned_abs()).display(currency.decimals()))
 }
 
-fn json_line(earned: &Interest, currency: Currency, reckoned: Option<Vec<Value>>) -> String {
+fn json_line(earned: &Interest, currency: Currency, details: Option<Vec<Value>>) -> String {
     let mut out = String::from("{\"postings\":[");
-    write_answer(&mut out, earned, currency).expect("writing to a string cannot fail");
-    let reckoned = reckoned.map(|told| format!(",\"reckoned\":{}", Value::Array(told)));
-    out + &reckoned.unwrap_or_default() + "}\n"
+    write_result(&mut out, earned, currency).expect("writing to a string cannot fail");
+    let details = details.map(|values| format!(",\"reckoned\":{}", Value::Array(values)));
+    out + &details.unwrap_or_default() + "}\n"
 }
 
-fn write_answer(out: &mut String, earned: &Interest, currency: Currency) -> std::fmt::Result {
+fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std::fmt::Result {
     for (index, line) in earned.postings.iter().enumerate() {
         let comma = if index > 0 { "," } else { "" };
         let amount = money(line.amount, currency);
         write!(out, "{comma}{{\"on\":\"{}\",\"what\":\"{}\",\"amount\":\"{amount}\"}}", line.on, line.what)?;
     }
-    let annual_yield = earned.annual_yield.map_or_else(|| "null".to_owned(), |found| format!("\"{found}\""));
+    let annual_yield = earned.annual_yield.map_or_else(|| "null".to_owned(), |yield_rate| format!("\"{yield_rate}\""));
     write!(
         out,
         "],\"total_interest\":\"{}\",\"balance\":\"{}\",\"annual_yield\":{annual_yield}",
@@ -113,17 +113,17 @@ fn write_answer(out: &mut String, earned: &Interest, currency: Currency) -> std:
 }
 
 fn table(earned: &Interest, currency: Currency) -> String {
-    let columns = [Column::Text("on"), Column::Text("what"), Column::Figure("amount")];
+    let columns = [Column::Text("on"), Column::Text("what"), Column::Number("amount")];
     let rows = earned.postings.iter().map(|line| {
-        let what = words::named(line.what.name());
-        vec![line.on.to_string(), what, print::money(currency.number(), line.amount)]
+        let kind = i18n::display_name(line.what.name());
+        vec![line.on.to_string(), kind, print::money(currency.number(), line.amount)]
     });
-    let found = earned.annual_yield.map_or_else(String::new, |found| translate!(", {} % a year", found));
+    let yield_rate = earned.annual_yield.map_or_else(String::new, |yield_rate| translate!(", {} % a year", yield_rate));
     let sums = translate!(
         "\n  {}: interest {}{}; balance {}\n",
         currency,
         print::money(currency.number(), earned.total_interest),
-        found,
+        yield_rate,
         print::money(currency.number(), earned.balance)
     );
     print::table(&columns, rows) + &sums

@@ -33,8 +33,8 @@ pub(crate) fn next_line(
         if chunk.is_empty() {
             return Ok(line);
         }
-        let feed = chunk.iter().position(|byte| *byte == b'\n');
-        let part = &chunk[..feed.unwrap_or(chunk.len())];
+        let newline = chunk.iter().position(|byte| *byte == b'\n');
+        let part = &chunk[..newline.unwrap_or(chunk.len())];
         if line == LineRead::TooLong || buffer.len() + part.len() > size_max {
             buffer.clear();
             line = LineRead::TooLong;
@@ -42,9 +42,9 @@ pub(crate) fn next_line(
             buffer.extend_from_slice(part);
             line = LineRead::Read;
         }
-        let used = feed.map_or(chunk.len(), |at| at + 1);
+        let used = newline.map_or(chunk.len(), |index| index + 1);
         input.consume(used);
-        if feed.is_some() {
+        if newline.is_some() {
             return Ok(line);
         }
     }
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_line_costs_only_itself() {
+    fn overlong_line_does_not_affect_other_lines() {
         for capacity in [1, 2, 3, 64] {
             assert_eq!(
                 lines(b"ab\n\nabcde\nabcd\nx", 4, capacity),

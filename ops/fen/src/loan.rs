@@ -1,20 +1,20 @@
 //! `fen loan`: one loan as of the business date, with its instalments; and what a clerk does to it.
 
-mod act;
+mod operations;
 mod change;
 
-pub(crate) use fen_workflows::loan::LoanPaper;
+pub(crate) use fen_workflows::loan::LoanResponse;
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
-use crate::order::in_json;
+use crate::order::to_json_line;
 use crate::print::{self, Column};
-use crate::words::{self, sense, translate};
+use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
-use fen_workflows::loan::{Minor, ShownInstalment};
+use fen_workflows::loan::{Minor, InstalmentView};
 
 /// Show a loan: status, risk class, amount owed and instalments.
 #[derive(Args, Debug)]
@@ -31,74 +31,74 @@ use fen_workflows::loan::{Minor, ShownInstalment};
 Exit codes: 0 found, 1 no loan with this id, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<LoanSubcommand>,
     /// The loan's id: decimal, 0x hexadecimal or a UUID.
     #[arg(value_name = "LOAN", required = true, value_parser = id)]
     loan: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum LoanSubcommand {
     /// List an account's loans and lines of credit.
     List {
         /// The borrower's account.
         #[arg(value_name = "ACCOUNT", value_parser = id)]
         account: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
-    Disburse(act::Disburse),
-    Repay(act::Repay),
+    Disburse(operations::Disburse),
+    Repay(operations::Repay),
     Prepay(change::Prepay),
-    Refund(act::Refund),
+    Refund(operations::Refund),
     Charge(change::Charge),
     Waive(change::Waive),
     Reschedule(change::Reschedule),
-    WriteOff(act::WriteOff),
-    Recover(act::Recover),
+    WriteOff(operations::WriteOff),
+    Recover(operations::Recover),
     Sell(change::Sell),
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(Act::List { account, books }) => return list(*account, books.open()?.as_ref(), json),
-        Some(Act::Disburse(disburse)) => return act::disburse(disburse, json),
-        Some(Act::Repay(repay)) => return act::repay(repay, json),
-        Some(Act::Refund(refund)) => return act::refund(refund, json),
-        Some(Act::WriteOff(write_off)) => return act::write_off(write_off, json),
-        Some(Act::Recover(recover)) => return act::recover(recover, json),
-        Some(Act::Prepay(prepay)) => return change::prepay(prepay, json),
-        Some(Act::Charge(charge)) => return change::charge(charge, json),
-        Some(Act::Waive(waive)) => return change::waive(waive, json),
-        Some(Act::Reschedule(reschedule)) => return change::reschedule(reschedule, json),
-        Some(Act::Sell(sell)) => return change::sell(sell, json),
+        Some(LoanSubcommand::List { account, books: ledger_args }) => return list(*account, ledger_args.open()?.as_ref(), json),
+        Some(LoanSubcommand::Disburse(disburse)) => return operations::disburse(disburse, json),
+        Some(LoanSubcommand::Repay(repay)) => return operations::repay(repay, json),
+        Some(LoanSubcommand::Refund(refund)) => return operations::refund(refund, json),
+        Some(LoanSubcommand::WriteOff(write_off)) => return operations::write_off(write_off, json),
+        Some(LoanSubcommand::Recover(recover)) => return operations::recover(recover, json),
+        Some(LoanSubcommand::Prepay(prepay)) => return change::prepay(prepay, json),
+        Some(LoanSubcommand::Charge(charge)) => return change::charge(charge, json),
+        Some(LoanSubcommand::Waive(waive)) => return change::waive(waive, json),
+        Some(LoanSubcommand::Reschedule(reschedule)) => return change::reschedule(reschedule, json),
+        Some(LoanSubcommand::Sell(sell)) => return change::sell(sell, json),
         None => {}
     }
     let loan = arguments.loan.unwrap_or_default();
-    let desk = arguments.books.open()?;
-    let Some(loan) = desk.loan(loan)? else { return Err(not_found(loan)) };
+    let connection = arguments.books.open()?;
+    let Some(loan) = connection.loan(loan)? else { return Err(not_found(loan)) };
     if json {
-        say(&in_json(&loan)?)?;
+        print_stdout(&to_json_line(&loan)?)?;
     } else {
         let account = id(&loan.account_id).map_err(Failure::unreachable)?;
-        let account = desk.account(AccountId::new(account))?;
-        say(&words(&loan, account.map_or(0, |account| account.ledger.get())))?;
+        let account = connection.account(AccountId::new(account))?;
+        print_stdout(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))?;
     }
     Ok(Exit::Done)
 }
 
-fn list(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let ledger = crate::order::account(desk, account)?.ledger.get();
-    let loans = desk.ask(question::AccountLoans(AccountId::new(account)))?;
+fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+    let ledger = crate::order::account(connection, account)?.ledger.get();
+    let loans = connection.run_report(question::AccountLoans(AccountId::new(account)))?;
     if json {
-        say(&in_json(&loans)?)?;
+        print_stdout(&to_json_line(&loans)?)?;
         return Ok(Exit::Done);
     }
     if loans.is_empty() {
-        say(&translate!("Account {} has no loans.\n", print::id(account)))?;
+        print_stdout(&translate!("Account {} has no loans.\n", print::id(account)))?;
         return Ok(Exit::Done);
     }
     let rows = loans.into_iter().flatten().map(|loan| {
@@ -106,7 +106,7 @@ fn list(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failur
         vec![
             id(&loan.id).map_or_else(|_| loan.id.clone(), print::id),
             loan.product_id,
-            words::named(&loan.state),
+            i18n::display_name(&loan.state),
             money(loan.drawn),
             money(loan.balances.principal),
             money(loan.overdue),
@@ -118,22 +118,22 @@ fn list(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failur
         Column::Text("loan"),
         Column::Text("product"),
         Column::Text("state"),
-        Column::Figure("drawn"),
-        Column::Figure("principal owed"),
-        Column::Figure("past due"),
+        Column::Number("drawn"),
+        Column::Number("principal owed"),
+        Column::Number("past due"),
         Column::Text("next due"),
-        Column::Figure("amount"),
+        Column::Number("amount"),
     ];
-    say(&print::table(&columns, rows))?;
+    print_stdout(&print::table(&columns, rows))?;
     Ok(Exit::Done)
 }
 
 fn not_found(loan: u128) -> Failure {
-    Failure::refused(translate!("there is no loan {}", print::id(loan)))
+    Failure::rejected(translate!("there is no loan {}", print::id(loan)))
         .help("`fen customer` lists the loans of a customer, `fen loan list` those of an account")
 }
 
-fn words(loan: &LoanPaper, ledger: u32) -> String {
+fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     let money = |minor: Minor| print::money(ledger, minor.0);
     let head = translate!(
         "loan {} of product {} (version {}), account {}, as of {}\n",
@@ -143,19 +143,19 @@ fn words(loan: &LoanPaper, ledger: u32) -> String {
         loan.account_id,
         loan.as_of
     );
-    let price = price(loan).map(|price| price + "\n").unwrap_or_default();
-    let state = translate!("{}; amounts in {}\n{}\n", standing(loan), print::currency(ledger), price);
-    let columns = [Column::Text(""), Column::Figure("")];
-    let sums = facts(loan).into_iter().map(|(name, amount)| vec![translate(name).to_owned(), money(amount)]);
-    head + &state + &print::table(&columns, sums) + "\n" + &instalments(loan, money)
+    let price = format_price(loan).map(|price| price + "\n").unwrap_or_default();
+    let state = translate!("{}; amounts in {}\n{}\n", format_status(loan), print::currency(ledger), price);
+    let columns = [Column::Text(""), Column::Number("")];
+    let sums = amounts(loan).into_iter().map(|(name, amount)| vec![translate(name).to_owned(), money(amount)]);
+    head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
 /// The loan's sums: those owed today add up to what settles it, less what was paid too much.
-fn facts(loan: &LoanPaper) -> Vec<(&'static str, Minor)> {
+fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let line = loan.line.map(|line| ("line", line));
-    let mut facts: Vec<(&str, Minor)> = line.into_iter().collect();
-    facts.extend([
+    let mut amounts: Vec<(&str, Minor)> = line.into_iter().collect();
+    amounts.extend([
         ("drawn", loan.drawn),
         ("principal owed", owed.principal),
         ("interest owed", owed.interest),
@@ -166,56 +166,56 @@ fn facts(loan: &LoanPaper) -> Vec<(&'static str, Minor)> {
         ("owed to the customer", loan.overpaid),
         ("settles it today", loan.payoff),
     ]);
-    let to_come = loan.to_come().filter(|to_come| to_come.0 != 0);
-    facts.extend(to_come.map(|to_come| ("interest and fees to come", to_come)));
-    if let Some(given_up) = &loan.given_up {
-        facts.extend([
-            ("principal given up", given_up.principal),
-            ("interest given up", given_up.interest),
-            ("fees given up", given_up.fees),
-            ("penalties given up", given_up.penalties),
+    let future_charges = loan.future_charges().filter(|future_charges| future_charges.0 != 0);
+    amounts.extend(future_charges.map(|future_charges| ("interest and fees to come", future_charges)));
+    if let Some(written_off) = &loan.given_up {
+        amounts.extend([
+            ("principal given up", written_off.principal),
+            ("interest given up", written_off.interest),
+            ("fees given up", written_off.fees),
+            ("penalties given up", written_off.penalties),
         ]);
     }
-    facts.extend(loan.recovered.map(|recovered| ("recovered since", recovered)));
-    facts
+    amounts.extend(loan.recovered.map(|recovered| ("recovered since", recovered)));
+    amounts
 }
 
 /// The loan's rate, and what it costs with all fees; nothing where the loan does not tell its rate.
-pub(crate) fn price(loan: &LoanPaper) -> Option<String> {
+pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
     let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
     let cost = loan.annual_cost.as_ref().map(|cost| translate!("; annualised cost {} %", cost));
     Some(translate!("{} % a {}", rate, translate(per)) + &cost.unwrap_or_default())
 }
 
 /// How it stands; of a loan that was given up, since when.
-fn standing(loan: &LoanPaper) -> String {
+fn format_status(loan: &LoanResponse) -> String {
     let accrual = if loan.non_accrual { translate(", non-accrual") } else { "" };
-    let is_given_up = ["written_off", "charged_off"].contains(&loan.state.as_str());
-    let given_up = loan
+    let is_written_off = ["written_off", "charged_off"].contains(&loan.state.as_str());
+    let written_off = loan
         .given_up_on
         .as_ref()
-        .map(|on| if is_given_up { translate!(" on {}", on) } else { translate!(", given up on {}", on) });
-    let given_up = given_up.unwrap_or_default();
+        .map(|on| if is_written_off { translate!(" on {}", on) } else { translate!(", given up on {}", on) });
+    let written_off = written_off.unwrap_or_default();
     let days = translate(if loan.state == "written_off" { "days past due then" } else { "days past due" });
-    let watched = loan.watched_until.as_ref();
-    let watched = watched.map(|until| translate!(", watched until {} as it was spread anew", until));
+    let watch_list = loan.watched_until.as_ref();
+    let watch_list = watch_list.map(|until| translate!(", watched until {} as it was spread anew", until));
     translate!(
         "{}{}: {} {}, {}, stage {}{}{}",
-        words::named(&loan.state),
-        given_up,
+        i18n::display_name(&loan.state),
+        written_off,
         loan.days_past_due,
         days,
-        words::named(&loan.class),
+        i18n::display_name(&loan.class),
         loan.stage,
         accrual,
-        watched.unwrap_or_default()
+        watch_list.unwrap_or_default()
     )
 }
 
-fn instalments(loan: &LoanPaper, money: impl Fn(Minor) -> String) -> String {
+fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> String {
     // What is due, less the sums behind it, is outstanding; early and late payments are parts of what was paid. Columns
     // of the rarer sums are printed where one of them is not nothing.
-    let all: [(&'static str, bool, Sum); 11] = [
+    let all: [(&'static str, bool, InstalmentAmount); 11] = [
         ("principal", true, |row| row.due.principal),
         ("interest", true, |row| row.due.interest),
         ("fees", true, |row| row.due.fees),
@@ -228,20 +228,20 @@ fn instalments(loan: &LoanPaper, money: impl Fn(Minor) -> String) -> String {
         ("paid late", true, |row| row.paid_late.total()),
         ("outstanding", true, |row| row.outstanding.total()),
     ];
-    let is_told = |sum: Sum| loan.instalments.iter().any(|row| sum(row).0 != 0);
-    let sums: Vec<(&'static str, Sum)> = all
+    let is_nonzero = |sum: InstalmentAmount| loan.instalments.iter().any(|row| sum(row).0 != 0);
+    let sums: Vec<(&'static str, InstalmentAmount)> = all
         .into_iter()
-        .filter(|(_, is_usual, sum)| *is_usual || is_told(*sum))
+        .filter(|(_, is_always_shown, sum)| *is_always_shown || is_nonzero(*sum))
         .map(|(name, _, sum)| (name, sum))
         .collect();
-    let mut columns = vec![Column::Figure("n"), Column::Text("kind"), Column::Text("due")];
-    columns.extend(sums.iter().map(|(name, _)| Column::Figure(name)));
+    let mut columns = vec![Column::Number("n"), Column::Text("kind"), Column::Text("due")];
+    columns.extend(sums.iter().map(|(name, _)| Column::Number(name)));
     let rows = loan.instalments.iter().map(|row| {
-        let head = [row.n.to_string(), words::named(&row.kind), row.due_on.clone()];
+        let head = [row.n.to_string(), i18n::display_name(&row.kind), row.due_on.clone()];
         head.into_iter().chain(sums.iter().map(|(_, sum)| money(sum(row)))).collect()
     });
     print::table(&columns, rows)
 }
 
 /// A sum of an instalment.
-type Sum = fn(&ShownInstalment) -> Minor;
+type InstalmentAmount = fn(&InstalmentView) -> Minor;

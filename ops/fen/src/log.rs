@@ -34,16 +34,16 @@ impl Level {
 }
 
 /// What books that a command opens by itself have to tell while they are used: a full disk, a damaged index.
-pub(crate) fn tell_of_books() {
-    let books =
+pub(crate) fn init_ledger_warnings() {
+    let targets =
         Targets::new().with_targets([("fen_ledger", LevelFilter::WARN), ("fen_store", LevelFilter::WARN)]);
-    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
-    let lines = lines.without_time().with_target(false);
-    tracing_subscriber::registry().with(lines.with_filter(books)).init();
+    let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
+    let fmt_layer = fmt_layer.without_time().with_target(false);
+    tracing_subscriber::registry().with(fmt_layer.with_filter(targets)).init();
 }
 
 /// Sends what is left when it is dropped.
-pub(crate) struct Traces {
+pub(crate) struct TraceGuard {
     #[cfg(feature = "traces")]
     _sender: Option<sent::Sender>,
 }
@@ -52,40 +52,40 @@ pub(crate) struct Traces {
 static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 
 /// From now on only Fen's own words are logged.
-pub(crate) fn stopping() {
+pub(crate) fn mark_stopping() {
     IS_STOPPING.store(true, Ordering::Relaxed);
 }
 
 /// Fen's own words from a level on, from the replication library only what is wrong; and a node's traces, if they have an address.
-pub(crate) fn begin(level: Level, json: bool, traces: Option<&str>, node: u64) -> Result<Traces, Failure> {
-    let library = if matches!(level, Level::Trace) { LevelFilter::TRACE } else { LevelFilter::ERROR };
+pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) -> Result<TraceGuard, Failure> {
+    let raft_level = if matches!(level, Level::Trace) { LevelFilter::TRACE } else { LevelFilter::ERROR };
     // With a hint that limits nothing: without one, lines of every level would be asked about, also where nobody wants them.
-    let unless_stopping = dynamic_filter_fn(|line, _spans| {
-        !(IS_STOPPING.load(Ordering::Relaxed) && line.target().starts_with("openraft"))
+    let unless_stopping = dynamic_filter_fn(|metadata, _spans| {
+        !(IS_STOPPING.load(Ordering::Relaxed) && metadata.target().starts_with("openraft"))
     })
     .with_max_level_hint(LevelFilter::TRACE);
-    let quiet = Targets::new()
+    let filter = Targets::new()
         .with_default(level.filter())
-        .with_target("openraft", library)
+        .with_target("openraft", raft_level)
         .with_target(fen_cluster::traces::TARGET, LevelFilter::OFF)
         .and(unless_stopping);
-    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
-    let lines = if json { lines.json().flatten_event(true).boxed() } else { lines.boxed() };
-    let (layer, sender) = sent::to(traces, node)?;
-    tracing_subscriber::registry().with(layer).with(lines.with_filter(quiet)).init();
+    let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
+    let fmt_layer = if json { fmt_layer.json().flatten_event(true).boxed() } else { fmt_layer.boxed() };
+    let (layer, sender) = sent::layer_for(traces, node)?;
+    tracing_subscriber::registry().with(layer).with(fmt_layer.with_filter(filter)).init();
     Ok(sender)
 }
 
-type Spans = Option<Box<dyn Layer<Registry> + Send + Sync>>;
+type SpanLayer = Option<Box<dyn Layer<Registry> + Send + Sync>>;
 
 #[cfg(not(feature = "traces"))]
 mod sent {
-    use super::{Spans, Traces};
+    use super::{SpanLayer, TraceGuard};
     use crate::exit::Failure;
 
-    pub(super) fn to(address: Option<&str>, _node: u64) -> Result<(Spans, Traces), Failure> {
+    pub(super) fn layer_for(address: Option<&str>, _node: u64) -> Result<(SpanLayer, TraceGuard), Failure> {
         if address.is_none() {
-            return Ok((None, Traces {}));
+            return Ok((None, TraceGuard {}));
         }
         Err(Failure::usage("--traces: this build sends none")
             .help("install Fen's package, or build with --features traces"))
@@ -94,9 +94,9 @@ mod sent {
 
 #[cfg(feature = "traces")]
 mod sent {
-    use super::{Spans, Traces};
+    use super::{SpanLayer, TraceGuard};
     use crate::exit::Failure;
-    use fen_net::Repeats;
+    use fen_net::LogRateLimiter;
     use opentelemetry::KeyValue;
     use opentelemetry::trace::TracerProvider as _;
     use opentelemetry_otlp::WithExportConfig as _;
@@ -109,14 +109,14 @@ mod sent {
     use tracing_subscriber::filter::{LevelFilter, Targets};
 
     /// How long a node that stops waits for its last traces to go.
-    const PATIENCE: Duration = Duration::from_secs(1);
+    const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
     pub(super) struct Sender(SdkTracerProvider);
 
     impl Drop for Sender {
         fn drop(&mut self) {
             // A collector that is away keeps no node from stopping.
-            let _sent = self.0.shutdown_with_timeout(PATIENCE);
+            let _flushed = self.0.shutdown_with_timeout(FLUSH_TIMEOUT);
         }
     }
 
@@ -124,13 +124,13 @@ mod sent {
     #[derive(Debug)]
     struct ReportingExporter {
         exporter: opentelemetry_otlp::SpanExporter,
-        repeats: Faults,
+        repeats: ErrorRateLimiter,
     }
 
     #[derive(Default)]
-    struct Faults(Repeats);
+    struct ErrorRateLimiter(LogRateLimiter);
 
-    impl std::fmt::Debug for Faults {
+    impl std::fmt::Debug for ErrorRateLimiter {
         fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
             f.write_str("Faults")
         }
@@ -138,13 +138,13 @@ mod sent {
 
     impl SpanExporter for ReportingExporter {
         async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
-            let sent = self.exporter.export(batch).await;
-            if let Err(fault) = &sent
+            let result = self.exporter.export(batch).await;
+            if let Err(error) = &result
                 && let Some(times) = self.repeats.0.count(String::new())
             {
-                tracing::warn!(%fault, times, "traces are lost: the collector does not take them");
+                tracing::warn!(fault = %error, times, "traces are lost: the collector does not take them");
             }
-            sent
+            result
         }
 
         fn shutdown_with_timeout(&self, timeout: Duration) -> OTelSdkResult {
@@ -157,8 +157,8 @@ mod sent {
     }
 
     /// Has to be called within a runtime, in which the connection lives.
-    pub(super) fn to(address: Option<&str>, node: u64) -> Result<(Spans, Traces), Failure> {
-        let Some(address) = address else { return Ok((None, Traces { _sender: None })) };
+    pub(super) fn layer_for(address: Option<&str>, node: u64) -> Result<(SpanLayer, TraceGuard), Failure> {
+        let Some(address) = address else { return Ok((None, TraceGuard { _sender: None })) };
         if !address.starts_with("http://") {
             return Err(Failure::usage(format!(
                 "--traces {address}: not an address like http://127.0.0.1:4317"
@@ -167,14 +167,14 @@ mod sent {
         }
         let exporter =
             opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(address).build();
-        let exporter = exporter.map_err(|fault| Failure::usage(format!("--traces {address}: {fault}")))?;
-        let own = [
+        let exporter = exporter.map_err(|error| Failure::usage(format!("--traces {address}: {error}")))?;
+        let attributes = [
             KeyValue::new("service.instance.id", node.to_string()),
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
         ];
         let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(ReportingExporter { exporter, repeats: Faults::default() })
-            .with_resource(Resource::builder().with_service_name("fen").with_attributes(own).build())
+            .with_batch_exporter(ReportingExporter { exporter, repeats: ErrorRateLimiter::default() })
+            .with_resource(Resource::builder().with_service_name("fen").with_attributes(attributes).build())
             .build();
         opentelemetry::global::set_text_map_propagator(TraceContextPropagator::new());
         let spans = Targets::new().with_target(fen_cluster::traces::TARGET, LevelFilter::INFO);
@@ -183,6 +183,6 @@ mod sent {
             .with_location(false)
             .with_threads(false)
             .with_tracked_inactivity(false);
-        Ok((Some(layer.with_filter(spans).boxed()), Traces { _sender: Some(Sender(provider)) }))
+        Ok((Some(layer.with_filter(spans).boxed()), TraceGuard { _sender: Some(Sender(provider)) }))
     }
 }

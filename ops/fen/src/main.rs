@@ -8,22 +8,22 @@
 /// As the standard library's, but a closed standard error is no panic: its reader has read enough.
 macro_rules! eprint {
     ($($words:tt)*) => {
-        $crate::exit::tell_aside(format_args!($($words)*))
+        $crate::exit::print_stderr(format_args!($($words)*))
     };
 }
 
 /// See `eprint`.
 macro_rules! eprintln {
     ($($words:tt)*) => {
-        $crate::exit::tell_aside(format_args!("{}\n", format_args!($($words)*)))
+        $crate::exit::print_stderr(format_args!("{}\n", format_args!($($words)*)))
     };
 }
 
 /// A text for people in their language, with its parts in place of each `{}`: see [`words`].
 macro_rules! translate {
     ($english:literal $(, $part:expr)* $(,)?) => {
-        $crate::words::fill(
-            const { $crate::words::with_parts($english, &[$(stringify!($part)),*]) },
+        $crate::i18n::fill(
+            const { $crate::i18n::checked_template($english, &[$(stringify!($part)),*]) },
             &[$(&$part),*],
         )
     };
@@ -50,7 +50,7 @@ mod dev;
 mod exec;
 mod exit;
 mod export;
-mod faults;
+mod errors;
 mod feed;
 mod gl;
 mod huge_pages;
@@ -69,9 +69,9 @@ mod print;
 mod product;
 mod progress;
 mod proof;
-mod reach;
+mod connect;
 mod receivable;
-mod reckoning;
+mod interest_breakdown;
 mod relay;
 mod rule;
 mod schedule;
@@ -82,7 +82,7 @@ mod transfer;
 mod trial_balance;
 mod turnover;
 mod verify;
-mod words;
+mod i18n;
 
 use clap::{Parser, Subcommand};
 use exit::{Exit, Failure};
@@ -103,21 +103,21 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// Where options that every command has stand in its help: behind its own.
-const LAST: usize = 900;
+const GLOBAL_OPTIONS_ORDER: usize = 900;
 
 /// A core-banking ledger: double entry that cannot lose a posting.
 #[derive(Parser, Debug)]
 #[command(name = "fen", version = VERSION.as_str(), term_width = 0)]
 struct Fen {
     /// Print the result as JSON.
-    #[arg(long, global = true, display_order = LAST)]
+    #[arg(long, global = true, display_order = GLOBAL_OPTIONS_ORDER)]
     json: bool,
     /// With --endpoint: log in with the bearer token in this file. The variable `FEN_TOKEN` can hold the token or the file's name
     /// instead.
-    #[arg(long, global = true, value_name = "FILE", display_order = LAST)]
+    #[arg(long, global = true, value_name = "FILE", display_order = GLOBAL_OPTIONS_ORDER)]
     token: Option<PathBuf>,
     /// With --endpoint: why this is to be done, and under which reference. The person who approves it reads this.
-    #[arg(long, global = true, value_name = "TEXT", display_order = LAST)]
+    #[arg(long, global = true, value_name = "TEXT", display_order = GLOBAL_OPTIONS_ORDER)]
     reason: Option<String>,
     #[command(subcommand)]
     command: Command,
@@ -176,47 +176,47 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let fen: Fen = words::parse();
-    let has_large_books = || given("--data").is_some_and(|data| huge_pages::are_large(Path::new(&data)));
-    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_books() {
-        huge_pages::take();
+    let fen: Fen = i18n::parse();
+    let has_large_ledger = || arguments("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
+    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_ledger() {
+        huge_pages::enable();
     }
-    fen_loadgen::built_from(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
-    if keeps_books(&fen.command) {
+    fen_loadgen::set_build_info(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
+    if writes_private_files(&fen.command) {
         // Books, backups and payment files are nobody else's to read.
         rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     }
-    reach::show_token(fen.token.clone());
-    reach::give_reason(fen.reason.clone());
+    connect::set_token_file(fen.token.clone());
+    connect::set_reason(fen.reason.clone());
     if !matches!(fen.command, Command::Start(_)) {
-        log::tell_of_books();
+        log::init_ledger_warnings();
     }
     match run(&fen) {
         Ok(exit) => exit.into(),
-        Err(_broken_off) if fen_export::reader_has_gone() => Exit::Done.into(),
+        Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Done.into(),
         Err(failure) => {
-            eprintln!("fen: {}", failure.clone().with_books(&given_books()));
+            eprintln!("fen: {}", failure.clone().with_ledger_arguments(&ledger_arguments()));
             failure.exit().into()
         }
     }
 }
 
 /// The books that this command was given, as arguments for the next one.
-fn given_books() -> String {
-    let option = |name: &&str| Some(format!(" {name} {}", print::pasted(&given(name)?)));
+fn ledger_arguments() -> String {
+    let option = |name: &&str| Some(format!(" {name} {}", print::shell_quote(&arguments(name)?)));
     ["--data", "--endpoint", "--certificates"].iter().filter_map(option).collect()
 }
 
 /// The value of an option, whichever command it belongs to.
-fn given(name: &str) -> Option<String> {
-    let given: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
-    let place = given.iter().position(|argument| argument.split('=').next() == Some(name))?;
-    let value = given[place].split_once('=').map(|(_, value)| value.to_owned());
-    value.or_else(|| given.get(place + 1).cloned())
+fn arguments(name: &str) -> Option<String> {
+    let arguments: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
+    let index = arguments.iter().position(|argument| argument.split('=').next() == Some(name))?;
+    let value = arguments[index].split_once('=').map(|(_, value)| value.to_owned());
+    value.or_else(|| arguments.get(index + 1).cloned())
 }
 
 /// Whether a command writes what only its user may read.
-fn keeps_books(command: &Command) -> bool {
+fn writes_private_files(command: &Command) -> bool {
     matches!(
         command,
         Command::Account(_)

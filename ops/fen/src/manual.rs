@@ -1,7 +1,7 @@
 //! `fen completions` and `fen manual`: what shells and `man` know of `fen`, made from its own arguments.
 
 use crate::Fen;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 use std::path::PathBuf;
@@ -34,7 +34,7 @@ pub(crate) struct Manual {
 pub(crate) fn completions(arguments: &Completions) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut Fen::command(), "fen", &mut script);
-    say(&String::from_utf8_lossy(&script))?;
+    print_stdout(&String::from_utf8_lossy(&script))?;
     Ok(Exit::Done)
 }
 
@@ -44,6 +44,6 @@ pub(crate) fn manual(arguments: &Manual) -> Result<Exit, Failure> {
     let written =
         std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Fen::command(), folder));
     written
-        .map_err(|fault| Failure::unreachable(format!("{} cannot be written: {fault}", folder.display())))?;
+        .map_err(|error| Failure::unreachable(format!("{} cannot be written: {error}", folder.display())))?;
     Ok(Exit::Done)
 }

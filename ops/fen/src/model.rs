@@ -8,10 +8,10 @@ mod score;
 pub(crate) use features::ErrorJson;
 pub(crate) use score::{ReasonJson, to_line};
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
 use clap::{Args, Subcommand};
-use fen_credit::{Feature, FeatureKind, FileFault, Model, keep, open_model};
+use fen_credit::{Feature, FeatureKind, FileError, Model, store_model, open_model};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -27,11 +27,11 @@ use std::path::{Path, PathBuf};
 A model is a scorecard in TOML, or a boosted-tree model saved by LightGBM's save_model.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: What,
+    what: ModelCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum What {
+enum ModelCommand {
     Check(Check),
     Score(score::Arguments),
 }
@@ -53,43 +53,43 @@ struct Check {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        What::Check(arguments) => check(arguments, json),
-        What::Score(arguments) => score::run(arguments, json),
+        ModelCommand::Check(arguments) => check(arguments, json),
+        ModelCommand::Score(arguments) => score::run(arguments, json),
     }
 }
 
 /// A model's file, opened.
 fn open(path: &Path) -> Result<Model, Failure> {
-    open_model(path).map_err(|fault| refused(path, &fault))
+    open_model(path).map_err(|error| file_failure(path, &error))
 }
 
 /// What is wrong with a file of a model or a policy. One that is not there cannot be opened; all else is refused.
-pub(crate) fn refused(path: &Path, fault: &FileFault) -> Failure {
-    let what = format!("{}: {fault}", path.display());
-    if std::fs::File::open(path).is_err() { Failure::unreachable(what) } else { Failure::refused(what) }
+pub(crate) fn file_failure(path: &Path, error: &FileError) -> Failure {
+    let message = format!("{}: {error}", path.display());
+    if std::fs::File::open(path).is_err() { Failure::unreachable(message) } else { Failure::rejected(message) }
 }
 
 fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
     let model = open(&arguments.file)?;
-    let kept = arguments.keep.as_ref().map(|folder| keep(&arguments.file, folder));
-    let kept = kept.transpose().map_err(|fault| Failure::unreachable(fault.to_string()))?;
+    let saved_path = arguments.keep.as_ref().map(|directory| store_model(&arguments.file, directory));
+    let saved_path = saved_path.transpose().map_err(|error| Failure::unreachable(error.to_string()))?;
     if json {
         let features = model.features().iter().map(|feature| {
             let values = if let FeatureKind::OneOf(values) = &feature.kind { Some(values) } else { None };
-            let seen = feature.seen.map(|(low, high)| [low.to_string(), high.to_string()]);
+            let seen = feature.training_range.map(|(low, high)| [low.to_string(), high.to_string()]);
             json!({
                 "name": feature.name, "kind": kind(feature), "values": values, "seen": seen,
                 "may_be_missing": feature.may_be_missing,
             })
         });
         let line = json!({
-            "hash": model.hash().to_string(), "form": model.form(), "name": model.name(), "trees": model.trees(),
+            "hash": model.hash().to_string(), "form": model.format_name(), "name": model.name(), "trees": model.trees(),
             "score": if model.is_probability() { "probability" } else { "points" },
-            "features": features.collect::<Vec<_>>(), "kept": kept,
+            "features": features.collect::<Vec<_>>(), "kept": saved_path,
         });
-        say(&format!("{line}\n"))?;
+        print_stdout(&format!("{line}\n"))?;
     } else {
-        say(&words(&model, kept.as_deref()))?;
+        print_stdout(&to_text(&model, saved_path.as_deref()))?;
     }
     Ok(Exit::Done)
 }
@@ -105,21 +105,21 @@ fn kind(feature: &Feature) -> &'static str {
 /// The most features that are listed to people.
 const LISTED_MAX: usize = 50;
 
-fn words(model: &Model, kept: Option<&Path>) -> String {
+fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
     let features = model.features();
     let trees = if model.trees() > 0 { format!(", {} trees", model.trees()) } else { String::new() };
     let name = model.name().map_or(String::new(), |name| format!("{name}: "));
     let score = if model.is_probability() { "a probability from 0 to 1" } else { "points" };
     let mut out = format!(
         "{name}{}{trees}, {} features; the score is {score}\nSHA-256 {}\n\n",
-        model.form(),
+        model.format_name(),
         count(u64::try_from(features.len()).unwrap_or(u64::MAX)),
         model.hash()
     );
     let columns = [Column::Text("feature"), Column::Text("values"), Column::Text("if missing")];
     let rows = features.iter().take(LISTED_MAX).map(|feature| {
-        let values = match (&feature.kind, feature.seen) {
-            (FeatureKind::OneOf(values), _) => some_of(values),
+        let values = match (&feature.kind, feature.training_range) {
+            (FeatureKind::OneOf(values), _) => abbreviated(values),
             (FeatureKind::Code, _) => "code of a category".to_owned(),
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
@@ -132,13 +132,13 @@ fn words(model: &Model, kept: Option<&Path>) -> String {
         let more = features.len() - LISTED_MAX;
         writeln!(out, "  and {more} more; --json lists them all").expect("writing to a string cannot fail");
     }
-    if let Some(kept) = kept {
-        writeln!(out, "\nkept as {}", kept.display()).expect("writing to a string cannot fail");
+    if let Some(saved_path) = saved_path {
+        writeln!(out, "\nkept as {}", saved_path.display()).expect("writing to a string cannot fail");
     }
     out
 }
 
-fn some_of(values: &[String]) -> String {
+fn abbreviated(values: &[String]) -> String {
     let first: Vec<&str> = values.iter().take(5).map(String::as_str).collect();
     let more = if values.len() > first.len() { ", ..." } else { "" };
     first.join(", ") + more

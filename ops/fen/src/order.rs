@@ -1,14 +1,14 @@
 //! What plain commands share: an order made of what people type, sent as `fen exec` sends it, and its outcome in words.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
-use fen_workflows::figures;
-use fen_workflows::order::number_of;
-pub(crate) use fen_workflows::order::{OrderOutcome, new_id};
+use fen_workflows::formatting;
+use fen_workflows::order::short_number;
+pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -148,18 +148,18 @@ pub(crate) const HELP: &[(&str, &str)] = &[
 ];
 
 /// Sends an order and gives its first result, if it was taken.
-pub(crate) fn send(desk: &dyn Connection, order: &Value) -> Result<OrderOutcome, Failure> {
-    ask(desk, order).and_then(judged)
+pub(crate) fn send(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
+    execute(connection, command).and_then(require_success)
 }
 
 /// An outcome that says it was done; else why not, and what helps.
-pub(crate) fn judged(outcome: OrderOutcome) -> Result<OrderOutcome, Failure> {
+pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome, Failure> {
     if outcome.is_done() {
         return Ok(outcome);
     }
     let status = &outcome.status;
-    let refusal = words::refusal(status).map_or_else(|| status.replace('_', " "), str::to_owned);
-    let failure = Failure::refused(translate!("refused: {}", refusal));
+    let rejection = i18n::rejection(status).map_or_else(|| status.replace('_', " "), str::to_owned);
+    let failure = Failure::rejected(translate!("refused: {}", rejection));
     let help = HELP.iter().find(|(name, _)| *name == outcome.status);
     Err(match help {
         Some((_, help)) => failure.help(*help),
@@ -168,57 +168,57 @@ pub(crate) fn judged(outcome: OrderOutcome) -> Result<OrderOutcome, Failure> {
 }
 
 /// Sends an order and gives its first result, whatever it is.
-pub(crate) fn ask(desk: &dyn Connection, order: &Value) -> Result<OrderOutcome, Failure> {
-    Ok(fen_workflows::order::ask(desk, order)?)
+pub(crate) fn execute(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
+    Ok(fen_workflows::order::execute(connection, command)?)
 }
 
 /// An answer for machines, as a line.
-pub(crate) fn in_json(answer: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string(answer);
+pub(crate) fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
+    let text = serde_json::to_string(value);
     text.map(|text| text + "\n").map_err(|error| Failure::unreachable(error.to_string()))
 }
 
 /// Says what was done: in words, or the ids and the result for machines.
-pub(crate) fn tell(
-    outcome: &OrderOutcome,
+pub(crate) fn print_outcome(
+    outcome: &CommandOutcome,
     ids: &[(&str, u128)],
-    words: &str,
+    message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
     if json {
-        let mut told = outcome.result.clone();
-        if let Some(fields) = told.as_object_mut() {
+        let mut object = outcome.result.clone();
+        if let Some(fields) = object.as_object_mut() {
             fields.extend(ids.iter().map(|(name, id)| ((*name).to_owned(), json!(id.to_string()))));
         }
-        say(&(told.to_string() + "\n"))?;
+        print_stdout(&(object.to_string() + "\n"))?;
     } else {
-        let before = if outcome.is_repeated() {
+        let duplicate_note = if outcome.is_duplicate() {
             translate!("This was done before; nothing was done again.\n")
         } else {
             String::new()
         };
-        say(&format!("{before}{words}\n"))?;
+        print_stdout(&format!("{duplicate_note}{message}\n"))?;
     }
     Ok(Exit::Done)
 }
 
 /// The next step as a command that can be pasted.
-pub(crate) fn next_step(what: &str, command: &str, books: &At) -> String {
-    translate!("  {}: fen {}{}", translate(what), command, books.arguments())
+pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -> String {
+    translate!("  {}: fen {}{}", translate(purpose), command, books.arguments())
 }
 
 /// An account that must be there.
-pub(crate) fn account(desk: &dyn Connection, id: u128) -> Result<Account, Failure> {
-    desk.account(AccountId::new(id))?.ok_or_else(|| {
-        Failure::refused(translate!("there is no account {}", print::id(id)))
+pub(crate) fn account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
+    connection.account(AccountId::new(id))?.ok_or_else(|| {
+        Failure::rejected(translate!("there is no account {}", print::id(id)))
             .help("`fen search accounts` lists accounts; `fen account open` opens one")
     })
 }
 
 /// An amount in major units, `1234.50`, of a ledger's currency; in minor units.
 pub(crate) fn amount(text: &str, ledger: u32) -> Result<u128, Failure> {
-    figures::amount(text, ledger).ok_or_else(|| {
-        let example = figures::example(ledger);
+    formatting::amount(text, ledger).ok_or_else(|| {
+        let example = formatting::example(ledger);
         Failure::usage(translate!("invalid amount '{}' of {}", text, print::currency(ledger)))
             .help(translate!("write it like {}: digits and a point, no thousands signs", example))
     })
@@ -232,7 +232,7 @@ pub(crate) fn money(ledger: u32, minor: u128) -> String {
 /// A [short id](number_of) for an account or a loan. One that is taken is passed by.
 pub(crate) fn new_number(mut is_taken: impl FnMut(u128) -> Result<bool, Failure>) -> Result<u128, Failure> {
     loop {
-        let number = number_of(new_id());
+        let number = short_number(new_id());
         if !is_taken(number)? {
             return Ok(number);
         }
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_are_major_units_and_nothing_else() {
+    fn amounts_parse_only_as_plain_major_units() {
         assert_eq!(amount("1234.5", 156).ok(), Some(123_450));
         assert_eq!(amount("7", 392).ok(), Some(7));
         for text in ["1,234.50", "1.234,50", "1.005", "-5", "", "5 CNY", "2.000"] {
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_short_and_rise() {
+    fn generated_numbers_are_short_and_increasing() {
         let first = new_number(|_| Ok(false)).unwrap();
         let second = new_number(|number| Ok(number == first)).unwrap();
         assert!(

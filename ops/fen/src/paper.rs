@@ -2,11 +2,11 @@
 //!
 //! The papers are `fen-paper`'s; here is where they go. Tested by `ops/fen/tests/paper.rs`.
 
-use crate::batch::write_whole;
-use crate::books::At;
+use crate::batch::write_atomically;
+use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::customer;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::print;
 use clap::{Args, Subcommand};
@@ -14,7 +14,7 @@ use fen_connection::Connection;
 use fen_customers::{CustomerFile, DetailField};
 use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Direction, Period, TransferId};
 use fen_paper::{
-    Fonts, Language, Paper, PaperFault, PaperFormat, PaperSettings, PaperSource, StatementDays, is_address,
+    Fonts, Language, CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, StatementDays, is_address,
 };
 use fen_terms::Day;
 use serde_json::json;
@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Accounts that are looked up at once.
-const AT_ONCE: u32 = 1_000;
+const PAGE_ACCOUNTS: u32 = 1_000;
 
 /// Write statements, receipts, schedules, reminders and notices of rates for customers, as PDF or CSV.
 #[derive(Args, Debug)]
@@ -38,11 +38,11 @@ The bank's name, address, texts and font are read from paper.toml beside its pay
 Exit codes: 0 written, 1 there is nothing to write about, or no font has the letters of a name.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    paper: PaperCommand,
+    paper: DocumentCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum PaperCommand {
+enum DocumentCommand {
     /// Write an account's statement.
     Statement {
         /// The account.
@@ -51,7 +51,7 @@ enum PaperCommand {
         #[command(flatten)]
         days: PeriodArguments,
         #[command(flatten)]
-        to: PaperTarget,
+        to: DocumentTarget,
     },
     /// Write the statements of all customers who had entries in a month, a file for each account.
     Statements {
@@ -69,7 +69,7 @@ enum PaperCommand {
         #[arg(long)]
         mail: bool,
         #[command(flatten)]
-        look: PaperLook,
+        look: DocumentOptions,
     },
     /// Write the receipt of a payment.
     Receipt {
@@ -77,7 +77,7 @@ enum PaperCommand {
         #[arg(value_parser = id)]
         payment: u128,
         #[command(flatten)]
-        to: PaperTarget,
+        to: DocumentTarget,
     },
     /// Write a loan's schedule, with what was paid of each instalment.
     Schedule {
@@ -85,7 +85,7 @@ enum PaperCommand {
         #[arg(value_parser = id)]
         loan: u128,
         #[command(flatten)]
-        to: PaperTarget,
+        to: DocumentTarget,
     },
     /// Write the letter to a borrower who is late.
     Reminder {
@@ -93,7 +93,7 @@ enum PaperCommand {
         #[arg(value_parser = id)]
         loan: u128,
         #[command(flatten)]
-        to: PaperTarget,
+        to: DocumentTarget,
     },
     /// Write the notice of a rate: of a loan, or of an account that earns interest.
     Rate {
@@ -107,7 +107,7 @@ enum PaperCommand {
         #[arg(long, value_name = "DATE", value_parser = day)]
         from: Option<Day>,
         #[command(flatten)]
-        to: PaperTarget,
+        to: DocumentTarget,
     },
 }
 
@@ -137,7 +137,7 @@ impl PeriodArguments {
 
 /// In which language, and from which books.
 #[derive(Args, Debug)]
-struct PaperLook {
+struct DocumentOptions {
     /// The language: en or zh [default: as paper.toml says, else en].
     #[arg(long, value_name = "LANGUAGE", value_parser = language)]
     language: Option<Language>,
@@ -145,17 +145,17 @@ struct PaperLook {
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Where a paper goes.
 #[derive(Args, Debug)]
-struct PaperTarget {
+struct DocumentTarget {
     /// The file to write, ending in .pdf or .csv; - writes a PDF to standard output [default: a PDF here, named by what it is].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
-    look: PaperLook,
+    look: DocumentOptions,
 }
 
 /// The first and the last day of a month.
@@ -166,49 +166,49 @@ fn month(text: &str) -> Result<(Day, Day), String> {
 }
 
 fn language(text: &str) -> Result<Language, String> {
-    Language::named(text)
+    Language::from_tag(text)
         .ok_or_else(|| translate!("'{}' is no language that papers are written in: en or zh", text))
 }
 
-fn failure(fault: PaperFault) -> Failure {
-    match fault {
-        PaperFault::Books(fault) => fault.into(),
-        PaperFault::Settings(_) => Failure::usage(fault.to_string()),
-        PaperFault::Unsent(_) => Failure::unreachable(fault.to_string()),
-        PaperFault::NotFound(_)
-        | PaperFault::NothingToSay(_)
-        | PaperFault::NoFont(_)
-        | PaperFault::Unwritable(_) => Failure::refused(fault.to_string()),
+fn failure(error: DocumentError) -> Failure {
+    match error {
+        DocumentError::Ledger(error) => error.into(),
+        DocumentError::Settings(_) => Failure::usage(error.to_string()),
+        DocumentError::Send(_) => Failure::unreachable(error.to_string()),
+        DocumentError::NotFound(_)
+        | DocumentError::NothingToReport(_)
+        | DocumentError::NoFont(_)
+        | DocumentError::Render(_) => Failure::rejected(error.to_string()),
     }
 }
 
 /// What papers are made from, while they are.
-struct PaperDesk {
+struct DocumentContext {
     books: Arc<dyn Connection>,
     customers: Arc<dyn CustomerFile>,
     folder: PathBuf,
-    settings: PaperSettings,
+    settings: DocumentSettings,
     language: Language,
     fonts: Fonts,
 }
 
-impl PaperDesk {
-    fn open(look: &PaperLook) -> Result<Self, Failure> {
-        let bank = look.books.open_with_files(look.files.clone())?;
-        let settings = PaperSettings::beside(bank.folder()).map_err(failure)?;
+impl DocumentContext {
+    fn open(options: &DocumentOptions) -> Result<Self, Failure> {
+        let bank = options.books.open_with_files(options.files.clone())?;
+        let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(failure)?;
         Ok(Self {
-            customers: customer::file_of(&look.books)?,
-            language: look.language.unwrap_or_else(|| settings.usual_language()),
+            customers: customer::file_of(&options.books)?,
+            language: options.language.unwrap_or_else(|| settings.default_language()),
             fonts: Fonts::new(&settings),
-            folder: bank.folder().to_owned(),
+            folder: bank.directory().to_owned(),
             books: bank.books,
             settings,
         })
     }
 
-    fn source(&self) -> PaperSource<'_> {
-        PaperSource {
-            books: self.books.as_ref(),
+    fn source(&self) -> DocumentSource<'_> {
+        DocumentSource {
+            connection: self.books.as_ref(),
             customers: Some(self.customers.as_ref()),
             files: Some(&self.folder),
             settings: &self.settings,
@@ -217,9 +217,9 @@ impl PaperDesk {
     }
 
     /// Writes a paper; its bytes.
-    fn write(&self, paper: &Paper, format: PaperFormat, out: Option<&Path>) -> Result<Vec<u8>, Failure> {
-        let bytes = paper.write(format, &self.settings, &self.fonts).map_err(failure)?;
-        write_whole(out, |out| {
+    fn write(&self, document: &CustomerDocument, format: DocumentFormat, out: Option<&Path>) -> Result<Vec<u8>, Failure> {
+        let bytes = document.render(format, &self.settings, &self.fonts).map_err(failure)?;
+        write_atomically(out, |out| {
             out.write_all(&bytes)
                 .and_then(|()| out.flush())
                 .map_err(|error| Failure::unreachable(translate!("the paper cannot be written: {}", error)))
@@ -230,8 +230,8 @@ impl PaperDesk {
     /// Sends a paper that lies in a folder to its customer, and puts it among those that were sent; whether he has an address.
     fn mail(
         &self,
-        (paper, account): (&Paper, AccountId),
-        (format, bytes): (PaperFormat, &[u8]),
+        (document, account): (&CustomerDocument, AccountId),
+        (format, bytes): (DocumentFormat, &[u8]),
         (path, sent): (&Path, &Path),
     ) -> Result<bool, Failure> {
         let details = self.customers.details(fen_workflows::customer::of(account.get()))?;
@@ -239,7 +239,7 @@ impl PaperDesk {
         if !is_address(&address) {
             return Ok(false);
         }
-        paper.send(&address, (format, bytes), &self.settings).map_err(failure)?;
+        document.send(&address, (format, bytes), &self.settings).map_err(failure)?;
         std::fs::rename(path, sent)
             .map_err(|error| Failure::unreachable(format!("{}: {error}", sent.display())))?;
         Ok(true)
@@ -247,75 +247,75 @@ impl PaperDesk {
 }
 
 /// Writes one paper, and says where it lies.
-fn one(
-    to: &PaperTarget,
+fn write_document(
+    to: &DocumentTarget,
     json: bool,
-    make: impl FnOnce(&PaperSource<'_>) -> Result<Paper, PaperFault>,
+    build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError>,
 ) -> Result<Exit, Failure> {
-    let ending = to.out.as_deref().and_then(Path::extension).map(|ending| ending.to_string_lossy());
-    let is_shown = to.out.as_deref() == Some(Path::new("-"));
-    let format = match ending {
-        None => PaperFormat::Pdf,
-        Some(ending) => PaperFormat::named(&ending)
-            .ok_or_else(|| Failure::usage(translate!("papers are .pdf or .csv, not .{}", ending)))?,
+    let extension = to.out.as_deref().and_then(Path::extension).map(|extension| extension.to_string_lossy());
+    let is_stdout = to.out.as_deref() == Some(Path::new("-"));
+    let format = match extension {
+        None => DocumentFormat::Pdf,
+        Some(extension) => DocumentFormat::from_extension(&extension)
+            .ok_or_else(|| Failure::usage(translate!("papers are .pdf or .csv, not .{}", extension)))?,
     };
-    let desk = PaperDesk::open(&to.look)?;
-    let paper = make(&desk.source()).map_err(failure)?;
-    if is_shown {
-        let _shown = desk.write(&paper, format, None)?;
+    let context = DocumentContext::open(&to.look)?;
+    let document = build(&context.source()).map_err(failure)?;
+    if is_stdout {
+        let _bytes = context.write(&document, format, None)?;
         return Ok(Exit::Done);
     }
-    let usual = || PathBuf::from(format!("{}.{}", paper.file_name, format.ending()));
-    let path = to.out.clone().unwrap_or_else(usual);
-    let _written = desk.write(&paper, format, Some(&path))?;
-    say(&if json { format!("{}\n", json!({"file": path})) } else { format!("{}\n", path.display()) })?;
+    let default_path = || PathBuf::from(format!("{}.{}", document.file_name, format.extension()));
+    let path = to.out.clone().unwrap_or_else(default_path);
+    let _written = context.write(&document, format, Some(&path))?;
+    print_stdout(&if json { format!("{}\n", json!({"file": path})) } else { format!("{}\n", path.display()) })?;
     Ok(Exit::Done)
 }
 
 /// Statements are sent once: so only when no more can come into them.
-fn must_be_over(desk: &PaperDesk, last: Option<Day>) -> Result<(), Failure> {
-    let today = desk.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
+fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<(), Failure> {
+    let today = context.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
-        Some(last) => Err(Failure::refused(translate!("{} is not over, and statements are sent once", last))
+        Some(last) => Err(Failure::rejected(translate!("{} is not over, and statements are sent once", last))
             .help("`fen day-end status` tells the business date; without --mail they are only written")),
     }
 }
 
 /// Writes a month's statements, sends them where that is wanted, and says how many.
-fn all(
-    desk: &PaperDesk,
+fn write_statements(
+    context: &DocumentContext,
     days: StatementDays,
-    (folder, format, is_mailed): (&Path, PaperFormat, bool),
+    (folder, format, is_mailed): (&Path, DocumentFormat, bool),
     json: bool,
 ) -> Result<Exit, Failure> {
     if is_mailed {
-        must_be_over(desk, days.1)?;
+        require_period_ended(context, days.1)?;
     }
-    let sent_folder = folder.join("sent");
-    let folders = if is_mailed { &sent_folder } else { folder };
-    std::fs::create_dir_all(folders)
-        .map_err(|error| Failure::unreachable(format!("{}: {error}", folders.display())))?;
+    let sent_directory = folder.join("sent");
+    let directory_to_create = if is_mailed { &sent_directory } else { folder };
+    std::fs::create_dir_all(directory_to_create)
+        .map_err(|error| Failure::unreachable(format!("{}: {error}", directory_to_create.display())))?;
     let search = AccountSearch {
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-        limit: AT_ONCE,
+        limit: PAGE_ACCOUNTS,
         direction: Direction::OldestFirst,
         ..AccountSearch::default()
     };
     let (mut written, mut mailed, mut after) = (0_u64, 0_u64, None);
     loop {
-        let (accounts, next) = desk.books.find_accounts(search.clone(), Period::All, after)?;
+        let (accounts, next) = context.books.find_accounts(search.clone(), Period::All, after)?;
         for Account { id, .. } in accounts {
-            let paper = desk.source().statement(id, days).map_err(failure)?;
+            let document = context.source().statement(id, days).map_err(failure)?;
             // Who had no entries has the statement before it.
-            let name = format!("{}.{}", paper.file_name, format.ending());
-            let (path, sent) = (folder.join(&name), sent_folder.join(&name));
-            if paper.table.is_none() || is_mailed && sent.exists() {
+            let name = format!("{}.{}", document.file_name, format.extension());
+            let (path, sent) = (folder.join(&name), sent_directory.join(&name));
+            if document.table.is_none() || is_mailed && sent.exists() {
                 continue;
             }
-            let bytes = desk.write(&paper, format, Some(&path))?;
+            let bytes = context.write(&document, format, Some(&path))?;
             written += 1;
-            if is_mailed && desk.mail((&paper, id), (format, &bytes), (&path, &sent))? {
+            if is_mailed && context.mail((&document, id), (format, &bytes), (&path, &sent))? {
                 mailed += 1;
             }
         }
@@ -326,32 +326,32 @@ fn all(
     }
     let statements = print::plural(written, "statement", "statements");
     let sent = if is_mailed { translate!(", {} of them sent", print::count(mailed)) } else { String::new() };
-    let told = translate!("{} {} in {}{}", print::count(written), statements, folder.display(), sent);
+    let summary = translate!("{} {} in {}{}", print::count(written), statements, folder.display(), sent);
     let mut report = json!({"statements": written, "folder": folder});
     if is_mailed {
         report["sent"] = json!(mailed);
     }
-    say(&if json { format!("{report}\n") } else { format!("{told}\n") })?;
+    print_stdout(&if json { format!("{report}\n") } else { format!("{summary}\n") })?;
     Ok(Exit::Done)
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.paper {
-        PaperCommand::Statement { account, days, to } => {
+        DocumentCommand::Statement { account, days, to } => {
             let days = days.days()?;
-            one(to, json, |source| source.statement(AccountId::new(*account), days))
+            write_document(to, json, |source| source.statement(AccountId::new(*account), days))
         }
-        PaperCommand::Statements { month: (first, last), folder, csv, mail, look } => {
-            let format = if *csv { PaperFormat::Csv } else { PaperFormat::Pdf };
-            all(&PaperDesk::open(look)?, (Some(*first), Some(*last)), (folder, format, *mail), json)
+        DocumentCommand::Statements { month: (first, last), folder, csv, mail, look: options } => {
+            let format = if *csv { DocumentFormat::Csv } else { DocumentFormat::Pdf };
+            write_statements(&DocumentContext::open(options)?, (Some(*first), Some(*last)), (folder, format, *mail), json)
         }
-        PaperCommand::Receipt { payment, to } => {
-            one(to, json, |source| source.receipt(TransferId::new(*payment)))
+        DocumentCommand::Receipt { payment, to } => {
+            write_document(to, json, |source| source.receipt(TransferId::new(*payment)))
         }
-        PaperCommand::Schedule { loan, to } => one(to, json, |source| source.schedule(*loan)),
-        PaperCommand::Reminder { loan, to } => one(to, json, |source| source.reminder(*loan)),
-        PaperCommand::Rate { account, loan, from, to } => one(to, json, |source| match (loan, account) {
+        DocumentCommand::Schedule { loan, to } => write_document(to, json, |source| source.schedule(*loan)),
+        DocumentCommand::Reminder { loan, to } => write_document(to, json, |source| source.reminder(*loan)),
+        DocumentCommand::Rate { account, loan, from, to } => write_document(to, json, |source| match (loan, account) {
             (Some(loan), _) => source.loan_rate(*loan, *from),
             (None, account) => source.deposit_rate(AccountId::new(account.unwrap_or_default()), *from),
         }),

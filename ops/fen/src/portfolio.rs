@@ -2,18 +2,18 @@
 
 mod models;
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::print::{self, Column, count};
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
 use fen_json::report;
 use fen_json::report::date;
-use fen_workflows::figures;
+use fen_workflows::formatting;
 
 /// Show the loan portfolio: risk classes, stages, ageing, non-performing ratio, provisions, vintages, and how scoring models
 /// perform.
@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "PRODUCT", value_parser = id)]
     product: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
@@ -38,32 +38,32 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let mut portfolio = books.portfolio()?;
     let mut models = Vec::new();
-    if let Some(wanted) = arguments.product {
-        portfolio.products.retain(|product| product.product_id == wanted);
+    if let Some(product_id) = arguments.product {
+        portfolio.products.retain(|product| product.product_id == product_id);
         if portfolio.products.is_empty() {
-            return Err(Failure::refused(translate!("there is no product {}", wanted)));
+            return Err(Failure::rejected(translate!("there is no product {}", product_id)));
         }
     } else {
-        models = models::of(books.as_ref())?;
+        models = models::fetch(books.as_ref())?;
     }
     if json {
-        say(&(report::portfolio_with(&portfolio, &models) + "\n"))?;
+        print_stdout(&(report::portfolio_with_models(&portfolio, &models) + "\n"))?;
     } else {
-        let told = models.iter().map(|model| format!("\n{}", models::words(model)));
-        say(&(words(&portfolio) + &told.collect::<String>()))?;
+        let model_texts = models.iter().map(|model| format!("\n{}", models::to_text(model)));
+        print_stdout(&(to_text(&portfolio) + &model_texts.collect::<String>()))?;
     }
     Ok(Exit::Done)
 }
 
-fn words(portfolio: &Portfolio) -> String {
+fn to_text(portfolio: &Portfolio) -> String {
     if portfolio.products.is_empty() {
         return translate!("There are no products.\n");
     }
     let as_of = portfolio.as_of.map_or_else(|| translate!("no day yet"), date);
-    let is_alone = portfolio.products.len() == 1;
-    let (told, unused): (Vec<_>, Vec<_>) =
-        portfolio.products.iter().partition(|product| is_alone || is_used(product));
-    let mut parts: Vec<String> = told.into_iter().map(of_product).collect();
+    let is_single = portfolio.products.len() == 1;
+    let (listed, unused): (Vec<_>, Vec<_>) =
+        portfolio.products.iter().partition(|product| is_single || is_used(product));
+    let mut parts: Vec<String> = listed.into_iter().map(product_text).collect();
     if !unused.is_empty() {
         let ids: Vec<String> = unused.iter().map(|product| product.product_id.to_string()).collect();
         parts.push(translate!("products without a loan: {}\n", ids.join(", ")));
@@ -77,15 +77,15 @@ fn is_used(product: &ProductPortfolio) -> bool {
 }
 
 /// A share in per cent.
-fn ratio(part: Money, whole: Money) -> String {
-    figures::ratio(part.get(), whole.get())
+fn ratio(part: Money, total: Money) -> String {
+    formatting::ratio(part.get(), total.get())
 }
 
-fn of_product(product: &ProductPortfolio) -> String {
+fn product_text(product: &ProductPortfolio) -> String {
     let ledger = product.ledger.get();
     let money = |money: Money| print::money(ledger, money.get());
     let mut out = translate!("product {}, amounts in {}\n\n", product.product_id, print::currency(ledger));
-    let facts = [
+    let summary_rows = [
         ("loans drawn", count(product.drawn_loans)),
         ("  open", count(product.open.loans)),
         ("  paid", count(product.closed)),
@@ -106,18 +106,18 @@ fn of_product(product: &ProductPortfolio) -> String {
         ("subsidies billed", money(product.subsidy_billed)),
         ("compensation billed", money(product.compensation_billed)),
     ];
-    let columns = [Column::Text(""), Column::Figure("")];
+    let columns = [Column::Text(""), Column::Number("")];
     out += &print::table(
         &columns,
-        facts.into_iter().map(|(name, figure)| vec![translate(name).to_owned(), figure]),
+        summary_rows.into_iter().map(|(name, value)| vec![translate(name).to_owned(), value]),
     );
     let slices = |head, names: Vec<String>, slices: &[Slice]| {
         let columns = [
             Column::Text(head),
-            Column::Figure("loans"),
-            Column::Figure("principal"),
-            Column::Figure("share"),
-            Column::Figure("provisions"),
+            Column::Number("loans"),
+            Column::Number("principal"),
+            Column::Number("share"),
+            Column::Number("provisions"),
         ];
         let rows = names.into_iter().zip(slices).map(|(name, slice)| {
             let share = ratio(slice.principal, product.open.principal);
@@ -125,7 +125,7 @@ fn of_product(product: &ProductPortfolio) -> String {
         });
         String::from("\n") + &print::table(&columns, rows)
     };
-    let classes = Class::ALL.iter().map(|class| words::named(class.name())).collect();
+    let classes = Class::ALL.iter().map(|class| i18n::display_name(class.name())).collect();
     out += &slices("class", classes, &product.classes);
     out += &slices("stage", ["1", "2", "3"].map(str::to_owned).to_vec(), &product.stages);
     out += &slices(
@@ -143,14 +143,14 @@ fn vintages(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> Stri
     }
     let columns = [
         Column::Text("vintage"),
-        Column::Figure("loans"),
-        Column::Figure("drawn"),
-        Column::Figure("outstanding"),
-        Column::Figure("30+ days"),
-        Column::Figure("of drawn"),
-        Column::Figure("90+ days"),
-        Column::Figure("of drawn"),
-        Column::Figure("written off"),
+        Column::Number("loans"),
+        Column::Number("drawn"),
+        Column::Number("outstanding"),
+        Column::Number("30+ days"),
+        Column::Number("of drawn"),
+        Column::Number("90+ days"),
+        Column::Number("of drawn"),
+        Column::Number("written off"),
     ];
     let rows = product.vintages.iter().map(|((year, month), vintage)| {
         vec![
@@ -172,7 +172,7 @@ fn funders(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> Strin
     if product.funders.is_empty() {
         return String::new();
     }
-    let columns = [Column::Figure("funder"), Column::Figure("at stake (owed: -)")];
+    let columns = [Column::Number("funder"), Column::Number("at stake (owed: -)")];
     let rows = product.funders.iter().map(|(id, stake)| vec![id.to_string(), money(*stake)]);
     String::from("\n") + &print::table(&columns, rows)
 }

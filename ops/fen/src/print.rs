@@ -1,10 +1,10 @@
 //! How `fen` prints for people: tables that line up, money with its currency, counts with their thousands.
 
-use crate::words::translate;
+use crate::i18n::translate;
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
-pub(crate) use fen_workflows::figures::{balance, id};
+pub(crate) use fen_workflows::formatting::{balance, id};
 
 /// A column of a table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,13 +12,13 @@ pub(crate) enum Column {
     /// Texts, to the left.
     Text(&'static str),
     /// Figures, to the right.
-    Figure(&'static str),
+    Number(&'static str),
 }
 
 impl Column {
     fn name(self) -> &'static str {
         match self {
-            Self::Text(name) | Self::Figure(name) => name,
+            Self::Text(name) | Self::Number(name) => name,
         }
     }
 }
@@ -28,10 +28,10 @@ pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<Strin
     let mut table = Table::new();
     table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     if columns.iter().any(|column| !column.name().is_empty()) {
-        table.set_header(columns.iter().map(|column| head(*column)));
+        table.set_header(columns.iter().map(|column| header_cell(*column)));
     }
     for row in rows {
-        table.add_row(row.into_iter().zip(columns).map(|(text, column)| body(text, *column)));
+        table.add_row(row.into_iter().zip(columns).map(|(text, column)| cell(text, *column)));
     }
     let mut out = String::new();
     for line in table.lines() {
@@ -45,14 +45,14 @@ pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<Strin
     out
 }
 
-fn head(column: Column) -> Cell {
-    body(translate(column.name()).to_owned(), column)
+fn header_cell(column: Column) -> Cell {
+    cell(translate(column.name()).to_owned(), column)
 }
 
-fn body(text: String, column: Column) -> Cell {
+fn cell(text: String, column: Column) -> Cell {
     match column {
         Column::Text(_) => Cell::new(text),
-        Column::Figure(_) => Cell::new(text).set_alignment(CellAlignment::Right),
+        Column::Number(_) => Cell::new(text).set_alignment(CellAlignment::Right),
     }
 }
 
@@ -60,20 +60,20 @@ fn body(text: String, column: Column) -> Cell {
 pub(crate) fn account_name(id: AccountId) -> String {
     let role = fen_ledger::control_role(id).or(fen_ledger::deposit_role(id));
     let role = role.map(|role| translate(role).to_owned());
-    role.or_else(|| own_account(id)).unwrap_or_else(|| self::id(id.get()))
+    role.or_else(|| internal_account_name(id)).unwrap_or_else(|| self::id(id.get()))
 }
 
 /// An account that the general ledger keeps for itself: some of their names end with a currency.
-pub(crate) fn own_account(id: AccountId) -> Option<String> {
-    let name = fen_accounting::own::name(id)?;
+pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
+    let name = fen_accounting::internal::name(id)?;
     Some(match name.rsplit_once(' ') {
-        Some((what, currency)) if what.ends_with(" in") => format!("{} {currency}", translate(what)),
+        Some((prefix, currency)) if prefix.ends_with(" in") => format!("{} {currency}", translate(prefix)),
         _ => translate(&name).to_owned(),
     })
 }
 
 /// A text as a shell takes it for one word.
-pub(crate) fn pasted(text: &str) -> String {
+pub(crate) fn shell_quote(text: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,@%+=".contains(&byte);
     if !text.is_empty() && text.bytes().all(is_plain) {
         text.to_owned()
@@ -87,11 +87,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_line_up() {
+    fn numbers_are_right_aligned() {
         let rows = [["cash", "1.00"], ["customers", "-12,345.60"]];
         let rows = rows.map(|row| row.map(str::to_owned).to_vec());
         assert_eq!(
-            table(&[Column::Text("account"), Column::Figure("balance")], rows),
+            table(&[Column::Text("account"), Column::Number("balance")], rows),
             "  account       balance\n  cash             1.00\n  customers  -12,345.60\n"
         );
     }
@@ -100,8 +100,8 @@ mod tests {
     fn ids_and_paths_can_be_pasted() {
         assert_eq!(id(4711), "4711");
         assert_eq!(id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
-        assert_eq!(pasted("./books"), "./books");
-        assert_eq!(pasted("my books"), "'my books'");
-        assert_eq!(pasted("anna's"), r"'anna'\''s'");
+        assert_eq!(shell_quote("./books"), "./books");
+        assert_eq!(shell_quote("my books"), "'my books'");
+        assert_eq!(shell_quote("anna's"), r"'anna'\''s'");
     }
 }

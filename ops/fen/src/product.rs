@@ -4,12 +4,12 @@
 
 mod show;
 
-use crate::exec::{ExecBooks, Way, answer_lines};
-use crate::exit::{Exit, Failure, say};
-use crate::words::translate;
+use crate::exec::{ExecLedger, InputMode, execute_lines};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
-use fen_json::product_reply::{SaidBy, Term, parsed, terms};
+use fen_json::product_reply::{TermSource, Term, parse_product, terms};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -28,22 +28,22 @@ Exit codes: 0 in force (or valid, if only checked), 1 refused.")]
 #[command(mut_arg("data", |data| data.help("The ledger's data directory. Created if missing")))]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Act>,
+    act: Option<Action>,
     /// The product files.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    place: ExecBooks,
+    place: ExecLedger,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     Show(show::Arguments),
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    if let Some(Act::Show(show)) = &arguments.act {
+    if let Some(Action::Show(show)) = &arguments.act {
         return show::run(show, json);
     }
     let products: Vec<Value> = arguments.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
@@ -52,58 +52,58 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .map(|product| json!({"op": "put_product", "events": [product]}).to_string())
         .collect();
     let mut replies = Vec::new();
-    answer_lines(&arguments.place, Way::Talk, &mut (lines.join("\n") + "\n").as_bytes(), &mut replies)?;
-    let mut refused = None;
+    execute_lines(&arguments.place, InputMode::Interactive, &mut (lines.join("\n") + "\n").as_bytes(), &mut replies)?;
+    let mut rejected = None;
     for ((file, product), reply) in
         arguments.files.iter().zip(&products).zip(String::from_utf8_lossy(&replies).lines())
     {
         let warning = warning(product);
         match status(file, reply) {
             Ok(status) if json => {
-                let mut told = json!({"file": file, "id": product["id"], "status": status.name()});
+                let mut output = json!({"file": file, "id": product["id"], "status": status.name()});
                 if let Some(warning) = warning {
-                    told["warnings"] = json!([warning]);
+                    output["warnings"] = json!([warning]);
                 }
-                say(&(told.to_string() + "\n"))?;
+                print_stdout(&(output.to_string() + "\n"))?;
             }
             Ok(status) => {
-                say(&(not_stated(product) + &words(file, status, &arguments.place)))?;
+                print_stdout(&(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)))?;
                 if let Some(warning) = warning {
                     eprintln!("fen: {}", translate!("warning: {}: {}", file.display(), translate(warning)));
                 }
             }
-            Err(failure) => refused = refused.or(Some(failure)),
+            Err(failure) => rejected = rejected.or(Some(failure)),
         }
     }
-    refused.map_or(Ok(Exit::Done), Err)
+    rejected.map_or(Ok(Exit::Done), Err)
 }
 
 /// What is likely meant otherwise than it is taken.
 fn warning(product: &Value) -> Option<&'static str> {
     let has = |name: &str| !product[name].is_null();
-    let is_bare = (has("rate_min") || has("rate_max")) && !has("rate_per");
-    is_bare.then_some(
+    let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
+    lacks_rate_period.then_some(
         "rate_min and rate_max don't say whether they are by the year or by the day, so a loan at 12 % a day passes as one at \
          12 % a year does; add rate_per = \"year\" or rate_per = \"day\"",
     )
 }
 
 /// What holds because the file does not state it, and what each loan states.
-fn not_stated(fields: &Value) -> String {
-    let Some(product) = parsed(fields) else { return String::new() };
-    let open = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
-    let (of_loans, by_default): (Vec<Term>, Vec<Term>) = open.partition(|term| term.said_by == SaidBy::Loan);
-    let line = |head: &str, terms: &[Term], told: fn(&Term) -> String| {
-        let told: Vec<String> = terms.iter().map(told).collect();
-        if told.is_empty() {
+fn describe_omitted_terms(fields: &Value) -> String {
+    let Some(product) = parse_product(fields) else { return String::new() };
+    let omitted = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
+    let (per_loan, by_default): (Vec<Term>, Vec<Term>) = omitted.partition(|term| term.source == TermSource::Loan);
+    let line = |label: &str, terms: &[Term], descriptions: fn(&Term) -> String| {
+        let descriptions: Vec<String> = terms.iter().map(descriptions).collect();
+        if descriptions.is_empty() {
             String::new()
         } else {
-            translate!("  {}: {}\n", translate(head), told.join("; "))
+            translate!("  {}: {}\n", translate(label), descriptions.join("; "))
         }
     };
-    let stated = |term: &Term| format!("{} = {}", term.name, show::value(term));
-    line("not stated, so taken by default", &by_default, stated)
-        + &line("left to each loan", &of_loans, show::open)
+    let assignment = |term: &Term| format!("{} = {}", term.name, show::value(term));
+    line("not stated, so taken by default", &by_default, assignment)
+        + &line("left to each loan", &per_loan, show::describe_per_loan_term)
 }
 
 /// A product file; its dates may stand with or without quotes.
@@ -112,7 +112,7 @@ pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
     let text = fen_tabular::read_document_file(file)
         .map_err(|error| Failure::unreachable(translate!("{} cannot be read: {}", name, error)))?;
     let product = fen_tabular::from_toml(&text);
-    product.map(dates_as_text).map_err(|error| Failure::refused(format!("{name}: {error}")))
+    product.map(dates_as_text).map_err(|error| Failure::rejected(format!("{name}: {error}")))
 }
 
 /// A date of TOML without quotes is read as an object with this one field.
@@ -139,29 +139,29 @@ fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
         let text = |field: &str| error[field].as_str().unwrap_or_default().to_owned();
         let field = text("field").replace("events[0].", "");
         return Err(if field.is_empty() {
-            Failure::refused(format!("{name}: {}", text("reason")))
+            Failure::rejected(format!("{name}: {}", text("reason")))
         } else {
-            Failure::refused(format!("{name}: {field}: {}", text("reason")))
+            Failure::rejected(format!("{name}: {field}: {}", text("reason")))
                 .help("`fen exec --help` names every field of put_product")
         });
     }
-    let told = reply["results"][0]["status"].as_str().unwrap_or_default();
-    match ProductStatus::from_name(told) {
+    let status_name = reply["results"][0]["status"].as_str().unwrap_or_default();
+    match ProductStatus::from_name(status_name) {
         Some(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Some(status) => Err(Failure::refused(format!("{name}: {told}")).help(status.help())),
+        Some(status) => Err(Failure::rejected(format!("{name}: {status_name}")).help(status.help())),
         None => Err(Failure::unreachable(translate!(
             "{}: the answer is {}, which this fen does not know",
             name,
-            format_args!("{told:?}")
+            format_args!("{status_name:?}")
         ))),
     }
 }
 
-fn words(file: &Path, status: ProductStatus, place: &ExecBooks) -> String {
-    let said = match (place.is_memory(), status) {
+fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -> String {
+    let outcome = match (location.is_memory(), status) {
         (true, _) => "is right; it was only checked, as no books were named",
         (false, ProductStatus::Exists) => "was in force already, just so",
         (false, _) => "is in force",
     };
-    format!("{} {}\n", file.display(), translate(said))
+    format!("{} {}\n", file.display(), translate(outcome))
 }

@@ -8,14 +8,14 @@
 
 mod check;
 mod digest;
-mod kept;
+mod stored;
 mod key;
 mod make;
 mod shards;
-mod who;
+mod caller;
 
-pub(crate) use kept::faults_of_kept;
-pub(crate) use shards::faults_of_shards;
+pub(crate) use stored::check_stored_digests;
+pub(crate) use shards::check_shard_digests;
 
 use crate::exit::{Exit, Failure};
 use clap::{Args, Subcommand};
@@ -32,11 +32,11 @@ use std::path::{Path, PathBuf};
   fen proof check 4711.tlog-proof --key retail.key.pub")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: What,
+    what: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum What {
+enum Action {
     Key(key::Arguments),
     Digest(digest::Arguments),
     Make(make::Arguments),
@@ -46,10 +46,10 @@ enum What {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        What::Key(arguments) => key::run(arguments, json),
-        What::Digest(arguments) => digest::run(arguments, json),
-        What::Make(arguments) => make::run(arguments, json),
-        What::Check(arguments) => check::run(arguments, json),
+        Action::Key(arguments) => key::run(arguments, json),
+        Action::Digest(arguments) => digest::run(arguments, json),
+        Action::Make(arguments) => make::run(arguments, json),
+        Action::Check(arguments) => check::run(arguments, json),
     }
 }
 
@@ -58,29 +58,29 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 
 /// A file of a proof, a digest or a key.
 fn read(path: &Path) -> Result<String, Failure> {
-    let failure = |what: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {what}", path.display()));
+    let failure = |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| failure(&error))?.len();
     if size > FILE_BYTES_MAX {
-        return Err(Failure::refused(format!("{}: {size} bytes are too many for a proof", path.display())));
+        return Err(Failure::rejected(format!("{}: {size} bytes are too many for a proof", path.display())));
     }
     let bytes = std::fs::read(path).map_err(|error| failure(&error))?;
     String::from_utf8(bytes).map_err(|error| {
         let text = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = text.split(|byte| *byte == b'\n').count();
-        Failure::refused(format!("{}: line {line}: a byte of it is not text", path.display()))
+        Failure::rejected(format!("{}: line {line}: a byte of it is not text", path.display()))
     })
 }
 
 /// Writes an answer to the file that was named, or to standard output.
 fn write(out: Option<&PathBuf>, text: &str) -> Result<(), Failure> {
     match out {
-        None => crate::exit::say(text),
+        None => crate::exit::print_stdout(text),
         Some(path) => std::fs::write(path, text)
             .map_err(|error| Failure::unreachable(format!("{}: {error}", path.display()))),
     }
 }
 
 /// What a machine is told: one object, one line.
-fn say_json(object: &serde_json::Value) -> Result<(), Failure> {
-    crate::exit::say(&format!("{object}\n"))
+fn print_json(object: &serde_json::Value) -> Result<(), Failure> {
+    crate::exit::print_stdout(&format!("{object}\n"))
 }

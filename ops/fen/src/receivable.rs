@@ -1,16 +1,16 @@
 //! `fen receivable`: what a buyer owes its suppliers, confirmed, passed on, sold, and paid on the due day.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
-use crate::order::{account, amount, money, new_id, new_number, next_step, send, tell};
+use crate::order::{account, amount, money, new_id, new_number, next_step, send, print_outcome};
 use crate::print::{self, Column};
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
-use fen_json::answers::Minor;
-use fen_json::receivables::ReceivablePaper;
+use fen_json::responses::Minor;
+use fen_json::receivables::ReceivableResponse;
 use fen_terms::{Day, Percent};
 use serde_json::{Value, json};
 
@@ -27,11 +27,11 @@ When `fen day-end run` closes the due date, the buyer's account pays everyone wh
 Exit codes: 0 done, 1 refused or not found, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     Confirm(Confirm),
     Pass(Pass),
     Sell(Sell),
@@ -41,7 +41,7 @@ enum Act {
         #[arg(value_name = "RECEIVABLE", value_parser = id)]
         receivable: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
     /// List the receivables that an account owes, holds or has held.
     List {
@@ -49,7 +49,7 @@ enum Act {
         #[arg(value_name = "ACCOUNT", value_parser = id)]
         account: u128,
         #[command(flatten)]
-        books: At,
+        books: LedgerArguments,
     },
 }
 
@@ -78,7 +78,7 @@ struct Confirm {
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Transfer part of a receivable to another account, as payment.
@@ -124,7 +124,7 @@ struct ReceivablePart {
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 fn percent(text: &str) -> Result<Percent, String> {
@@ -134,36 +134,36 @@ fn percent(text: &str) -> Result<Percent, String> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Confirm(asked) => confirm(asked, json),
-        Act::Pass(asked) => pass(&asked.part, json),
-        Act::Sell(asked) => sell(asked, json),
-        Act::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
-        Act::List { account, books } => list(*account, books.open()?.as_ref(), json),
+        Action::Confirm(options) => confirm(options, json),
+        Action::Pass(options) => pass(&options.part, json),
+        Action::Sell(options) => sell(options, json),
+        Action::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
+        Action::List { account, books } => list(*account, books.open()?.as_ref(), json),
     }
 }
 
-fn confirm(asked: &Confirm, json: bool) -> Result<Exit, Failure> {
-    let Confirm { debtor, supplier, due, books, .. } = asked;
-    let desk = books.open()?;
-    let ledger = account(desk.as_ref(), *debtor)?.ledger.get();
-    let amount = amount(&asked.amount, ledger)?;
-    let id = match asked.id {
+fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
+    let Confirm { debtor, supplier, due, books, .. } = options;
+    let connection = books.open()?;
+    let ledger = account(connection.as_ref(), *debtor)?.ledger.get();
+    let amount = amount(&options.amount, ledger)?;
+    let id = match options.id {
         Some(id) => id,
-        None => new_number(|id| Ok(look_up(desk.as_ref(), id)?.is_some()))?,
+        None => new_number(|id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
     };
     let mut event = json!({
         "id": id.to_string(), "debtor_account_id": debtor.to_string(), "supplier_account_id": supplier.to_string(),
         "amount": amount.to_string(), "due_on": due.to_string(),
     });
-    if let Some(rate) = asked.penalty_rate {
+    if let Some(rate) = options.penalty_rate {
         event["penalty_rate"] = json!(rate.to_string());
     }
-    if let Some(product) = asked.overdue_product {
+    if let Some(product) = options.overdue_product {
         event["overdue_product_id"] = json!(product.to_string());
     }
-    let outcome = send(desk.as_ref(), &json!({"op": "confirm_receivable", "events": [event]}))?;
+    let outcome = send(connection.as_ref(), &json!({"op": "confirm_receivable", "events": [event]}))?;
     let name = print::id(id);
-    let words = translate!(
+    let message = translate!(
         "Receivable {}: {} owes {} to {}, due on {}.\n{}",
         name,
         print::id(*debtor),
@@ -172,16 +172,16 @@ fn confirm(asked: &Confirm, json: bool) -> Result<Exit, Failure> {
         due,
         next_step("to look at it", &format!("receivable show {name}"), books)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn look_up(desk: &dyn Connection, receivable: u128) -> Result<Option<ReceivablePaper>, Failure> {
-    Ok(desk.ask(question::Receivables(vec![receivable]))?.pop().flatten())
+fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<ReceivableResponse>, Failure> {
+    Ok(connection.run_report(question::Receivables(vec![receivable]))?.pop().flatten())
 }
 
-fn known(desk: &dyn Connection, receivable: u128) -> Result<ReceivablePaper, Failure> {
-    look_up(desk, receivable)?.ok_or_else(|| {
-        Failure::refused(translate!("there is no receivable {}", print::id(receivable)))
+fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
+    look_up(connection, receivable)?.ok_or_else(|| {
+        Failure::rejected(translate!("there is no receivable {}", print::id(receivable)))
             .help("`fen receivable list ACCOUNT` lists what an account owes and holds")
     })
 }
@@ -195,37 +195,37 @@ fn event(part: &ReceivablePart, id: u128, amount: u128) -> Value {
 }
 
 fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
-    let desk = part.books.open()?;
-    let ledger = known(desk.as_ref(), part.receivable)?.ledger;
+    let connection = part.books.open()?;
+    let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
     let amount = amount(&part.amount, ledger)?;
     let id = part.id.unwrap_or_else(new_id);
-    let order = json!({"op": "pass_receivable", "events": [event(part, id, amount)]});
-    let outcome = send(desk.as_ref(), &order)?;
-    let words = translate!(
+    let command = json!({"op": "pass_receivable", "events": [event(part, id, amount)]});
+    let outcome = send(connection.as_ref(), &command)?;
+    let message = translate!(
         "{} holds {} of receivable {} now.",
         print::id(part.to),
         money(ledger, amount),
         print::id(part.receivable)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn sell(asked: &Sell, json: bool) -> Result<Exit, Failure> {
-    let part = &asked.part;
-    let desk = part.books.open()?;
-    let told = known(desk.as_ref(), part.receivable)?;
-    let ledger = told.ledger;
+fn sell(options: &Sell, json: bool) -> Result<Exit, Failure> {
+    let part = &options.part;
+    let connection = part.books.open()?;
+    let document = require_receivable(connection.as_ref(), part.receivable)?;
+    let ledger = document.ledger;
     let amount = amount(&part.amount, ledger)?;
-    let price = match (&asked.price, asked.rate) {
+    let price = match (&options.price, options.rate) {
         (Some(price), _) => crate::order::amount(price, ledger)?,
-        (None, Some(rate)) => discounted(amount, rate, days_left(desk.as_ref(), &told)?)?,
+        (None, Some(rate)) => discounted(amount, rate, days_left(connection.as_ref(), &document)?)?,
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
     let mut event = event(part, id, amount);
     event["price"] = json!(price.to_string());
-    let outcome = send(desk.as_ref(), &json!({"op": "sell_receivable", "events": [event]}))?;
-    let words = translate!(
+    let outcome = send(connection.as_ref(), &json!({"op": "sell_receivable", "events": [event]}))?;
+    let message = translate!(
         "{} paid {} to {} for {} of receivable {}.",
         print::id(part.to),
         money(ledger, price),
@@ -233,88 +233,88 @@ fn sell(asked: &Sell, json: bool) -> Result<Exit, Failure> {
         money(ledger, amount),
         print::id(part.receivable)
     );
-    tell(&outcome, &[("id", id), ("price", price)], &words, json)
+    print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
 
 /// How many days a claim has to run from the business date.
-fn days_left(desk: &dyn Connection, told: &ReceivablePaper) -> Result<u128, Failure> {
-    let today = desk.day_end_status()?.business_date;
+fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
+    let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
-        Failure::refused("the bank has no business date yet, from which a discount runs")
+        Failure::rejected("the bank has no business date yet, from which a discount runs")
             .help("state --price, or close a day by `fen day-end run`")
     })?;
-    let due = Day::parse(&told.due_on).unwrap_or(today);
+    let due = Day::parse(&document.due_on).unwrap_or(today);
     Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
 }
 
 /// What is left of an amount after a discount for so many days, rounded half up to the minor unit.
 fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> {
-    let over = u128::from(rate.denominator()) * 100 * 360;
+    let denominator = u128::from(rate.denominator()) * 100 * 360;
     let discount = amount
         .checked_mul(u128::from(rate.numerator()))
-        .and_then(|parts| parts.checked_mul(days))
-        .and_then(|parts| parts.checked_add(over / 2))
-        .map(|parts| parts / over);
+        .and_then(|numerator| numerator.checked_mul(days))
+        .and_then(|numerator| numerator.checked_add(denominator / 2))
+        .map(|numerator| numerator / denominator);
     discount.and_then(|discount| amount.checked_sub(discount)).filter(|price| *price > 0).ok_or_else(|| {
-        Failure::refused("the discount leaves nothing to pay").help("state a lower --rate, or --price")
+        Failure::rejected("the discount leaves nothing to pay").help("state a lower --rate, or --price")
     })
 }
 
 /// An id of an answer, as people read it.
-fn named(id: &str) -> String {
+fn display_id(id: &str) -> String {
     id.parse().map_or_else(|_| id.to_owned(), print::id)
 }
 
-fn show(receivable: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let told = known(desk, receivable)?;
+fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+    let document = require_receivable(connection, receivable)?;
     if json {
-        say(&format!("{}\n", json!(told)))?;
+        print_stdout(&format!("{}\n", json!(document)))?;
         return Ok(Exit::Done);
     }
-    let ledger = told.ledger;
+    let ledger = document.ledger;
     let money = |minor: Minor<u128>| print::unsigned_money(ledger, minor.0);
-    let late = told.penalty_rate.as_ref();
-    let late = late.map_or(String::new(), |rate| translate!("; {} % a year on what is late", rate));
-    let head = translate!(
+    let penalty = document.penalty_rate.as_ref();
+    let penalty = penalty.map_or(String::new(), |rate| translate!("; {} % a year on what is late", rate));
+    let headline = translate!(
         "receivable {}: {} owes {} {}, due on {}{}\n{}\n\n",
         print::id(receivable),
-        named(&told.debtor_account_id),
-        money(told.amount),
+        display_id(&document.debtor_account_id),
+        money(document.amount),
         print::currency(ledger),
-        told.due_on,
-        late,
-        standing(&told)
+        document.due_on,
+        penalty,
+        describe_status(&document)
     );
-    let holdings = told.holdings.iter().map(|holding| {
-        let recourse: Vec<String> = holding.recourse_to.iter().map(|id| named(id)).collect();
+    let holdings = document.holdings.iter().map(|holding| {
+        let recourse: Vec<String> = holding.recourse_to.iter().map(|id| display_id(id)).collect();
         vec![
-            named(&holding.account_id),
+            display_id(&holding.account_id),
             money(holding.amount),
             recourse.join(", "),
             translate(if holding.under_way { "payment under way" } else { "" }).to_owned(),
         ]
     });
-    let held = if told.holdings.is_empty() {
+    let held = if document.holdings.is_empty() {
         String::new()
     } else {
         let columns =
-            [Column::Text("holder"), Column::Figure("amount"), Column::Text("recourse to"), Column::Text("")];
+            [Column::Text("holder"), Column::Number("amount"), Column::Text("recourse to"), Column::Text("")];
         print::table(&columns, holdings) + "\n"
     };
-    let handovers = told.handovers.iter().map(|handover| {
-        let status = handover.status.replace('_', " ");
+    let assignments = document.handovers.iter().map(|assignment| {
+        let status = assignment.status.replace('_', " ");
         let status = if status == "done" {
             String::new()
         } else {
             format!("{}{}", translate(", "), translate(&status))
         };
         vec![
-            handover.on.clone(),
-            translate(&handover.how).to_owned() + &status,
-            named(&handover.from_account_id),
-            named(&handover.to_account_id),
-            money(handover.amount),
-            if handover.price.0 == 0 { String::new() } else { money(handover.price) },
+            assignment.on.clone(),
+            translate(&assignment.how).to_owned() + &status,
+            display_id(&assignment.from_account_id),
+            display_id(&assignment.to_account_id),
+            money(assignment.amount),
+            if assignment.price.0 == 0 { String::new() } else { money(assignment.price) },
         ]
     });
     let columns = [
@@ -322,62 +322,62 @@ fn show(receivable: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Fai
         Column::Text("how"),
         Column::Text("from"),
         Column::Text("to"),
-        Column::Figure("amount"),
-        Column::Figure("paid"),
+        Column::Number("amount"),
+        Column::Number("paid"),
     ];
-    say(&(head + &held + &print::table(&columns, handovers)))?;
+    print_stdout(&(headline + &held + &print::table(&columns, assignments)))?;
     Ok(Exit::Done)
 }
 
 /// How a receivable stands, in words.
-fn standing(told: &ReceivablePaper) -> String {
-    let outstanding = print::unsigned_money(told.ledger, told.outstanding.0);
-    match (told.outstanding.0, u64::from(told.days_past_due)) {
+fn describe_status(document: &ReceivableResponse) -> String {
+    let outstanding = print::unsigned_money(document.ledger, document.outstanding.0);
+    match (document.outstanding.0, u64::from(document.days_past_due)) {
         (0, _) => translate!("paid"),
         (_, 0) => translate!("{} to be paid", outstanding),
         (_, days) => {
             let plural = print::plural(days, "day", "days");
-            translate!("{} overdue: {} {}, {}", outstanding, days, plural, words::named(&told.class))
+            translate!("{} overdue: {} {}, {}", outstanding, days, plural, i18n::display_name(&document.class))
         }
     }
 }
 
-fn list(account: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    crate::order::account(desk, account)?;
-    let told = desk.ask(question::AccountReceivables(AccountId::new(account)))?;
+fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+    crate::order::account(connection, account)?;
+    let documents = connection.run_report(question::AccountReceivables(AccountId::new(account)))?;
     if json {
-        say(&format!("{}\n", json!(told)))?;
+        print_stdout(&format!("{}\n", json!(documents)))?;
         return Ok(Exit::Done);
     }
-    if told.is_empty() {
-        say(&translate!("Account {} owes and holds no receivable.\n", print::id(account)))?;
+    if documents.is_empty() {
+        print_stdout(&translate!("Account {} owes and holds no receivable.\n", print::id(account)))?;
         return Ok(Exit::Done);
     }
-    let own = account.to_string();
-    let rows = told.iter().flatten().map(|told| {
-        let held = told.holdings.iter().filter(|holding| holding.account_id == own);
+    let account_id = account.to_string();
+    let rows = documents.iter().flatten().map(|documents| {
+        let held = documents.holdings.iter().filter(|holding| holding.account_id == account_id);
         let held: u128 = held.map(|holding| holding.amount.0).sum();
-        let owes = if told.debtor_account_id == own { told.outstanding.0 } else { 0 };
+        let owes = if documents.debtor_account_id == account_id { documents.outstanding.0 } else { 0 };
         let sum =
-            |minor: u128| if minor == 0 { String::new() } else { print::unsigned_money(told.ledger, minor) };
+            |minor: u128| if minor == 0 { String::new() } else { print::unsigned_money(documents.ledger, minor) };
         vec![
-            named(&told.id),
-            named(&told.debtor_account_id),
-            told.due_on.clone(),
+            display_id(&documents.id),
+            display_id(&documents.debtor_account_id),
+            documents.due_on.clone(),
             sum(owes),
             sum(held),
-            standing(told),
+            describe_status(documents),
         ]
     });
     let columns = [
         Column::Text("receivable"),
         Column::Text("debtor"),
         Column::Text("due on"),
-        Column::Figure("owes"),
-        Column::Figure("holds"),
+        Column::Number("owes"),
+        Column::Number("holds"),
         Column::Text(""),
     ];
-    say(&print::table(&columns, rows))?;
+    print_stdout(&print::table(&columns, rows))?;
     Ok(Exit::Done)
 }
 
@@ -386,7 +386,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_discount_runs_to_the_due_day() {
+    fn discount_accrues_until_the_due_date() {
         let rate = |text| Percent::parse(text).unwrap();
         // 400,000.00 at 3.6 % for 90 of 360 days: 3,600.00.
         assert_eq!(discounted(40_000_000, rate("3.6"), 90).ok(), Some(39_640_000));

@@ -17,11 +17,11 @@ const PROGRAM: &str = "fen-relay";
 
 /// Runs it in the place of this process, with the same arguments. What comes back is why it could not begin.
 pub(crate) fn run() -> Result<Exit, Failure> {
-    let beside = std::env::current_exe().map(|own| own.with_file_name(PROGRAM)).ok();
-    let program = beside.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(PROGRAM));
+    let sibling = std::env::current_exe().map(|current_exe| current_exe.with_file_name(PROGRAM)).ok();
+    let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(PROGRAM));
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
-    if let Some(place) = arguments.iter().position(|argument| argument == "relay") {
-        arguments.remove(place);
+    if let Some(index) = arguments.iter().position(|argument| argument == "relay") {
+        arguments.remove(index);
     }
     let error = Command::new(&program).args(arguments).exec();
     Err(if error.kind() == io::ErrorKind::NotFound {

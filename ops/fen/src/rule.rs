@@ -1,15 +1,15 @@
 //! `fen rule` and `fen hold`: what an account's money may be spent on, and what of it stays where it is.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
-use crate::order::{account, amount, money, next_step, send, tell};
+use crate::order::{account, amount, money, next_step, send, print_outcome};
 use crate::print;
-use crate::words::{sense, translate};
+use crate::i18n::{sense, translate};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
-use fen_json::agreement_reply::AgreedPaper;
+use fen_json::agreement_reply::AgreementsResponse;
 use fen_terms::Day;
 use serde_json::{Map, Value, json};
 
@@ -25,33 +25,33 @@ A payment that breaks the rule is refused, with the condition that it breaks; se
 Exit codes: 0 done, 1 refused, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: RuleCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum RuleCommand {
     Set(Box<Set>),
     /// Remove an account's spending rule.
-    End(One),
+    End(AccountArguments),
     /// Show an account's spending rule and holds, and what was spent.
-    Show(One),
+    Show(AccountArguments),
 }
 
 /// An account of the books.
 #[derive(Args, Debug)]
-struct One {
+struct AccountArguments {
     /// The account.
     #[arg(value_name = "ACCOUNT", value_parser = id)]
     account: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Set an account's spending rule. It replaces the present one, and counts spending from zero.
 #[derive(Args, Debug)]
 struct Set {
     #[command(flatten)]
-    one: One,
+    one: AccountArguments,
     /// Allow payments to this account. Can be repeated.
     #[arg(long = "payee", value_name = "ACCOUNT", value_parser = id)]
     payees: Vec<u128>,
@@ -92,15 +92,15 @@ struct Set {
 Exit codes: 0 done, 1 refused, 3 the books cannot be opened.")]
 pub(crate) struct Hold {
     #[command(subcommand)]
-    act: HoldAct,
+    act: HoldCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum HoldAct {
+enum HoldCommand {
     /// Hold an amount, or the whole balance.
     Place {
         #[command(flatten)]
-        one: One,
+        one: AccountArguments,
         /// The amount, such as 6000.00 [default: the whole balance].
         #[arg(value_name = "AMOUNT")]
         amount: Option<String>,
@@ -114,7 +114,7 @@ enum HoldAct {
     /// Release a hold, or record one party's agreement.
     Release {
         #[command(flatten)]
-        one: One,
+        one: AccountArguments,
         /// Keep this amount held, such as 500.00 [default: nothing].
         #[arg(long, value_name = "AMOUNT")]
         left: Option<String>,
@@ -130,139 +130,139 @@ enum HoldAct {
 /// Runs `fen rule`.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Set(asked) => set(asked, json),
-        Act::End(One { account, books }) => {
-            let desk = books.open()?;
+        RuleCommand::Set(request) => set(request, json),
+        RuleCommand::End(AccountArguments { account, books }) => {
+            let connection = books.open()?;
             let event = json!({"account_id": account.to_string()});
-            let outcome = send(desk.as_ref(), &json!({"op": "end_rule", "events": [event]}))?;
-            let words = translate!("The money of account {} may be spent on anything.", print::id(*account));
-            tell(&outcome, &[("account_id", *account)], &words, json)
+            let outcome = send(connection.as_ref(), &json!({"op": "end_rule", "events": [event]}))?;
+            let message = translate!("The money of account {} may be spent on anything.", print::id(*account));
+            print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
-        Act::Show(One { account, books }) => show(*account, books.open()?.as_ref(), json),
+        RuleCommand::Show(AccountArguments { account, books }) => show(*account, books.open()?.as_ref(), json),
     }
 }
 
 /// Ids as JSON has them, if there are any.
-fn texts(ids: &[u128]) -> Option<Vec<String>> {
+fn id_strings(ids: &[u128]) -> Option<Vec<String>> {
     (!ids.is_empty()).then(|| ids.iter().map(ToString::to_string).collect())
 }
 
 /// The fields that say something.
-fn stated(mut fields: Value) -> Value {
+fn without_nulls(mut fields: Value) -> Value {
     if let Some(fields) = fields.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
     fields
 }
 
-fn set(asked: &Set, json: bool) -> Result<Exit, Failure> {
-    let One { account: id, books } = &asked.one;
-    let desk = books.open()?;
-    let ledger = account(desk.as_ref(), *id)?.ledger.get();
-    let most = |text: &Option<String>| {
+fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
+    let AccountArguments { account: id, books } = &request.one;
+    let connection = books.open()?;
+    let ledger = account(connection.as_ref(), *id)?.ledger.get();
+    let parse_limit = |text: &Option<String>| {
         text.as_ref().map(|text| amount(text, ledger).map(|amount| amount.to_string())).transpose()
     };
     let rule = json!({
-        "payees": texts(&asked.payees), "payee_codes": (!asked.payee_codes.is_empty()).then_some(&asked.payee_codes),
-        "from": asked.from.map(|day| day.to_string()), "until": asked.until.map(|day| day.to_string()),
-        "payment_max": most(&asked.payment_max)?, "day_max": most(&asked.day_max)?, "total_max": most(&asked.total_max)?,
-        "payments_max": asked.payments_max, "rest_to": asked.rest_to.map(|id| id.to_string()),
+        "payees": id_strings(&request.payees), "payee_codes": (!request.payee_codes.is_empty()).then_some(&request.payee_codes),
+        "from": request.from.map(|day| day.to_string()), "until": request.until.map(|day| day.to_string()),
+        "payment_max": parse_limit(&request.payment_max)?, "day_max": parse_limit(&request.day_max)?, "total_max": parse_limit(&request.total_max)?,
+        "payments_max": request.payments_max, "rest_to": request.rest_to.map(|id| id.to_string()),
     });
-    let mut event = stated(rule);
+    let mut event = without_nulls(rule);
     if event.as_object().is_none_or(Map::is_empty) {
         return Err(Failure::usage("the rule states nothing").help(
             "say whom the account may pay, when or how much; `fen rule end` lets it pay everything again",
         ));
     }
     event["account_id"] = json!(id.to_string());
-    let outcome = send(desk.as_ref(), &json!({"op": "set_rule", "events": [event]}))?;
+    let outcome = send(connection.as_ref(), &json!({"op": "set_rule", "events": [event]}))?;
     let name = print::id(*id);
     let next = next_step("to look at it", &format!("rule show {name}"), books);
-    let words = translate!("Account {} pays by this rule from now on.\n{}", name, next);
-    tell(&outcome, &[("account_id", *id)], &words, json)
+    let message = translate!("Account {} pays by this rule from now on.\n{}", name, next);
+    print_outcome(&outcome, &[("account_id", *id)], &message, json)
 }
 
 /// Runs `fen hold`.
 pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
-    let (one, text, reference) = match &arguments.act {
-        HoldAct::Place { one, amount, reference, .. } => (one, amount, *reference),
-        HoldAct::Release { one, left, reference, .. } => (one, left, *reference),
+    let (target, text, reference) = match &arguments.act {
+        HoldCommand::Place { one: target, amount, reference, .. } => (target, amount, *reference),
+        HoldCommand::Release { one: target, left, reference, .. } => (target, left, *reference),
     };
-    let desk = one.books.open()?;
-    let ledger = account(desk.as_ref(), one.account)?.ledger.get();
+    let connection = target.books.open()?;
+    let ledger = account(connection.as_ref(), target.account)?.ledger.get();
     let minor = text.as_ref().map(|text| amount(text, ledger)).transpose()?;
-    let (name, much) = (print::id(one.account), minor.map(|minor| money(ledger, minor)));
+    let (name, formatted_amount) = (print::id(target.account), minor.map(|minor| money(ledger, minor)));
     let minor = minor.map(|minor| minor.to_string());
-    let (op, event, words) = match &arguments.act {
-        HoldAct::Place { released_by, .. } => (
+    let (op, event, message) = match &arguments.act {
+        HoldCommand::Place { released_by, .. } => (
             "hold",
-            json!({"amount": minor, "released_by": texts(released_by)}),
-            translate!("{} of account {} is held.", much.unwrap_or_else(|| translate!("Everything")), name),
+            json!({"amount": minor, "released_by": id_strings(released_by)}),
+            translate!("{} of account {} is held.", formatted_amount.unwrap_or_else(|| translate!("Everything")), name),
         ),
-        HoldAct::Release { by, .. } => {
-            let but = much.map(|left| translate!(" but {}", left)).unwrap_or_default();
+        HoldCommand::Release { by, .. } => {
+            let exception = formatted_amount.map(|left| translate!(" but {}", left)).unwrap_or_default();
             let held = translate!("Hold {} of account {}", print::id(reference), name);
-            let words = match by {
+            let message = match by {
                 Some(by) => translate!(
                     "{}: {} releases all{}. It may be spent once everybody named has said the same.",
                     held,
                     print::id(*by),
-                    but
+                    exception
                 ),
-                None => translate!("{}: all{} may be spent again.", held, but),
+                None => translate!("{}: all{} may be spent again.", held, exception),
             };
-            ("release", json!({"left": minor, "by": by.map(|by| by.to_string())}), words)
+            ("release", json!({"left": minor, "by": by.map(|by| by.to_string())}), message)
         }
     };
-    let mut event = stated(event);
-    event["account_id"] = json!(one.account.to_string());
+    let mut event = without_nulls(event);
+    event["account_id"] = json!(target.account.to_string());
     event["reference"] = json!(reference.to_string());
-    let outcome = send(desk.as_ref(), &json!({"op": op, "events": [event]}))?;
-    let next = next_step("to see what is held", &format!("rule show {name}"), &one.books);
-    tell(&outcome, &[("account_id", one.account)], &format!("{words}\n{next}"), json)
+    let outcome = send(connection.as_ref(), &json!({"op": op, "events": [event]}))?;
+    let next = next_step("to see what is held", &format!("rule show {name}"), &target.books);
+    print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }
 
-fn show(id: u128, desk: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let ledger = account(desk, id)?.ledger.get();
-    let told = desk.ask(question::Rules(vec![AccountId::new(id)]))?.pop().flatten();
+fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+    let ledger = account(connection, id)?.ledger.get();
+    let agreements = connection.run_report(question::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
-        say(&format!("{}\n", json!(told)))?;
+        print_stdout(&format!("{}\n", json!(agreements)))?;
         return Ok(Exit::Done);
     }
     let name = print::id(id);
-    let Some(AgreedPaper { rule, holds, .. }) = told else {
-        say(&translate!("Account {} has no rule, and nothing of it is held.\n", name))?;
+    let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
+        print_stdout(&translate!("Account {} has no rule, and nothing of it is held.\n", name))?;
         return Ok(Exit::Done);
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
-    let named = |id: &String| id.parse().map_or_else(|_| id.clone(), print::id);
-    let listed = |texts: Vec<String>| (!texts.is_empty()).then(|| texts.join(", "));
-    let facts = rule.map(|rule| {
+    let format_id = |id: &String| id.parse().map_or_else(|_| id.clone(), print::id);
+    let join_list = |id_strings: Vec<String>| (!id_strings.is_empty()).then(|| id_strings.join(", "));
+    let rows = rule.map(|rule| {
         let codes = rule.payee_codes.iter().map(ToString::to_string).collect();
         [
-            ("pays accounts", listed(rule.payees.iter().map(named).collect())),
-            ("pays accounts of code", listed(codes)),
+            ("pays accounts", join_list(rule.payees.iter().map(format_id).collect())),
+            ("pays accounts of code", join_list(codes)),
             (sense("from (a date)"), rule.from),
             ("until", rule.until),
-            ("at most a payment", rule.payment_max.map(|most| money(most.0))),
-            ("at most a day", rule.day_max.map(|most| money(most.0))),
-            ("at most in all", rule.total_max.map(|most| money(most.0))),
-            ("payments at most", rule.payments_max.map(|most| most.to_string())),
-            ("the rest goes to", rule.rest_to.as_ref().map(named)),
+            ("at most a payment", rule.payment_max.map(|limit| money(limit.0))),
+            ("at most a day", rule.day_max.map(|limit| money(limit.0))),
+            ("at most in all", rule.total_max.map(|limit| money(limit.0))),
+            ("payments at most", rule.payments_max.map(|limit| limit.to_string())),
+            ("the rest goes to", rule.rest_to.as_ref().map(format_id)),
             ("spent", Some(money(rule.spent.0))),
             ("payments", Some(rule.payments.to_string())),
         ]
     });
     let rule =
-        facts.into_iter().flatten().filter_map(|(name, fact)| Some(vec![translate(name).to_owned(), fact?]));
+        rows.into_iter().flatten().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
     let holds = holds.iter().map(|held| {
         let amount = held.minor().map_or_else(|| translate!("everything"), money);
-        let waits = listed(held.waits_for.iter().map(named).collect());
-        let waits = waits.map(|names| translate!(", waits for {}", names)).unwrap_or_default();
-        vec![translate!("held under {}", named(&held.reference)), amount + &waits]
+        let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
+        let awaiting = awaiting.map(|names| translate!(", waits for {}", names)).unwrap_or_default();
+        vec![translate!("held under {}", format_id(&held.reference)), amount + &awaiting]
     });
     let columns = [print::Column::Text(""), print::Column::Text("")];
-    let head = translate!("account {} in {}\n\n", name, print::currency(ledger));
-    say(&(head + &print::table(&columns, rule.chain(holds))))?;
+    let title = translate!("account {} in {}\n\n", name, print::currency(ledger));
+    print_stdout(&(title + &print::table(&columns, rule.chain(holds))))?;
     Ok(Exit::Done)
 }

@@ -2,12 +2,12 @@
 //!
 //! The arithmetic is `fen-terms`'; here is only its edge. The answer is one line of JSON, or with `--table` a table.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::Args;
 use fen_json::terms::terms;
-use fen_json::{Wrong, parse};
+use fen_json::{FieldError, parse};
 use fen_tabular::read_document;
 use fen_terms::{AnnualCost, Currency, Money, Schedule, schedule};
 use fen_workflows::loan::annual_cost;
@@ -44,14 +44,14 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
-        Failure::refused(translate!("the terms are {}", malformed.in_lines(&text)))
+        Failure::rejected(translate!("the terms are {}", malformed.display_with_line(&text)))
             .help("`fen schedule --help` shows terms")
     })?;
-    let (terms, currency) = terms(&json).map_err(|wrong| refused(&wrong))?;
+    let (terms, currency) = terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let schedule = schedule(&terms)
-        .map_err(|status| Failure::refused(format!("{}: {status}", status.field())).help(status.help()))?;
+        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
     let cost = annual_cost(&terms, &schedule);
-    say(&if arguments.table {
+    print_stdout(&if arguments.table {
         table(&schedule, currency, cost)
     } else {
         json_line(&schedule, currency, cost)
@@ -68,14 +68,14 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
         .read_to_end(&mut input)
         .map_err(|error| Failure::unreachable(translate!("standard input cannot be read: {}", error)))?;
     if u64::try_from(input.len()).is_ok_and(|size| size > INPUT_SIZE_MAX) {
-        return Err(Failure::refused(translate!("the terms are longer than {} bytes", INPUT_SIZE_MAX)));
+        return Err(Failure::rejected(translate!("the terms are longer than {} bytes", INPUT_SIZE_MAX)));
     }
-    read_document(&input[..]).map_err(|error| Failure::refused(translate!("the terms: {}", error)))
+    read_document(&input[..]).map_err(|error| Failure::rejected(translate!("the terms: {}", error)))
 }
 
-fn refused(wrong: &Wrong) -> Failure {
-    let place = if wrong.field.is_empty() { translate("the terms") } else { wrong.field.as_str() };
-    Failure::refused(format!("{place}: {}", wrong.reason)).help("`fen schedule --help` names every field")
+fn invalid_terms(invalid: &FieldError) -> Failure {
+    let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
+    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen schedule --help` names every field")
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
@@ -117,26 +117,26 @@ fn write_rows(
 
 fn table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
     let columns = [
-        Column::Figure("n"),
+        Column::Number("n"),
         Column::Text("due"),
-        Column::Figure("principal"),
-        Column::Figure("interest"),
-        Column::Figure("fees"),
-        Column::Figure("total"),
-        Column::Figure("outstanding"),
+        Column::Number("principal"),
+        Column::Number("interest"),
+        Column::Number("fees"),
+        Column::Number("total"),
+        Column::Number("outstanding"),
     ];
     let money = |money: Money| print::unsigned_money(currency.number(), money.get());
     let rows = schedule.instalments.iter().map(|row| {
-        let figures = [row.principal, row.interest, row.fees, row.total, row.outstanding];
-        [row.n.to_string(), row.due.to_string()].into_iter().chain(figures.map(money)).collect()
+        let amounts = [row.principal, row.interest, row.fees, row.total, row.outstanding];
+        [row.n.to_string(), row.due.to_string()].into_iter().chain(amounts.map(money)).collect()
     });
     let cost = cost.map_or_else(String::new, |cost| translate!(", annualised cost {} %", cost));
-    let sums = translate!(
+    let totals = translate!(
         "\n  {}: interest {}, to be paid {}{}\n",
         currency,
         money(schedule.total_interest),
         money(schedule.total),
         cost
     );
-    print::table(&columns, rows) + &sums
+    print::table(&columns, rows) + &totals
 }

@@ -2,11 +2,11 @@
 //!
 //! Tested by `ops/fen/tests/search.rs`.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_json::{ranges, report};
 use fen_ledger::search::{Bounds, FOUND_MAX};
@@ -33,11 +33,11 @@ On a cluster a payment between two shards is shown once, from payer to payee. Ex
 searched.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: What,
+    what: SearchCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum What {
+enum SearchCommand {
     /// Search transfers, in order of booking
     #[command(after_help = "Examples:
   fen search transfers --data ./books --account 1001 --amount 100000.. --from 2026-03-01 --newest
@@ -54,7 +54,7 @@ enum What {
 #[derive(Args, Debug)]
 struct SearchPage {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// Show the newest first.
     #[arg(long)]
     newest: bool,
@@ -82,16 +82,16 @@ struct Shared {
     #[arg(long, value_name = "RANGE", value_parser = ranges::ids)]
     reference: Option<Bounds<u128>>,
     /// The client's own.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u64>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u64>)]
     user_data_64: Option<Bounds<u64>>,
     /// The client's own.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
     user_data_32: Option<Bounds<u32>>,
     /// The ledger: a currency's ISO 4217 number, such as 156.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
     ledger: Option<Bounds<u32>>,
     /// The code.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u16>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u16>)]
     code: Option<Bounds<u16>>,
     /// Must have this flag. Can be repeated.
     #[arg(long, value_name = "FLAG")]
@@ -117,13 +117,13 @@ struct Transfers {
     #[arg(long, value_parser = ids::id)]
     credit: Option<u128>,
     /// The amount, in minor units.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
     amount: Option<Bounds<u128>>,
     /// The reservation that the transfer posts or voids.
     #[arg(long, value_name = "RANGE", value_parser = ranges::ids)]
     pending: Option<Bounds<u128>>,
     /// The reservation's timeout, in seconds.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
     timeout: Option<Bounds<u32>>,
 }
 
@@ -137,16 +137,16 @@ struct AccountsSearch {
     #[arg(long)]
     customer: Option<u64>,
     /// Reserved debits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
     debits_pending: Option<Bounds<u128>>,
     /// Posted debits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
     debits_posted: Option<Bounds<u128>>,
     /// Reserved credits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
     credits_pending: Option<Bounds<u128>>,
     /// Posted credits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::whole::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
     credits_posted: Option<Bounds<u128>>,
 }
 
@@ -160,10 +160,10 @@ fn flags<T: Copy>(
 }
 
 fn bounds<T: PartialOrd + Copy, U: PartialOrd + Copy>(
-    asked: Option<&Bounds<T>>,
-    of: impl Fn(T) -> U,
+    request: Option<&Bounds<T>>,
+    convert: impl Fn(T) -> U,
 ) -> Bounds<U> {
-    asked.map(|asked| asked.map(of)).unwrap_or_default()
+    request.map(|request| request.map(convert)).unwrap_or_default()
 }
 
 impl SearchPage {
@@ -186,27 +186,27 @@ impl SearchPage {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        What::Transfers(asked) => transfers(asked, json),
-        What::Accounts(asked) => accounts(asked, json),
+        SearchCommand::Transfers(request) => transfers(request, json),
+        SearchCommand::Accounts(request) => accounts(request, json),
     }
 }
 
-fn transfers(asked: &Transfers, json: bool) -> Result<Exit, Failure> {
-    let Transfers { page, shared, .. } = asked;
+fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
+    let Transfers { page, shared, .. } = request;
     let flags =
         |names: &[String]| flags(names, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = TransferSearch {
         id: bounds(shared.id.as_ref(), TransferId::new),
-        debit_account_id: asked.debit.map(AccountId::new),
-        credit_account_id: asked.credit.map(AccountId::new),
-        account_id: asked.account.map(AccountId::new),
-        amount: bounds(asked.amount.as_ref(), Amount::new),
-        pending_id: bounds(asked.pending.as_ref(), TransferId::new),
+        debit_account_id: request.debit.map(AccountId::new),
+        credit_account_id: request.credit.map(AccountId::new),
+        account_id: request.account.map(AccountId::new),
+        amount: bounds(request.amount.as_ref(), Amount::new),
+        pending_id: bounds(request.pending.as_ref(), TransferId::new),
         user_data_128: shared.reference.clone().unwrap_or_default(),
         user_data_64: shared.user_data_64.clone().unwrap_or_default(),
         user_data_32: shared.user_data_32.clone().unwrap_or_default(),
-        timeout: bounds(asked.timeout.as_ref(), TimeoutSeconds::new),
+        timeout: bounds(request.timeout.as_ref(), TimeoutSeconds::new),
         ledger: bounds(shared.ledger.as_ref(), LedgerCode::new),
         code: bounds(shared.code.as_ref(), Code::new),
         flags: with,
@@ -215,24 +215,24 @@ fn transfers(asked: &Transfers, json: bool) -> Result<Exit, Failure> {
         limit: page.limit,
         ..TransferSearch::default()
     };
-    let desk = page.books.open()?;
-    let (found, next) = desk.find_transfers(search, page.period(), page.after.clone())?;
-    for fault in &found.faults {
-        eprintln!("fen: {fault}");
+    let connection = page.books.open()?;
+    let (found, next) = connection.find_transfers(search, page.period(), page.after.clone())?;
+    for error in &found.faults {
+        eprintln!("fen: {error}");
     }
-    let exit = if found.faults.is_empty() { Exit::Done } else { Exit::Refused };
+    let exit = if found.faults.is_empty() { Exit::Done } else { Exit::Rejected };
     if json {
-        say(&(report::found_transfers(&found, next.as_deref()) + "\n"))?;
+        print_stdout(&(report::transfer_page(&found, next.as_deref()) + "\n"))?;
         return Ok(exit);
     }
     let columns = [
-        Column::Figure("stamp"),
+        Column::Number("stamp"),
         Column::Text("transfer"),
         Column::Text("debit"),
         Column::Text("credit"),
-        Column::Figure("amount"),
+        Column::Number("amount"),
         Column::Text("currency"),
-        Column::Figure("code"),
+        Column::Number("code"),
         Column::Text("flags"),
     ];
     let row = |transfer: &Transfer| {
@@ -244,24 +244,24 @@ fn transfers(asked: &Transfers, json: bool) -> Result<Exit, Failure> {
             print::unsigned_money(transfer.ledger.get(), transfer.amount.get()),
             print::currency(transfer.ledger.get()),
             transfer.code.get().to_string(),
-            named(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
+            flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
         ]
     };
-    say_table(&columns, found.transfers.iter().map(row).collect(), next)?;
+    print_table(&columns, found.transfers.iter().map(row).collect(), next)?;
     Ok(exit)
 }
 
-fn accounts(asked: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
-    let AccountsSearch { page, shared, .. } = asked;
+fn accounts(request: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
+    let AccountsSearch { page, shared, .. } = request;
     let flags = |names: &[String]| flags(names, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = AccountSearch {
         id: bounds(shared.id.as_ref(), AccountId::new),
-        customer: asked.customer,
-        debits_pending: bounds(asked.debits_pending.as_ref(), Amount::new),
-        debits_posted: bounds(asked.debits_posted.as_ref(), Amount::new),
-        credits_pending: bounds(asked.credits_pending.as_ref(), Amount::new),
-        credits_posted: bounds(asked.credits_posted.as_ref(), Amount::new),
+        customer: request.customer,
+        debits_pending: bounds(request.debits_pending.as_ref(), Amount::new),
+        debits_posted: bounds(request.debits_posted.as_ref(), Amount::new),
+        credits_pending: bounds(request.credits_pending.as_ref(), Amount::new),
+        credits_posted: bounds(request.credits_posted.as_ref(), Amount::new),
         user_data_128: shared.reference.clone().unwrap_or_default(),
         user_data_64: shared.user_data_64.clone().unwrap_or_default(),
         user_data_32: shared.user_data_32.clone().unwrap_or_default(),
@@ -273,50 +273,50 @@ fn accounts(asked: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
         limit: page.limit,
         ..AccountSearch::default()
     };
-    let desk = page.books.open()?;
-    let (found, next) = desk.find_accounts(search, page.period(), page.after.clone())?;
+    let connection = page.books.open()?;
+    let (found, next) = connection.find_accounts(search, page.period(), page.after.clone())?;
     if json {
-        say(&(report::found_accounts(&found, next.as_deref()) + "\n"))?;
+        print_stdout(&(report::account_page(&found, next.as_deref()) + "\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Figure("stamp"),
+        Column::Number("stamp"),
         Column::Text("account"),
-        Column::Figure("debits"),
-        Column::Figure("credits"),
-        Column::Figure("balance"),
+        Column::Number("debits"),
+        Column::Number("credits"),
+        Column::Number("balance"),
         Column::Text("currency"),
-        Column::Figure("code"),
+        Column::Number("code"),
         Column::Text("flags"),
     ];
     let row = |account: &Account| {
         let [debits, credits] = [account.debits_posted, account.credits_posted].map(Amount::get);
-        let unit = account.ledger.get();
-        let more = print::unsigned_money(unit, debits.abs_diff(credits));
+        let ledger = account.ledger.get();
+        let net = print::unsigned_money(ledger, debits.abs_diff(credits));
         vec![
             account.timestamp.to_string(),
             account.id.to_string(),
-            print::unsigned_money(unit, debits),
-            print::unsigned_money(unit, credits),
-            format!("{more} {}", translate(if debits > credits { "Dr" } else { "Cr" })),
-            print::currency(unit),
+            print::unsigned_money(ledger, debits),
+            print::unsigned_money(ledger, credits),
+            format!("{net} {}", translate(if debits > credits { "Dr" } else { "Cr" })),
+            print::currency(ledger),
             account.code.get().to_string(),
-            named(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
+            flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
         ]
     };
-    say_table(&columns, found.iter().map(row).collect(), next)?;
+    print_table(&columns, found.iter().map(row).collect(), next)?;
     Ok(Exit::Done)
 }
 
-fn named<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> String {
+fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> String {
     let names: Vec<&str> = names.iter().filter(|(_, flag)| has(*flag)).map(|(name, _)| *name).collect();
     names.join(" ")
 }
 
-fn say_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>) -> Result<(), Failure> {
+fn print_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>) -> Result<(), Failure> {
     let mut out = if rows.is_empty() { translate!("nothing found\n") } else { print::table(columns, rows) };
     if let Some(next) = next {
         out += &translate!("the next page: --after {}\n", next);
     }
-    say(&out)
+    print_stdout(&out)
 }

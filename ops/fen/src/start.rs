@@ -1,10 +1,10 @@
 //! `fen start`: one node of a cluster, until it is told to stop.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, Level};
-use crate::reach;
+use crate::connect;
 use clap::{Args, ValueEnum as _};
-use fen_cluster::{Config, Node, NodeFault};
+use fen_cluster::{Config, Node, NodeError};
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -66,24 +66,24 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let of_environment = std::env::var("FEN_LOG").ok().map(|level| Level::from_str(&level, true));
-    let level = arguments.log.map(Ok).or(of_environment).transpose();
+    let from_environment = std::env::var("FEN_LOG").ok().map(|level| Level::from_str(&level, true));
+    let level = arguments.log.map(Ok).or(from_environment).transpose();
     let level = level.map_err(|_| Failure::usage("FEN_LOG: error, warn, info, debug or trace"))?;
-    let config = Config::read(&arguments.config).map_err(|fault| Failure::usage(fault.to_string()))?;
-    let of_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
-    let traces = arguments.traces.clone().or(of_environment);
-    reach::wait(async {
-        let _sent_at_the_end =
-            log::begin(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
+    let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
+    let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
+    let traces = arguments.traces.clone().or(from_environment);
+    connect::block_on(async {
+        let _flush_guard =
+            log::init(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
         serve(config, arguments.config.clone(), arguments.until_stdin_closes).await
     })
 }
 
 /// Folders of the first release were readable by everybody; what rights one has now is its owner's decision.
-fn warn_of_readers(data: &Path) {
+fn warn_if_world_accessible(data: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
-    let is_open = std::fs::metadata(data).is_ok_and(|folder| folder.permissions().mode() & 0o007 != 0);
-    if is_open {
+    let is_world_accessible = std::fs::metadata(data).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0);
+    if is_world_accessible {
         tracing::warn!(folder = %data.display(), "everybody on this machine can read the node's books: chmod o= FOLDER");
     }
 }
@@ -91,22 +91,22 @@ fn warn_of_readers(data: &Path) {
 async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     // Unheard, it would end a node that is still reading its books.
-    let mut hung_up = listen(SignalKind::hangup())?;
-    warn_of_readers(&config.data);
-    let words = format!("node {} of cluster {}", config.node, config.cluster);
+    let mut hangups = listen(SignalKind::hangup())?;
+    warn_if_world_accessible(&config.data);
+    let node_label = format!("node {} of cluster {}", config.node, config.cluster);
     let addresses = format!("peers {}, clients {}", config.peer_address, config.client_address);
-    let node = Node::start(config).await.map_err(|fault| {
-        let failure = Failure::unreachable(fault.to_string());
-        if matches!(fault, NodeFault::StaleDisk(_)) {
+    let node = Node::start(config).await.map_err(|error| {
+        let failure = Failure::unreachable(error.to_string());
+        if matches!(error, NodeError::StaleDisk(_)) {
             // It says itself what to do.
             failure
         } else {
             failure.help("is another node running on this folder or these addresses?")
         }
     })?;
-    node.starts_again_from(file.clone());
-    say(&format!("{words} is up: {addresses}\n"))?;
-    tracing::info!(release = env!("CARGO_PKG_VERSION"), "{words} has started: {addresses}");
+    node.set_config_file(file.clone());
+    print_stdout(&format!("{node_label} is up: {addresses}\n"))?;
+    tracing::info!(release = env!("CARGO_PKG_VERSION"), "{node_label} has started: {addresses}");
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let parent = async {
@@ -117,33 +117,33 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
         }
     };
     let reloading = async {
-        while hung_up.recv().await.is_some() {
+        while hangups.recv().await.is_some() {
             reload(&node, &file);
         }
     };
-    let starts_again = tokio::select! {
+    let should_restart = tokio::select! {
         () = reloading => false,
-        _told = terminated.recv() => false,
-        _told = interrupted.recv() => false,
+        _signal = terminated.recv() => false,
+        _signal = interrupted.recv() => false,
         () = parent => false,
-        () = node.asked_to_restart() => true,
+        () = node.restart_requested() => true,
         reason = node.failed() => {
-            let says_what_to_do = reason.contains("replace-node");
+            let includes_remedy = reason.contains("replace-node");
             let failure = Failure::unreachable(format!("the node stops: {reason}"));
-            return Err(if says_what_to_do {
+            return Err(if includes_remedy {
                 failure
             } else {
                 failure.help("see to the disk, then start it again; it recovers what was durable")
             });
         }
     };
-    tracing::info!("{words} is told to stop");
-    log::stopping();
-    node.hand_over().await;
+    tracing::info!("{node_label} is told to stop");
+    log::mark_stopping();
+    node.transfer_leaderships().await;
     node.stop().await;
-    tracing::info!("{words} has stopped");
-    if starts_again {
-        return Err(take_own_place());
+    tracing::info!("{node_label} has stopped");
+    if should_restart {
+        return Err(exec_installed_binary());
     }
     Ok(Exit::Done)
 }
@@ -152,37 +152,37 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
 fn reload(node: &Node, file: &Path) {
     match Config::read(file) {
         Ok(config) => {
-            let later = node.reload(config);
+            let needs_restart = node.reload(config);
             tracing::info!(
                 "the configuration was read again: certificates and limits for clients are in force"
             );
-            if !later.is_empty() {
-                tracing::warn!("from the next start on count: {}", later.join("; "));
+            if !needs_restart.is_empty() {
+                tracing::warn!("from the next start on count: {}", needs_restart.join("; "));
             }
         }
-        Err(fault) => {
-            tracing::error!(%fault, "the configuration cannot be used; that of before stays in force");
+        Err(error) => {
+            tracing::error!(fault = %error, "the configuration cannot be used; that of before stays in force");
         }
     }
 }
 
 /// The same process goes on with the program that is installed now, and the same arguments; comes back only with a fault.
-fn take_own_place() -> Failure {
+fn exec_installed_binary() -> Failure {
     use std::os::unix::process::CommandExt as _;
-    let fault = |error: std::io::Error| Failure::unreachable(format!("the node cannot start again: {error}"));
+    let restart_failure = |error: std::io::Error| Failure::unreachable(format!("the node cannot start again: {error}"));
     let program = match std::env::current_exe() {
         Ok(program) => program,
-        Err(error) => return fault(error),
+        Err(error) => return restart_failure(error),
     };
     // So Linux names a program whose file was replaced.
     let name = program.to_string_lossy();
     let installed = name.strip_suffix(" (deleted)").unwrap_or(&name);
     let mut arguments = std::env::args_os();
-    let mut anew = std::process::Command::new(installed);
+    let mut command = std::process::Command::new(installed);
     if let Some(name) = arguments.next() {
-        anew.arg0(name);
+        command.arg0(name);
     }
-    fault(anew.args(arguments).exec())
+    restart_failure(command.args(arguments).exec())
 }
 
 async fn stdin_closed() {
@@ -192,5 +192,5 @@ async fn stdin_closed() {
         let _read = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
         drop(sender);
     });
-    let _ended = closed.await;
+    let _closed = closed.await;
 }

@@ -2,21 +2,21 @@
 //!
 //! Tested by `ops/fen/tests/statement.rs`.
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::calendar;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::print::{self, Column};
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use clap::{Args, ValueEnum};
 use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::date;
 use fen_ledger::{
-    AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementAsked,
+    AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementQuery,
     StatementLine, Transfer, TransferFlags, TransferId,
 };
-use fen_payments::texts::Writings;
+use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
 use fen_workflows::files::reason;
 
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "LOAN", value_parser = id)]
     loan: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// From this business date.
     #[arg(long, value_name = "DATE", value_parser = day)]
     from: Option<Day>,
@@ -48,8 +48,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DATE", value_parser = day)]
     to: Option<Day>,
     /// Which date --from and --to select by.
-    #[arg(long, value_enum, default_value_t = By::Booked)]
-    by: By,
+    #[arg(long, value_enum, default_value_t = DateBasis::Booked)]
+    by: DateBasis,
     /// Show the newest first.
     #[arg(long)]
     newest: bool,
@@ -66,7 +66,7 @@ pub(crate) struct Arguments {
 
 /// An entry's dates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum By {
+enum DateBasis {
     /// The business date on which it was booked.
     Booked,
     /// The value date.
@@ -78,50 +78,50 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let period = period(arguments)?;
     let direction = if arguments.newest { Direction::NewestFirst } else { Direction::OldestFirst };
     if let Some(loan) = arguments.loan {
-        return of_loan(arguments, loan, direction, json);
+        return loan_statement(arguments, loan, direction, json);
     }
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
-    let mut asked = StatementAsked { account_id, period, direction, after: None, limit: arguments.limit };
-    let (books, mut writings) = arguments.books.open_with_writings()?;
+    let mut request = StatementQuery { account_id, period, direction, after: None, limit: arguments.limit };
+    let (connection, mut remittances) = arguments.books.open_with_texts()?;
     // Before the bank's first day is begun, days are those of the calendar where people are.
-    let is_by_calendar = books.day_end_status()?.business_date.is_none();
+    let is_by_calendar = connection.day_end_status()?.business_date.is_none();
     if is_by_calendar && let Period::Booked { first, last } | Period::Valued { first, last } = period {
-        let (min, max) = calendar::stamps(first, last);
-        asked.period = Period::Stamps { min, max };
+        let (min, max) = calendar::timestamps(first, last);
+        request.period = Period::Stamps { min, max };
     }
-    let Some((mut statement, next)) = books.statement(asked, arguments.after.clone())? else {
-        return Err(Failure::refused(translate!("there is no account {}", account_id)));
+    let Some((mut statement, next)) = connection.statement(request, arguments.after.clone())? else {
+        return Err(Failure::rejected(translate!("there is no account {}", account_id)));
     };
     for line in statement.lines.iter_mut().filter(|_| is_by_calendar) {
         line.booked_on = calendar::day_of(line.transfer.timestamp);
         line.value_on = line.booked_on;
     }
-    let asked_by = arguments.asked_by(books.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
-    for fault in &statement.faults {
-        eprintln!("fen: {fault}");
+    let requester_names = arguments.requesters(connection.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
+    for error in &statement.faults {
+        eprintln!("fen: {error}");
     }
-    say(&if json {
-        report::statement_with(&statement, next.as_deref(), &asked_by) + "\n"
+    print_stdout(&if json {
+        report::statement_with_requesters(&statement, next.as_deref(), &requester_names) + "\n"
     } else {
-        in_words(&statement, (next.as_deref(), &asked_by), &asked, &mut writings)
+        format_statement(&statement, (next.as_deref(), &requester_names), &request, &mut remittances)
     })?;
-    Ok(if statement.faults.is_empty() { Exit::Done } else { Exit::Refused })
+    Ok(if statement.faults.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 impl Arguments {
     /// Who asked for each transfer, if that is to be told.
-    fn asked_by(
+    fn requesters(
         &self,
-        books: &dyn Connection,
+        connection: &dyn Connection,
         ids: impl Iterator<Item = TransferId>,
     ) -> Result<Vec<Option<String>>, Failure> {
-        if self.who { Ok(books.asked_by(ids.collect())?) } else { Ok(Vec::new()) }
+        if self.who { Ok(connection.asked_by(ids.collect())?) } else { Ok(Vec::new()) }
     }
 }
 
 /// In words: whom history names, nobody, or that it does not know.
-pub(crate) fn asker(told: Option<&str>) -> String {
-    match told {
+pub(crate) fn format_requester(requester: Option<&str>) -> String {
+    match requester {
         None => translate!("not recorded"),
         Some("") => translate!("nobody named"),
         Some(name) => name.to_owned(),
@@ -138,8 +138,8 @@ fn period(arguments: &Arguments) -> Result<Period, Failure> {
         return Err(Failure::usage("--from is later than --to"));
     }
     Ok(match arguments.by {
-        By::Booked => Period::Booked { first, last },
-        By::Value => Period::Valued { first, last },
+        DateBasis::Booked => Period::Booked { first, last },
+        DateBasis::Value => Period::Valued { first, last },
     })
 }
 
@@ -152,7 +152,7 @@ fn net(ledger: LedgerCode, balances: &Balances) -> String {
 }
 
 /// What a transfer is, in a word or two; of a loan's, which loan, and which part of it was paid.
-pub(crate) fn what(transfer: &Transfer) -> String {
+pub(crate) fn describe(transfer: &Transfer) -> String {
     let flags = transfer.flags;
     if flags.contains(TransferFlags::PENDING) {
         translate!("reserved")
@@ -161,7 +161,7 @@ pub(crate) fn what(transfer: &Transfer) -> String {
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         translate!("released {}", print::id(transfer.pending_id.get()))
     } else {
-        let of_loan = |event: &str| {
+        let describe_loan_posting = |event: &str| {
             let part = [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(part);
             let part = part.map(|part| format!("{}{part}", translate(", "))).unwrap_or_default();
             // What day-end posts for all loans of a product is no loan's own.
@@ -172,16 +172,16 @@ pub(crate) fn what(transfer: &Transfer) -> String {
         };
         let other = || {
             fen_ledger::deposit_posting(transfer)
-                .map_or_else(|| plain(transfer), |name| translate(name).to_owned())
+                .map_or_else(|| describe_payment(transfer), |name| translate(name).to_owned())
         };
-        fen_ledger::loan_posting(transfer).map_or_else(other, of_loan)
+        fen_ledger::loan_posting(transfer).map_or_else(other, describe_loan_posting)
     }
 }
 
 /// A plain payment: its code, where it has one that says more, and the clerk's reference or what it takes back. Longer numbers are made by programs, for themselves.
-fn plain(transfer: &Transfer) -> String {
+fn describe_payment(transfer: &Transfer) -> String {
     let reference = transfer.user_data_128;
-    if fen_payments::ids::takes_back(transfer) {
+    if fen_payments::ids::is_reversal(transfer) {
         return translate!("takes back {}", print::id(reference));
     }
     if let Some(event) = fen_ledger::receivable_posting(transfer) {
@@ -190,7 +190,7 @@ fn plain(transfer: &Transfer) -> String {
     let is_late = transfer.code.get() == fen_book::purpose::LATE_ENTRY_CODE;
     let is_short = reference != 0 && !is_late && u64::try_from(reference).is_ok();
     let reference = if is_short { translate!(", reference {}", reference) } else { String::new() };
-    let code = match (transfer.code.get(), fen_accounting::own::transfer_name(transfer.code.get())) {
+    let code = match (transfer.code.get(), fen_accounting::internal::transfer_name(transfer.code.get())) {
         (1, _) => translate!("payment"),
         (_, Some(name)) => translate(name).to_owned(),
         (_, None) => translate!("code {}", transfer.code),
@@ -212,7 +212,7 @@ fn part(account: AccountId) -> Option<&'static str> {
 }
 
 /// Whom a payment is with: a loan's is with the bank.
-pub(crate) fn party(account: AccountId) -> String {
+pub(crate) fn counterparty(account: AccountId) -> String {
     if fen_ledger::control_role(account).is_some() {
         return translate!("the bank's loans");
     }
@@ -220,14 +220,14 @@ pub(crate) fn party(account: AccountId) -> String {
         return translate!("the bank");
     }
     let own = fen_ledger::bank_account(account).map(|number| translate!("the bank's account {}", number));
-    own.or_else(|| print::own_account(account)).unwrap_or_else(|| print::id(account.get()))
+    own.or_else(|| print::internal_account_name(account)).unwrap_or_else(|| print::id(account.get()))
 }
 
-fn in_words(
+fn format_statement(
     statement: &Statement,
-    (next, asked_by): (Option<&str>, &[Option<String>]),
-    asked: &StatementAsked,
-    writings: &mut Writings,
+    (next, requester_names): (Option<&str>, &[Option<String>]),
+    request: &StatementQuery,
+    remittances: &mut RemittanceStore,
 ) -> String {
     let account = &statement.account;
     let ledger = account.ledger;
@@ -237,11 +237,11 @@ fn in_words(
         Column::Text("what"),
         Column::Text("transfer"),
         Column::Text("with account"),
-        Column::Figure("debit"),
-        Column::Figure("credit"),
-        Column::Figure("balance"),
+        Column::Number("debit"),
+        Column::Number("credit"),
+        Column::Number("balance"),
     ];
-    if !asked_by.is_empty() {
+    if !requester_names.is_empty() {
         columns.push(Column::Text("asked by"));
     }
     let balance_row = |name: &str, balances: Option<Balances>| {
@@ -254,14 +254,14 @@ fn in_words(
         balance_row("opening balance", statement.opening),
         balance_row("closing balance", statement.closing),
     );
-    let (above, below) = match asked.direction {
+    let (above, below) = match request.direction {
         Direction::OldestFirst => (opening, closing),
         Direction::NewestFirst => (closing, opening),
     };
-    let lines = statement.lines.iter().enumerate().map(|(place, line)| {
-        let reason = reason(writings.of(line), line.transfer.credit_account_id == account.id);
+    let lines = statement.lines.iter().enumerate().map(|(index, line)| {
+        let reason = reason(remittances.for_line(line), line.transfer.credit_account_id == account.id);
         let mut row = row(line, account.id, ledger, reason);
-        row.extend(asked_by.get(place).map(|told| asker(told.as_deref())));
+        row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
         row
     });
     let rows = std::iter::once(above).chain(lines).chain(std::iter::once(below));
@@ -287,13 +287,13 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
         date(line.value_on),
         match reason {
             Some(reason) if fen_ledger::loan_posting(transfer).is_some() => {
-                format!("{}: {reason}", what(transfer))
+                format!("{}: {reason}", describe(transfer))
             }
             Some(reason) => reason,
-            None => what(transfer),
+            None => describe(transfer),
         },
         transfer_name(transfer.id),
-        party(other),
+        counterparty(other),
         debit,
         credit,
         net(ledger, &line.balances),
@@ -301,13 +301,13 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
 }
 
 /// One loan: every posting of its events, those of one event together.
-fn of_loan(arguments: &Arguments, loan: u128, direction: Direction, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
-    let paper = desk.loan(loan)?.ok_or_else(|| Failure::refused(translate!("there is no loan {}", loan)))?;
-    let postings = desk.loan_postings(loan, direction, arguments.limit)?;
-    let asked_by = arguments.asked_by(desk.as_ref(), postings.iter().map(|posting| posting.id))?;
+fn loan_statement(arguments: &Arguments, loan: u128, direction: Direction, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.books.open()?;
+    let loan_view = connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("there is no loan {}", loan)))?;
+    let postings = connection.loan_postings(loan, direction, arguments.limit)?;
+    let requester_names = arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
     if json {
-        say(&(report::loan_postings_with(loan, &postings, &asked_by) + "\n"))?;
+        print_stdout(&(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"))?;
         return Ok(Exit::Done);
     }
     let mut columns = vec![
@@ -316,13 +316,13 @@ fn of_loan(arguments: &Arguments, loan: u128, direction: Direction, json: bool) 
         Column::Text("transfer"),
         Column::Text("debit"),
         Column::Text("credit"),
-        Column::Figure("amount"),
+        Column::Number("amount"),
     ];
-    if !asked_by.is_empty() {
+    if !requester_names.is_empty() {
         columns.push(Column::Text("asked by"));
     }
-    let rows = postings.iter().enumerate().map(|(place, posting)| {
-        let day = fen_book::loan::bank_days::stated_value_day(posting);
+    let rows = postings.iter().enumerate().map(|(index, posting)| {
+        let day = fen_book::loan::bank_days::explicit_value_date(posting);
         let amount = print::unsigned_money(posting.ledger.get(), posting.amount.get());
         let mut row = vec![
             day.map_or_else(String::new, |day| day.to_string()),
@@ -332,14 +332,14 @@ fn of_loan(arguments: &Arguments, loan: u128, direction: Direction, json: bool) 
             print::account_name(posting.credit_account_id).replace('_', " "),
             amount,
         ];
-        row.extend(asked_by.get(place).map(|told| asker(told.as_deref())));
+        row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
         row
     });
-    let price = crate::loan::price(&paper).map(|price| price + "\n").unwrap_or_default();
-    let state = words::named(&paper.state);
-    let head =
-        translate!("loan {}, account {}, {} on {}\n{}\n", loan, paper.account_id, state, paper.as_of, price);
-    say(&(head + &print::table(&columns, rows)))?;
+    let price = crate::loan::format_price(&loan_view).map(|price| price + "\n").unwrap_or_default();
+    let state = i18n::display_name(&loan_view.state);
+    let title =
+        translate!("loan {}, account {}, {} on {}\n{}\n", loan, loan_view.account_id, state, loan_view.as_of, price);
+    print_stdout(&(title + &print::table(&columns, rows)))?;
     Ok(Exit::Done)
 }
 

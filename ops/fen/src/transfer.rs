@@ -2,15 +2,15 @@
 //!
 //! Tested by `ops/fen/tests/clerk.rs`.
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{account, amount, judged, money, new_id, next_step, tell};
+use crate::order::{account, amount, require_success, money, new_id, next_step, print_outcome};
 use crate::print;
 use clap::Args;
 use fen_book::{Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
-use fen_workflows::order::{self, OrderFault};
+use fen_workflows::order::{self, OrderError};
 use fen_workflows::payment;
 
 /// Pay an amount from one account to another.
@@ -62,7 +62,7 @@ struct Payment {
     #[arg(long, value_name = "REFERENCE", value_parser = id)]
     reference: Option<u128>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Make a reserved payment, in full or in part; the rest is released.
@@ -80,7 +80,7 @@ pub(crate) struct Post {
     #[arg(value_name = "AMOUNT")]
     amount: Option<String>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Cancel a reservation, which releases its amount.
@@ -94,7 +94,7 @@ pub(crate) struct Void {
     #[arg(value_name = "RESERVATION", value_parser = id)]
     reservation: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Reverse a payment, or a loan event such as a repayment, disbursement or charge.
@@ -109,58 +109,58 @@ pub(crate) struct Reverse {
     #[arg(value_name = "ID", value_parser = id)]
     id: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs `fen pay`.
 pub(crate) fn pay(arguments: &Pay, json: bool) -> Result<Exit, Failure> {
     let Payment { from, to, books, .. } = &arguments.payment;
-    let desk = books.open()?;
-    let (id, sum, outcome) = transfer(desk.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
-    let words = translate!(
+    let connection = books.open()?;
+    let (id, formatted_amount, outcome) = transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
+    let message = translate!(
         "Paid {} from {} to {}.\n  payment {}\n{}",
-        sum,
+        formatted_amount,
         print::id(*from),
         print::id(*to),
         print::id(id),
         next_step("to take it back", &format!("reverse {}", print::id(id)), books)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
 /// Runs `fen reserve`.
 pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> {
     let Payment { from, to, books, .. } = &arguments.payment;
-    let desk = books.open()?;
+    let connection = books.open()?;
     let timeout = u64::from(arguments.hours.unwrap_or(0)) * 3_600;
-    let (id, sum, outcome) = transfer(desk.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
+    let (id, formatted_amount, outcome) = transfer(connection.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
     let name = print::id(id);
-    let words = translate!(
+    let message = translate!(
         "Reserved {} of {} for {}.\n  reservation {}\n{}\n{}",
-        sum,
+        formatted_amount,
         print::id(*from),
         print::id(*to),
         name,
         next_step("to pay it", &format!("post {name}"), books),
         next_step("to release it", &format!("void {name}"), books)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
 /// Sends the order that is made of a payment; gives the payment's id and its sum in words.
 fn transfer(
-    desk: &dyn Connection,
+    connection: &dyn Connection,
     payment: &Payment,
-    order: impl Fn(&payment::PaymentOrder) -> Result<Transfer, OrderFault>,
-) -> Result<(u128, String, crate::order::OrderOutcome), Failure> {
-    let ledger = account(desk, payment.from)?.ledger.get();
-    account(desk, payment.to)?;
+    build_transfer: impl Fn(&payment::PaymentOrder) -> Result<Transfer, OrderError>,
+) -> Result<(u128, String, crate::order::CommandOutcome), Failure> {
+    let ledger = account(connection, payment.from)?.ledger.get();
+    account(connection, payment.to)?;
     let minor = amount(&payment.amount, ledger)?;
     if minor == 0 {
         return Err(Failure::usage("the amount is nothing").help("state an amount above nothing"));
     }
     let id = payment.id.unwrap_or_else(new_id);
-    let made = payment::PaymentOrder {
+    let payment_order = payment::PaymentOrder {
         id,
         from: payment.from,
         to: payment.to,
@@ -169,15 +169,15 @@ fn transfer(
         code: payment.code,
         reference: payment.reference.unwrap_or(0),
     };
-    let outcome = judged(order::pay(desk, &[order(&made)?])?)?;
+    let outcome = require_success(order::pay(connection, &[build_transfer(&payment_order)?])?)?;
     Ok((id, money(ledger, minor), outcome))
 }
 
 /// The reservation of an id.
-fn reservation(desk: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
-    let found = desk.transfer(TransferId::new(id))?;
+fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
+    let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
-        Failure::refused(translate!("there is no reservation {}", print::id(id)))
+        Failure::rejected(translate!("there is no reservation {}", print::id(id)))
             .help("`fen search transfers --flag pending` lists reservations")
     })
 }
@@ -187,8 +187,8 @@ const UNKNOWN_EVENT: &str = "id_must_not_be_zero";
 
 /// Runs `fen post`.
 pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
-    let reserved = reservation(desk.as_ref(), arguments.reservation)?;
+    let connection = arguments.books.open()?;
+    let reserved = reservation(connection.as_ref(), arguments.reservation)?;
     let ledger = reserved.ledger.get();
     let minor = match &arguments.amount {
         Some(text) => amount(text, ledger)?,
@@ -198,10 +198,10 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::usage("the amount is nothing").help("`fen void` releases a reservation"));
     }
     let (id, posting) = payment::post(arguments.reservation, minor);
-    let outcome = judged(order::pay(desk.as_ref(), &[posting])?)?;
-    let rest = reserved.amount.get().saturating_sub(minor);
-    let released = if rest == 0 { String::new() } else { translate!(" Released {}.", money(ledger, rest)) };
-    let words = translate!(
+    let outcome = require_success(order::pay(connection.as_ref(), &[posting])?)?;
+    let remainder = reserved.amount.get().saturating_sub(minor);
+    let released = if remainder == 0 { String::new() } else { translate!(" Released {}.", money(ledger, remainder)) };
+    let message = translate!(
         "Paid {} from {} to {}.{}\n  payment {}\n{}",
         money(ledger, minor),
         print::id(reserved.debit_account_id.get()),
@@ -210,53 +210,53 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
         print::id(id),
         next_step("to take it back", &format!("reverse {}", print::id(id)), &arguments.books)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
 /// Runs `fen void`.
 pub(crate) fn void(arguments: &Void, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
-    let reserved = reservation(desk.as_ref(), arguments.reservation)?;
+    let connection = arguments.books.open()?;
+    let reserved = reservation(connection.as_ref(), arguments.reservation)?;
     let (id, release) = payment::release(arguments.reservation);
-    let outcome = judged(order::pay(desk.as_ref(), &[release])?)?;
-    let sum = money(reserved.ledger.get(), reserved.amount.get());
+    let outcome = require_success(order::pay(connection.as_ref(), &[release])?)?;
+    let formatted_amount = money(reserved.ledger.get(), reserved.amount.get());
     let from = print::id(reserved.debit_account_id.get());
-    tell(&outcome, &[("id", id)], &translate!("Released {} of {}.", sum, from), json)
+    print_outcome(&outcome, &[("id", id)], &translate!("Released {} of {}.", formatted_amount, from), json)
 }
 
 /// Runs `fen reverse`.
 pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
-    let found = desk.transfer(TransferId::new(arguments.id))?;
+    let connection = arguments.books.open()?;
+    let found = connection.transfer(TransferId::new(arguments.id))?;
     let name = print::id(arguments.id);
     let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {
         let (id, reversal) = payment::reverse_event(arguments.id);
-        let outcome = order::order_of_loan(desk.as_ref(), reversal)?;
+        let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_EVENT {
-            return Err(Failure::refused(translate!("there is no payment and no loan event {}", name))
+            return Err(Failure::rejected(translate!("there is no payment and no loan event {}", name))
                 .help("`fen statement ACCOUNT` and `fen statement --loan LOAN` list them with their ids"));
         }
-        return tell(
-            &judged(outcome)?,
+        return print_outcome(
+            &require_success(outcome)?,
             &[("id", id)],
             &translate!("Reversed {}, as of its own day.", name),
             json,
         );
     };
     if paid.flags.contains(TransferFlags::PENDING) {
-        paid = payment::posted(desk.as_ref(), arguments.id)?.ok_or_else(|| {
-            Failure::refused(translate!("{} is a reservation", name)).help(translate!("release it: fen void {}{}. Once it is paid, its payment is taken back: `fen statement` has it", name, arguments.books.arguments()))
+        paid = payment::posted(connection.as_ref(), arguments.id)?.ok_or_else(|| {
+            Failure::rejected(translate!("{} is a reservation", name)).help(translate!("release it: fen void {}{}. Once it is paid, its payment is taken back: `fen statement` has it", name, arguments.books.arguments()))
         })?;
     }
-    let (id, outcome) = payment::take_back(desk.as_ref(), &paid)?;
-    let outcome = judged(outcome)?;
-    let sum = money(paid.ledger.get(), paid.amount.get());
-    let words = translate!(
+    let (id, outcome) = payment::reverse(connection.as_ref(), &paid)?;
+    let outcome = require_success(outcome)?;
+    let formatted_amount = money(paid.ledger.get(), paid.amount.get());
+    let message = translate!(
         "Paid {} back from {} to {}.\n  payment {}",
-        sum,
+        formatted_amount,
         print::id(paid.credit_account_id.get()),
         print::id(paid.debit_account_id.get()),
         print::id(id)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }

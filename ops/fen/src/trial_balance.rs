@@ -1,10 +1,10 @@
 //! `fen trial-balance`: the sums of all accounts, kind by kind, and that debits equal credits.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column, count};
-use crate::words::{self, translate};
+use crate::i18n::{self, translate};
 use clap::Args;
 use fen_json::report;
 use fen_ledger::reports::TrialBalanceLine;
@@ -24,7 +24,7 @@ Accounts are grouped by ledger and code, control accounts of loans by purpose.
 Exit codes: 0 debits equal credits in every ledger, 1 they do not, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// As of the end of this business date [default: now].
     #[arg(long, value_name = "DATE", value_parser = ids::day)]
     as_of: Option<Day>,
@@ -33,36 +33,36 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let as_of = arguments.as_of.map(|day| BusinessDate::new(day.number()));
-    let desk = arguments.books.open()?;
-    let known = desk.day_end_status()?.business_date;
+    let connection = arguments.books.open()?;
+    let business_date = connection.day_end_status()?.business_date;
     // Before their first business date, books count days as the calendar does in Greenwich.
-    let today = known.unwrap_or_else(|| BusinessDate::new(now(&Rules::default()).0.number()));
-    let what = translate(if known.is_some() { "business date" } else { "calendar date" });
-    if let Some(asked) = as_of.filter(|asked| *asked > today) {
-        let (asked, today) = (report::date(asked), report::date(today));
-        return Err(Failure::refused(translate!("{} is still to come: the {} is {}", asked, what, today))
+    let today = business_date.unwrap_or_else(|| BusinessDate::new(now(&Rules::default()).0.number()));
+    let date_label = translate(if business_date.is_some() { "business date" } else { "calendar date" });
+    if let Some(requested) = as_of.filter(|requested| *requested > today) {
+        let (requested, today) = (report::date(requested), report::date(today));
+        return Err(Failure::rejected(translate!("{} is still to come: the {} is {}", requested, date_label, today))
             .help(translate!("state a day up to {}, or leave out --as-of", today)));
     }
-    let lines = desk.trial_balance(as_of)?;
+    let lines = connection.trial_balance(as_of)?;
     let sums = report::sums(&lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     if json {
-        say(&(report::trial_balance_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
+        print_stdout(&(report::trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
     } else {
-        say(&(dated(as_of, (what, today)) + &words(&lines, &sums, is_balanced)))?;
+        print_stdout(&(heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)))?;
     }
-    Ok(if is_balanced { Exit::Done } else { Exit::Refused })
+    Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
 }
 
 /// The day that the balance is of.
-fn dated(as_of: Option<BusinessDate>, (what, today): (&str, BusinessDate)) -> String {
+fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => translate!("trial balance at the end of {}\n\n", report::date(day)),
-        None => translate!("trial balance as it stands, {} {}\n\n", what, report::date(today)),
+        None => translate!("trial balance as it stands, {} {}\n\n", date_label, report::date(today)),
     }
 }
 
-fn words(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_balanced: bool) -> String {
+fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_balanced: bool) -> String {
     let money = |ledger: u32, total: Total| match total.get() {
         Some(minor) => print::unsigned_money(ledger, minor),
         None => total.to_string(),
@@ -70,22 +70,22 @@ fn words(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_balanced: 
     let columns = [
         Column::Text("ledger"),
         Column::Text("accounts"),
-        Column::Figure("count"),
-        Column::Figure("debits"),
-        Column::Figure("credits"),
-        Column::Figure("debit balances"),
-        Column::Figure("credit balances"),
+        Column::Number("count"),
+        Column::Number("debits"),
+        Column::Number("credits"),
+        Column::Number("debit balances"),
+        Column::Number("credit balances"),
     ];
     let mut rows = Vec::new();
     for (ledger, debits, credits) in sums {
-        let is_told = |line: &&TrialBalanceLine| {
-            let is_bare = line.debits == Total::default() && line.credits == Total::default();
-            line.ledger == *ledger && !(line.role.is_some() && is_bare)
+        let is_visible = |line: &&TrialBalanceLine| {
+            let is_unused = line.debits == Total::default() && line.credits == Total::default();
+            line.ledger == *ledger && !(line.role.is_some() && is_unused)
         };
-        for line in lines.iter().filter(is_told) {
+        for line in lines.iter().filter(is_visible) {
             let name = line.role.map_or_else(
                 || translate!("code {}", line.code),
-                |role| translate!("loans: {}", words::named(role)),
+                |role| translate!("loans: {}", i18n::display_name(role)),
             );
             rows.push(vec![
                 print::currency(*ledger),
@@ -108,7 +108,7 @@ fn words(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_balanced: 
     if rows.is_empty() {
         return translate!("There are no accounts.\n");
     }
-    let verdict =
+    let summary =
         translate(if is_balanced { "Debits equal credits." } else { "DEBITS DO NOT EQUAL CREDITS." });
-    format!("{}\n{verdict}\n", print::table(&columns, rows))
+    format!("{}\n{summary}\n", print::table(&columns, rows))
 }

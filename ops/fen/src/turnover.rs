@@ -2,14 +2,14 @@
 //!
 //! Tested by `ops/fen/tests/feed.rs`.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column, count};
-use crate::words::sense;
+use crate::i18n::sense;
 use clap::Args;
 use fen_json::report;
-use fen_ledger::{AccountId, BusinessDate, Period, Split, Total, TurnoverAsked, Turnovers};
+use fen_ledger::{AccountId, BusinessDate, Period, Split, Total, TurnoverQuery, Turnovers};
 use fen_terms::Day;
 
 /// Show sums and counts of transfers by ledger and code, in total or per day.
@@ -24,7 +24,7 @@ Dates are business dates of booking. On a cluster a transfer between two shards 
 and the rest is counted.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// From this business date.
     #[arg(long, value_name = "DATE", value_parser = ids::day)]
     from: Option<Day>,
@@ -47,41 +47,41 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let bound = |day: Option<Day>, none: Day| BusinessDate::new(day.unwrap_or(none).number());
+    let bound = |day: Option<Day>, fallback: Day| BusinessDate::new(day.unwrap_or(fallback).number());
     let period = if arguments.from.is_none() && arguments.to.is_none() {
         Period::All
     } else {
         Period::Booked { first: bound(arguments.from, Day::MIN), last: bound(arguments.to, Day::MAX) }
     };
-    let asked = TurnoverAsked {
+    let request = TurnoverQuery {
         account_id: arguments.account.map(AccountId::new),
         ledger: arguments.ledger,
         code: arguments.code,
         period,
         split: if arguments.by_day { Split::Days } else { Split::Whole },
     };
-    let found = arguments.books.open()?.turnover(asked)?;
-    for fault in &found.faults {
-        eprintln!("fen: {fault}");
+    let turnovers = arguments.books.open()?.turnover(request)?;
+    for error in &turnovers.faults {
+        eprintln!("fen: {error}");
     }
-    say(&if json { report::turnover(&found) + "\n" } else { in_words(&found) })?;
-    Ok(if found.faults.is_empty() { Exit::Done } else { Exit::Refused })
+    print_stdout(&if json { report::turnover(&turnovers) + "\n" } else { format_text(&turnovers) })?;
+    Ok(if turnovers.faults.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-fn in_words(found: &Turnovers) -> String {
+fn format_text(turnovers: &Turnovers) -> String {
     let columns = [
         Column::Text("date"),
         Column::Text("ledger"),
         Column::Text("code"),
-        Column::Figure("transfers"),
-        Column::Figure(sense("booked (a sum)")),
-        Column::Figure("reservations"),
-        Column::Figure(sense("reserved (a sum)")),
+        Column::Number("transfers"),
+        Column::Number(sense("booked (a sum)")),
+        Column::Number("reservations"),
+        Column::Number(sense("reserved (a sum)")),
     ];
     let money = |ledger: u32, total: Total| {
         total.get().map_or_else(|| total.to_string(), |minor| print::unsigned_money(ledger, minor))
     };
-    let rows = found.lines.iter().map(|line| {
+    let rows = turnovers.lines.iter().map(|line| {
         vec![
             line.date.map(report::date).unwrap_or_default(),
             print::currency(line.ledger),
@@ -92,5 +92,5 @@ fn in_words(found: &Turnovers) -> String {
             money(line.ledger, line.reserved),
         ]
     });
-    if found.lines.is_empty() { translate!("Nothing was booked.\n") } else { print::table(&columns, rows) }
+    if turnovers.lines.is_empty() { translate!("Nothing was booked.\n") } else { print::table(&columns, rows) }
 }

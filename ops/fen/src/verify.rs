@@ -5,22 +5,22 @@
 
 mod cluster;
 
-pub(crate) use cluster::found as found_in_cluster;
+pub(crate) use cluster::audit_cluster as found_in_cluster;
 
-use crate::books::{At, BooksLocation};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{broken, open_existing};
+use crate::books::{LedgerArguments, LedgerLocation};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{ledger_stopped, open_existing};
 use crate::print::{self, Column, count};
-use crate::proof::faults_of_kept;
+use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
-use fen_ledger::{Audit, PassedOver, Total, UnreadableEntry};
+use fen_ledger::{Audit, SkippedCommand, Total, MalformedEntry};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Instant;
 
 /// What is said where nothing was found.
-const RIGHT: &str = "The books are right: every balance is the sum of its entries, debits equal credits.";
+const PASSED_MESSAGE: &str = "The books are right: every balance is the sum of its entries, debits equal credits.";
 
 /// What to do where something was found.
 const ADVICE: &str =
@@ -38,7 +38,7 @@ replica of every shard checks its own books, and replicas must agree.
 Exit codes: 0 the books are right, 1 an error was found, 3 the books cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// With --endpoint: the folder with signed digests. The history must match them.
     #[arg(long, value_name = "DIR", conflicts_with = "data")]
     digests: Option<PathBuf>,
@@ -46,42 +46,42 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let begun = Instant::now();
-    let data = match arguments.books.place() {
-        BooksLocation::Directory(data) => data,
-        BooksLocation::Cluster(reach) => {
-            return cluster::run(&reach, arguments.digests.as_deref(), begun, json);
+    let started_at = Instant::now();
+    let data = match arguments.books.location() {
+        LedgerLocation::Directory(data) => data,
+        LedgerLocation::Cluster(reach) => {
+            return cluster::run(&reach, arguments.digests.as_deref(), started_at, json);
         }
     };
     let ledger = open_existing(data)?;
-    let mut audit = ledger.audit().map_err(|fault| broken(&fault))?;
-    audit.faults.extend(faults_of_kept(&ledger, data)?);
-    let digest = HEXLOWER.encode(&ledger.digest().map_err(|fault| broken(&fault))?);
-    let notes: Vec<String> = ledger.unreadable_entries().iter().map(unreadable).collect();
-    let seconds = begun.elapsed().as_secs_f64();
-    let passed_over: Vec<PassedOverCommand> = ledger.passed_over().into_iter().map(of_ledger).collect();
-    let finding =
-        Finding { audit: &audit, notes: &notes, passed_over: &passed_over, digest: &digest, seconds };
-    say(&if json { finding.json()? } else { finding.words(&data.display().to_string(), ADVICE) })?;
-    Ok(if finding.is_right() { Exit::Done } else { Exit::Refused })
+    let mut audit = ledger.audit().map_err(|error| ledger_stopped(&error))?;
+    audit.faults.extend(check_stored_digests(&ledger, data)?);
+    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped(&error))?);
+    let notes: Vec<String> = ledger.unreadable_entries().iter().map(describe_invalid_entry).collect();
+    let seconds = started_at.elapsed().as_secs_f64();
+    let skipped: Vec<SkippedCommandReport> = ledger.passed_over().into_iter().map(skipped_command).collect();
+    let report =
+        VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
+    print_stdout(&if json { report.json()? } else { report.to_text(&data.display().to_string(), ADVICE) })?;
+    Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
 }
 
 /// What is said of an entry that was refused because it is no command.
-fn unreadable(entry: &UnreadableEntry) -> String {
-    let UnreadableEntry { index, kind, reason } = entry;
+fn describe_invalid_entry(entry: &MalformedEntry) -> String {
+    let MalformedEntry { index, kind, reason } = entry;
     format!(
         "entry {index} of the log, of kind {kind}, is not a command and was refused: {reason}; send what it was to do again"
     )
 }
 
-fn of_ledger(listed: PassedOver) -> PassedOverCommand {
-    let set_aside = listed.set_aside.map(|(item, id)| format!("{} {id}", item.parts().0));
-    PassedOverCommand { shard: None, entry: listed.entry, op: listed.op, reason: listed.reason, set_aside }
+fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {
+    let set_aside = command.set_aside.map(|(item, id)| format!("{} {id}", item.parts().0));
+    SkippedCommandReport { shard: None, entry: command.entry, op: command.op, reason: command.reason, set_aside }
 }
 
 /// A command that failed an assertion of some release, and was passed over.
 #[derive(Serialize)]
-pub(crate) struct PassedOverCommand {
+pub(crate) struct SkippedCommandReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     shard: Option<u32>,
     /// Its place in the log.
@@ -93,27 +93,27 @@ pub(crate) struct PassedOverCommand {
     set_aside: Option<String>,
 }
 
-impl PassedOverCommand {
-    fn words(&self) -> String {
+impl SkippedCommandReport {
+    fn to_text(&self) -> String {
         let Self { shard, entry, op, reason, set_aside } = self;
-        let place = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
+        let location = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
         match set_aside {
-            Some(left) => {
-                format!("{op} in entry {entry}{place} was done without {left}, at which it fails: {reason}")
+            Some(excluded) => {
+                format!("{op} in entry {entry}{location} was done without {excluded}, at which it fails: {reason}")
             }
-            None => format!("{op} in entry {entry}{place} failed, and nothing of it was done: {reason}"),
+            None => format!("{op} in entry {entry}{location} failed, and nothing of it was done: {reason}"),
         }
     }
 }
 
 /// What the audit found, on its way to a reader.
-pub(crate) struct Finding<'a> {
+pub(crate) struct VerifyReport<'a> {
     /// Found.
     pub(crate) audit: &'a Audit,
     /// What people should know although the books are right.
     pub(crate) notes: &'a [String],
     /// Commands that were passed over.
-    pub(crate) passed_over: &'a [PassedOverCommand],
+    pub(crate) skipped: &'a [SkippedCommandReport],
     /// Of the whole ledger.
     pub(crate) digest: &'a str,
     /// From opening to the digest.
@@ -121,7 +121,7 @@ pub(crate) struct Finding<'a> {
 }
 
 #[derive(Serialize)]
-struct FindingJson<'a> {
+struct VerifyReportJson<'a> {
     verified: bool,
     accounts: u64,
     transfers: u64,
@@ -132,7 +132,7 @@ struct FindingJson<'a> {
     faults: &'a [String],
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     notes: &'a [String],
-    passed_over: &'a [PassedOverCommand],
+    passed_over: &'a [SkippedCommandReport],
     digest: &'a str,
     seconds: f64,
 }
@@ -147,9 +147,9 @@ struct LedgerJson {
     credits_pending: String,
 }
 
-impl Finding<'_> {
+impl VerifyReport<'_> {
     /// Whether nothing is wrong.
-    pub(crate) fn is_right(&self) -> bool {
+    pub(crate) fn passed(&self) -> bool {
         let balanced = |totals: &fen_ledger::LedgerTotals| {
             totals.debits_posted == totals.credits_posted && totals.debits_pending == totals.credits_pending
         };
@@ -166,8 +166,8 @@ impl Finding<'_> {
             debits_pending: totals.debits_pending.to_string(),
             credits_pending: totals.credits_pending.to_string(),
         });
-        let finding = FindingJson {
-            verified: self.is_right(),
+        let report = VerifyReportJson {
+            verified: self.passed(),
             accounts: audit.accounts,
             transfers: audit.transfers,
             burned_ids: audit.burned_ids,
@@ -176,21 +176,21 @@ impl Finding<'_> {
             ledgers: ledgers.collect(),
             faults: &audit.faults,
             notes: self.notes,
-            passed_over: self.passed_over,
+            passed_over: self.skipped,
             digest: self.digest,
             seconds: self.seconds,
         };
-        let text = serde_json::to_string(&finding);
+        let text = serde_json::to_string(&report);
         text.map(|text| text + "\n")
-            .map_err(|error| Failure::refused(format!("the finding is not JSON: {error}")))
+            .map_err(|error| Failure::rejected(format!("the finding is not JSON: {error}")))
     }
 
     /// `place` is where the books are, `advice` what to do where they are not right.
-    fn words(&self, place: &str, advice: &str) -> String {
+    fn to_text(&self, location: &str, advice: &str) -> String {
         let audit = self.audit;
         let mut out = format!(
             "{}: {} accounts, {} transfers, {} open pendings, {} expired, {} burned ids\n\n",
-            place,
+            location,
             count(audit.accounts),
             count(audit.transfers),
             count(audit.open_pendings),
@@ -198,9 +198,9 @@ impl Finding<'_> {
             count(audit.burned_ids),
         );
         out.push_str(&self.trial_balance());
-        for fault in &audit.faults {
+        for error in &audit.faults {
             out.push_str("fault: ");
-            out.push_str(fault);
+            out.push_str(error);
             out.push('\n');
         }
         for note in self.notes {
@@ -208,13 +208,13 @@ impl Finding<'_> {
             out.push_str(note);
             out.push('\n');
         }
-        for listed in self.passed_over {
+        for command in self.skipped {
             out.push_str("passed over: ");
-            out.push_str(&listed.words());
+            out.push_str(&command.to_text());
             out.push('\n');
         }
         out.push('\n');
-        out.push_str(if self.is_right() { RIGHT } else { advice });
+        out.push_str(if self.passed() { PASSED_MESSAGE } else { advice });
         out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.seconds)
     }
 
@@ -222,11 +222,11 @@ impl Finding<'_> {
     pub(crate) fn trial_balance(&self) -> String {
         let columns = [
             Column::Text("ledger"),
-            Column::Figure("accounts"),
-            Column::Figure("debits posted"),
-            Column::Figure("credits posted"),
-            Column::Figure("debits reserved"),
-            Column::Figure("credits reserved"),
+            Column::Number("accounts"),
+            Column::Number("debits posted"),
+            Column::Number("credits posted"),
+            Column::Number("debits reserved"),
+            Column::Number("credits reserved"),
         ];
         let rows = self.audit.ledgers.iter().map(|(ledger, totals)| {
             let money = |total: Total| {

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 async fn bank() -> Bank {
     let mut bank = Bank::open();
     let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
-    bank.add("anna", &[(Role::Teller, small)]).await;
+    bank.add_user("anna", &[(Role::Teller, small)]).await;
     for (name, role) in [
         ("bo", Role::Teller),
         ("li", Role::LoanOfficer),
@@ -24,53 +24,53 @@ async fn bank() -> Bank {
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
     ] {
-        bank.add(name, &[(role, Scope::default())]).await;
+        bank.add_user(name, &[(role, Scope::default())]).await;
     }
-    bank.close("sun").await;
+    bank.enforce_grants("sun").await;
     bank
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_approves_sees_what_would_change_and_hears_what_became_of_it() {
+async fn approver_sees_effects_and_outcome() {
     let bank = bank().await;
     // 900,000.00 are on the account; 1,000,000.00 are asked for.
-    let waits = bank.fen("anna", &["pay", "1001", "1002", "1000000.00"]);
-    assert!(waits.contains("it waits as proposal 1"), "{waits}");
-    let shown = bank.fen("bo", &["proposals"]);
+    let pending = bank.fen("anna", &["pay", "1001", "1002", "1000000.00"]);
+    assert!(pending.contains("it waits as proposal 1"), "{pending}");
+    let listing = bank.fen("bo", &["proposals"]);
     // The loan of 100,000.00 was paid out to the payee.
     let effects = [
         "payment of 1,000,000.00 CNY from account 1001 to account 1002",
         "account 1001: 900,000.00 CNY -> -100,000.00 CNY",
         "account 1002: 100,000.00 CNY -> 1,100,000.00 CNY",
     ];
-    assert!(effects.iter().all(|effect| shown.contains(effect)), "{shown}");
-    for who in ["op", "sun"] {
-        let hidden = bank.fen(who, &["proposals", "--json"]);
-        assert!(hidden.contains("about customers") && !hidden.contains("1001"), "{who}: {hidden}");
+    assert!(effects.iter().all(|effect| listing.contains(effect)), "{listing}");
+    for user in ["op", "sun"] {
+        let hidden = bank.fen(user, &["proposals", "--json"]);
+        assert!(hidden.contains("about customers") && !hidden.contains("1001"), "{user}: {hidden}");
     }
     assert!(bank.fen("anna", &["approve", "1"]).contains("does not reach so far"));
-    let refused = bank.fen("bo", &["approve", "1"]);
-    assert!(refused.contains("the books refuse it, exceeds_credits"), "{refused}");
-    for who in ["anna", "bo"] {
-        let told = bank.fen(who, &["proposals", "--all"]);
-        assert!(told.contains("refused: exceeds_credits"), "{who}: {told}");
+    let rejected = bank.fen("bo", &["approve", "1"]);
+    assert!(rejected.contains("the books refuse it, exceeds_credits"), "{rejected}");
+    for user in ["anna", "bo"] {
+        let output = bank.fen(user, &["proposals", "--all"]);
+        assert!(output.contains("refused: exceeds_credits"), "{user}: {output}");
     }
 
-    let asked = bank.fen("li", &["loan", "write-off", "17", "--reason", "bankrupt, file 2026/118"]);
-    assert!(asked.contains("it waits as proposal 2"), "{asked}");
+    let proposed = bank.fen("li", &["loan", "write-off", "17", "--reason", "bankrupt, file 2026/118"]);
+    assert!(proposed.contains("it waits as proposal 2"), "{proposed}");
     let limit = "{\"op\":\"set_limits\",\"events\":[{\"account_id\":\"1002\",\"limit\":\"7000000\"}]}";
     assert!(bank.exec("li", limit).contains("it waits as proposal 3"));
-    let shown = bank.fen("he", &["proposals"]);
+    let listing = bank.fen("he", &["proposals"]);
     // What is given up is what is owed today, without interest of days to come.
     let loan = bank.fen("he", &["loan", "17"]);
-    let settles = loan.lines().find_map(|line| line.trim().strip_prefix("settles it today")).unwrap().trim();
-    let given_up = format!("owed of loan 17: {settles} CNY -> 0.00 CNY");
-    let wanted = [
+    let payoff = loan.lines().find_map(|line| line.trim().strip_prefix("settles it today")).unwrap().trim();
+    let write_off_effect = format!("owed of loan 17: {payoff} CNY -> 0.00 CNY");
+    let expected = [
         "reason for proposal 2: bankrupt, file 2026/118",
-        &given_up,
+        &write_off_effect,
         "overdraft of account 1002 from 0.00 CNY to 70,000.00 CNY",
     ];
-    assert!(wanted.iter().all(|words| shown.contains(words)), "{shown}");
+    assert!(expected.iter().all(|text| listing.contains(text)), "{listing}");
     let approved = bank.fen("he", &["approve", "3"]);
     assert!(approved.contains("set"), "{approved}");
     let changed = bank.fen("auditor", &["audit", "--about", "1002", "--changes"]);
@@ -78,36 +78,36 @@ async fn who_approves_sees_what_would_change_and_hears_what_became_of_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_audit_trail_says_whom_it_was_about_and_hides_customers_from_who_sees_none() {
+async fn audit_trail_records_subjects_and_redacts_customer_data() {
     let bank = bank().await;
     bank.fen("bo", &["statement", "1001"]);
     bank.fen("bo", &["pay", "1001", "1002", "12.34"]);
     bank.fen("li", &["search", "transfers", "--account", "1003"]);
-    let looked = bank.fen("auditor", &["audit", "--about", "1001"]);
+    let audit = bank.fen("auditor", &["audit", "--about", "1001"]);
     assert!(
-        looked.contains("person/bo") && looked.contains("payment of 12.34 CNY from account 1001"),
-        "{looked}"
+        audit.contains("person/bo") && audit.contains("payment of 12.34 CNY from account 1001"),
+        "{audit}"
     );
-    assert!(!looked.contains("person/li"), "{looked}");
-    let (changes, reads) = looked.split_once("looked at:").unwrap();
-    assert!(changes.contains("create_transfers") && reads.contains("read_"), "{looked}");
+    assert!(!audit.contains("person/li"), "{audit}");
+    let (changes, reads) = audit.split_once("looked at:").unwrap();
+    assert!(changes.contains("create_transfers") && reads.contains("read_"), "{audit}");
     // Whatever is asked beside it, such as who opened the account, names it too.
     bank.fen("li", &["account", "1001"]);
     let by_li = bank.fen("auditor", &["audit", "--who", "li", "--json"]);
-    let is_of_customers =
+    let is_customer_read =
         |line: &&str| ["read_accounts", "read_transfers"].iter().any(|op| line.contains(op));
-    let reads: Vec<&str> = by_li.lines().filter(is_of_customers).collect();
+    let reads: Vec<&str> = by_li.lines().filter(is_customer_read).collect();
     assert!(reads.len() > 2 && reads.iter().all(|line| line.contains("account 1001")), "{by_li}");
     let by_officer = bank.fen("sun", &["audit", "--who", "bo"]);
     assert!(by_officer.contains("create_transfers") && !by_officer.contains("12.34"), "{by_officer}");
-    let named = bank.fen("sun", &["audit", "--about", "1001"]);
-    assert!(named.contains("person/bo") && !named.contains("12.34") && !named.contains("1002"), "{named}");
-    let one = bank.fen("auditor", &["audit", "--limit", "1"]);
-    assert!(one.contains("there are more lines"), "{one}");
+    let by_subject = bank.fen("sun", &["audit", "--about", "1001"]);
+    assert!(by_subject.contains("person/bo") && !by_subject.contains("12.34") && !by_subject.contains("1002"), "{by_subject}");
+    let limited = bank.fen("auditor", &["audit", "--limit", "1"]);
+    assert!(limited.contains("there are more lines"), "{limited}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_closes_a_day_and_hears_of_the_file_that_is_left() {
+async fn operator_day_end_reports_skipped_file() {
     let mut bank = bank().await;
     bank.write(
         "due.csv",
@@ -126,7 +126,7 @@ async fn an_operator_closes_a_day_and_hears_of_the_file_that_is_left() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_closes_a_month_beside_a_chart_and_sees_no_sums() {
+async fn operator_closes_month_without_access_to_totals() {
     let bank = bank().await;
     let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/gl/small-bank.toml");
     bank.write("chart.toml", &std::fs::read_to_string(chart).unwrap());
@@ -136,7 +136,7 @@ async fn an_operator_closes_a_month_beside_a_chart_and_sees_no_sums() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_certificate_has_opened_ends_with_it() {
+async fn revoking_a_certificate_ends_its_sessions() {
     let mut bank = bank().await;
     bank.log_in("bo").await;
     assert!(bank.page("bo", "/console/accounts/1001").contains("900,000.00"));
@@ -145,9 +145,9 @@ async fn what_a_certificate_has_opened_ends_with_it() {
     assert!(revoked.contains("revoked: every node refuses them"), "{revoked}");
     assert!(!bank.page("bo", "/console/accounts/1001").contains("900,000.00"), "the login has ended");
     assert!(bank.page("bo", &unused).contains("has been revoked"), "and so has the link");
-    let begun = Instant::now();
+    let started = Instant::now();
     assert!(
-        bank.fen("bo", &["account", "1001"]).contains("revoked") || begun.elapsed() >= Duration::from_secs(5)
+        bank.fen("bo", &["account", "1001"]).contains("revoked") || started.elapsed() >= Duration::from_secs(5)
     );
     // Who is not on the list goes on.
     bank.log_in("anna").await;
@@ -155,35 +155,35 @@ async fn what_a_certificate_has_opened_ends_with_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_proposal_bears_its_reason_and_says_what_changes_in_plain_words() {
+async fn proposals_show_their_reason_and_effects() {
     let mut bank = bank().await;
-    let waits = |bank: &Bank, who: &str, words: &[&str]| {
-        let told = bank.fen(who, words);
-        assert!(told.contains("it waits as proposal"), "{words:?}: {told}");
+    let assert_proposed = |bank: &Bank, user: &str, arguments: &[&str]| {
+        let output = bank.fen(user, arguments);
+        assert!(output.contains("it waits as proposal"), "{arguments:?}: {output}");
     };
-    waits(&bank, "anna", &["pay", "1001", "1002", "60.00", "--reason", "rent, invoice 2026/7"]);
+    assert_proposed(&bank, "anna", &["pay", "1001", "1002", "60.00", "--reason", "rent, invoice 2026/7"]);
     for done in [
         ["rule", "set", "1001", "--payment-max", "10.00"].as_slice(),
         &["hold", "place", "1001", "5.00", "--reference", "7"],
     ] {
         bank.fen("li", done);
     }
-    waits(&bank, "li", &["rule", "end", "1001"]);
-    waits(&bank, "li", &["hold", "release", "1001", "--reference", "7"]);
-    let shown = bank.fen("he", &["proposals"]);
-    for wanted in [
+    assert_proposed(&bank, "li", &["rule", "end", "1001"]);
+    assert_proposed(&bank, "li", &["hold", "release", "1001", "--reference", "7"]);
+    let listing = bank.fen("he", &["proposals"]);
+    for expected in [
         "reason for proposal 1: rent, invoice 2026/7",
         "spending rule of account 1001: 10.00 CNY a payment -> none",
         "held on account 1001 under 7: 5.00 CNY -> 0.00 CNY",
     ] {
-        assert!(shown.contains(wanted), "{wanted}: {shown}");
+        assert!(listing.contains(expected), "{expected}: {listing}");
     }
-    waits(&bank, "sun", &["access", "grant", "bo", "teller", "--ledger", "156", "--up-to", "10.00"]);
-    let shown = bank.fen("wu", &["proposals"]);
-    assert!(shown.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"), "{shown}");
+    assert_proposed(&bank, "sun", &["access", "grant", "bo", "teller", "--ledger", "156", "--up-to", "10.00"]);
+    let listing = bank.fen("wu", &["proposals"]);
+    assert!(listing.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"), "{listing}");
     // The console asks for the reason once something waits.
     bank.log_in("li").await;
-    let form = format!("form={}&id={:032x}", bank.people["li"].form, 77);
+    let form = format!("form={}&id={:032x}", bank.users["li"].form_token, 77);
     let (_, _, page) =
         bank.browse("li", "POST", "/console/accounts/1002/set_limits", &(form.clone() + "&limit=7.00"));
     assert!(page.contains("action=\"/console/proposals/5/reason\""), "{page}");
@@ -192,12 +192,12 @@ async fn every_proposal_bears_its_reason_and_says_what_changes_in_plain_words() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_opened_an_account_and_who_paid_stands_beside_it() {
+async fn account_shows_who_opened_it_and_who_paid() {
     let mut bank = bank().await;
     bank.fen("bo", &["account", "open", "5001", "--currency", "CNY"]);
     bank.fen("anna", &["pay", "1001", "5001", "12.34"]);
-    let told = bank.fen("auditor", &["account", "5001"]);
-    assert!(told.contains("opened by: person/bo") && told.contains("person/anna"), "{told}");
+    let output = bank.fen("auditor", &["account", "5001"]);
+    assert!(output.contains("opened by: person/bo") && output.contains("person/anna"), "{output}");
     let json = bank.fen("auditor", &["account", "5001", "--json"]);
     assert!(
         json.contains("\"opened_by\":\"person/bo\"") && json.contains("\"asked_by\":\"person/anna\""),

@@ -4,11 +4,11 @@
 
 use crate::nodes::{Nodes, fen};
 
-use fen_access::access::{AccessOrder, Scope};
+use fen_access::access::{AccessCommand, Scope};
 use fen_access::request::{AccessReply, Request};
 use fen_access::{Principal, Role};
 use fen_api::{Client, ClientOptions, ClientSecurity};
-use fen_cluster::certificates::AuthorityFolder;
+use fen_cluster::certificates::CaDirectory;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -31,20 +31,20 @@ pub(crate) const PRODUCT: &str = "{\"op\":\"put_product\",\"id\":\"ID\",\"ledger
 pub(crate) struct Bank {
     nodes: Nodes,
     /// Where clients reach the first node, and the second one, if there is one.
-    at: String,
-    beside: Option<String>,
+    address: String,
+    second_address: Option<String>,
     console: String,
-    pub(crate) people: BTreeMap<String, Person>,
+    pub(crate) users: BTreeMap<String, User>,
     /// The last id that was used.
-    pub(crate) ids: u64,
+    pub(crate) last_id: u64,
 }
 
 /// How somebody comes.
-pub(crate) struct Person {
+pub(crate) struct User {
     pub(crate) client: Client,
     security: ClientSecurity,
     cookies: String,
-    pub(crate) form: String,
+    pub(crate) form_token: String,
 }
 
 /// An account of a customer who has several.
@@ -58,11 +58,11 @@ fn free_port() -> u16 {
 
 impl Bank {
     pub(crate) fn open() -> Self {
-        Self::with(1, 1)
+        Self::with_nodes(1, 1)
     }
 
     /// The same on one or two nodes, whose customers are on so many shards.
-    pub(crate) fn with(count: u64, shards: u32) -> Self {
+    pub(crate) fn with_nodes(count: u64, shards: u32) -> Self {
         let mut nodes = Nodes::new();
         (1..=count).for_each(|node| nodes.write_config(node, "c0ffee"));
         let console = format!("127.0.0.1:{}", free_port());
@@ -78,13 +78,13 @@ impl Bank {
         let files: Vec<String> = (1..=count).map(|node| format!("node-{node}.toml")).collect();
         let files = files.iter().map(String::as_str);
         let issue = ["cluster", "issue", "--authority", "authority", "--client", "root"];
-        nodes.done(&issue.into_iter().chain(files.clone()).collect::<Vec<_>>());
+        nodes.run_ok(&issue.into_iter().chain(files.clone()).collect::<Vec<_>>());
         (1..=count).for_each(|node| nodes.start(node));
         let shards = shards.to_string();
-        nodes.done(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
+        nodes.run_ok(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
         let mut addresses = nodes.endpoints(&(1..=count).collect::<Vec<_>>()).into_iter();
-        let (at, beside) = (addresses.next().unwrap(), addresses.next());
-        let bank = Self { nodes, at, beside, console, people: BTreeMap::new(), ids: 1_000_000 };
+        let (address, second_address) = (addresses.next().unwrap(), addresses.next());
+        let bank = Self { nodes, address, second_address, console, users: BTreeMap::new(), last_id: 1_000_000 };
         bank.set_up();
         bank
     }
@@ -93,18 +93,18 @@ impl Bank {
     fn set_up(&self) {
         let mut lines = Vec::new();
         for (ledger, first) in [(CNY, 1_000), (USD, 2_000)] {
-            let own = (1..=5).map(|own| {
-                let id = first + own;
+            let accounts = (1..=5).map(|accounts| {
+                let id = first + accounts;
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             });
             // The last two are one customer's.
-            let of_one = [1, 2].map(|number| account_of(first, number));
-            let own = own.chain(of_one.map(|id| {
+            let same_customer = [1, 2].map(|number| account_of(first, number));
+            let accounts = accounts.chain(same_customer.map(|id| {
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             }));
             lines.push(format!(
                 "{{\"op\":\"create_accounts\",\"events\":[{{\"id\":\"{first}\",\"ledger\":{ledger},\"code\":1}}{}]}}",
-                own.collect::<String>()
+                accounts.collect::<String>()
             ));
             let (id, payee, borrower) = (first / 1_000 * 5, first + 1, first + 2);
             lines.push(format!(
@@ -125,63 +125,63 @@ impl Bank {
                  \"amount\":\"5000\",\"due_on\":\"2026-06-30\"}}"
             ));
         }
-        let told = self.exec("root", &(lines.join("\n") + "\n"));
-        assert!(!told.contains("error") && told.matches("created").count() >= 12, "{told}");
+        let output = self.exec("root", &(lines.join("\n") + "\n"));
+        assert!(!output.contains("error") && output.matches("created").count() >= 12, "{output}");
     }
 
     /// A client with the certificate in somebody's folder.
-    pub(crate) fn client_of(&self, who: &str) -> Client {
-        self.client_at(&self.at, who)
+    pub(crate) fn client_of(&self, name: &str) -> Client {
+        self.client_at(&self.address, name)
     }
 
     /// The same, who asks the second node.
-    pub(crate) fn client_beside(&self, who: &str) -> Client {
-        self.client_at(self.beside.as_ref().unwrap(), who)
+    pub(crate) fn second_node_client(&self, name: &str) -> Client {
+        self.client_at(self.second_address.as_ref().unwrap(), name)
     }
 
-    fn client_at(&self, address: &str, who: &str) -> Client {
-        let folder = self.nodes.folder().join(who);
-        client(address, ClientSecurity::in_folder(&folder, fen_net::NODES_NAME).unwrap())
+    fn client_at(&self, address: &str, name: &str) -> Client {
+        let directory = self.nodes.directory().join(name);
+        client(address, ClientSecurity::in_folder(&directory, fen_net::NODES_NAME).unwrap())
     }
 
-    pub(crate) async fn ask(&self, who: &str, request: &Request) -> Result<AccessReply, String> {
-        match self.client_of(who).access(&serde_json::to_string(request).unwrap()).await {
+    pub(crate) async fn access_request(&self, name: &str, request: &Request) -> Result<AccessReply, String> {
+        match self.client_of(name).access(&serde_json::to_string(request).unwrap()).await {
             Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
-            Err(fault) => Err(fault.to_string()),
+            Err(error) => Err(error.to_string()),
         }
     }
 
     /// A certificate, roles, and a browser that is logged in.
-    pub(crate) async fn add(&mut self, name: &str, roles: &[(Role, Scope)]) {
-        let authority = AuthorityFolder::open(&self.nodes.folder().join("authority")).unwrap();
-        let (principal, folder): (Principal, _) = (name.parse().unwrap(), self.nodes.folder().join(name));
-        authority.issue_principal(&principal, None, &folder, 1).unwrap();
+    pub(crate) async fn add_user(&mut self, name: &str, roles: &[(Role, Scope)]) {
+        let ca = CaDirectory::open(&self.nodes.directory().join("authority")).unwrap();
+        let (principal, directory): (Principal, _) = (name.parse().unwrap(), self.nodes.directory().join(name));
+        ca.issue_principal(&principal, None, &directory, 1).unwrap();
         for (role, scope) in roles {
-            let order = AccessOrder::Grant {
+            let order = AccessCommand::Grant {
                 principal: principal.clone(),
                 role: *role,
                 scope: scope.clone(),
                 person: None,
             };
-            self.ask("root", &Request::Order(order)).await.unwrap();
+            self.access_request("root", &Request::Order(order)).await.unwrap();
         }
-        let security = ClientSecurity::in_folder(&folder, fen_net::NODES_NAME).unwrap();
-        let person = Person {
-            client: client(&self.at, security.clone()),
+        let security = ClientSecurity::in_folder(&directory, fen_net::NODES_NAME).unwrap();
+        let user = User {
+            client: client(&self.address, security.clone()),
             security,
             cookies: String::new(),
-            form: String::new(),
+            form_token: String::new(),
         };
-        self.people.insert(name.to_owned(), person);
+        self.users.insert(name.to_owned(), user);
     }
 
-    pub(crate) async fn close(&self, officer: &str) {
-        self.ask(officer, &Request::Close).await.unwrap();
+    pub(crate) async fn enforce_grants(&self, officer: &str) {
+        self.access_request(officer, &Request::Close).await.unwrap();
     }
 
     /// A link that logs in once: its path.
     pub(crate) async fn link(&self, name: &str) -> String {
-        let Ok(AccessReply::Link { url }) = self.ask(name, &Request::Link).await else { panic!("no link") };
+        let Ok(AccessReply::Link { url }) = self.access_request(name, &Request::Link).await else { panic!("no link") };
         "/".to_owned() + url.split_once("://").unwrap().1.split_once('/').unwrap().1
     }
 
@@ -191,11 +191,11 @@ impl Bank {
     }
 
     /// What `fen` says to somebody, whatever it comes to.
-    pub(crate) fn fen(&self, name: &str, words: &[&str]) -> String {
+    pub(crate) fn fen(&self, name: &str, arguments: &[&str]) -> String {
         let output = fen()
-            .current_dir(self.nodes.folder())
-            .args(words)
-            .args(["--endpoint", &self.at, "--certificates", name])
+            .current_dir(self.nodes.directory())
+            .args(arguments)
+            .args(["--endpoint", &self.address, "--certificates", name])
             .output()
             .unwrap();
         (String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr)).into_owned()
@@ -203,13 +203,13 @@ impl Bank {
 
     /// What `fen exec` answers to somebody's lines.
     pub(crate) fn exec(&self, name: &str, lines: &str) -> String {
-        let certificates = self.nodes.folder().join(name);
-        Nodes::exec(&["--endpoint", &self.at, "--certificates", certificates.to_str().unwrap()], lines)
+        let certificates = self.nodes.directory().join(name);
+        Nodes::exec(&["--endpoint", &self.address, "--certificates", certificates.to_str().unwrap()], lines)
     }
 
     /// Lays a file where commands are given.
     pub(crate) fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.nodes.folder().join(name), text).unwrap();
+        std::fs::write(self.nodes.directory().join(name), text).unwrap();
     }
 
     /// Logs a browser in by a link, and learns what its forms bear.
@@ -218,18 +218,18 @@ impl Bank {
         let (_, head, _) = self.browse(name, "GET", &path, "");
         let cookies = head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
         let cookies = cookies.collect::<Vec<_>>().join("; ");
-        self.people.get_mut(name).unwrap().cookies = cookies;
+        self.users.get_mut(name).unwrap().cookies = cookies;
         let (_, _, page) = self.browse(name, "GET", "/console/nodes", "");
-        let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
-        form.unwrap_or_else(|| panic!("no form: {page}"))
-            .clone_into(&mut self.people.get_mut(name).unwrap().form);
+        let form_token = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
+        form_token.unwrap_or_else(|| panic!("no form: {page}"))
+            .clone_into(&mut self.users.get_mut(name).unwrap().form_token);
     }
 
     pub(crate) fn browse(&self, name: &str, method: &str, path: &str, body: &str) -> (u16, String, String) {
-        let person = &self.people[name];
+        let user = &self.users[name];
         let headers = format!(
             "Origin: http://{}\r\nCookie: {}\r\nContent-Type: application/x-www-form-urlencoded\r\n",
-            self.console, person.cookies
+            self.console, user.cookies
         );
         let stream = TcpStream::connect(&self.console).unwrap();
         exchange(stream, &self.console, (method, path), &headers, body)
@@ -237,8 +237,8 @@ impl Bank {
 
     /// REST, with a certificate.
     pub(crate) fn rest(&self, name: &str, method: &str, path: &str, body: &str) -> (u16, String, String) {
-        let stream = over_tls(&self.at, &self.people[name].security);
-        exchange(stream, &self.at, (method, path), "Content-Type: application/json\r\n", body)
+        let stream = over_tls(&self.address, &self.users[name].security);
+        exchange(stream, &self.address, (method, path), "Content-Type: application/json\r\n", body)
     }
 }
 
@@ -265,9 +265,9 @@ pub(crate) fn over_tls(address: &str, security: &ClientSecurity) -> impl Read + 
     StreamOwned::new(connection, TcpStream::connect(address).unwrap())
 }
 
-fn client(at: &str, security: ClientSecurity) -> Client {
-    let patience = Duration::from_secs(20);
-    Client::new(&[at.to_owned()], ClientOptions { patience, attempt: patience, security: Some(security) })
+fn client(address: &str, security: ClientSecurity) -> Client {
+    let timeout = Duration::from_secs(20);
+    Client::new(&[address.to_owned()], ClientOptions { patience: timeout, attempt: timeout, security: Some(security) })
         .unwrap()
 }
 

@@ -10,14 +10,14 @@ use crate::fen;
 use crate::nodes;
 #[path = "batch/over_nodes.rs"]
 mod over_nodes;
-#[path = "batch/repeats.rs"]
-mod repeats;
+#[path = "batch/duplicates.rs"]
+mod duplicates;
 #[path = "batch/samples.rs"]
 mod samples;
 #[path = "batch/standing.rs"]
 mod standing;
-#[path = "batch/whole.rs"]
-mod whole;
+#[path = "batch/atomic.rs"]
+mod atomic;
 
 use fen::{Session, code, err, out, run, text};
 use serde_json::{Value, json};
@@ -28,35 +28,35 @@ use std::time::{Duration, Instant};
 
 /// A bank in a directory: a treasury, customers 1 to 20 with 10.00 each, and a product.
 struct Bank {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Bank {
     fn open() -> Self {
-        let bank = Self { folder: tempfile::tempdir().unwrap() };
+        let bank = Self { directory: tempfile::tempdir().unwrap() };
         let mut session = bank.session();
         let mut accounts = vec![json!({"id": "1000", "ledger": 156, "code": 1})];
         accounts.extend((1..=20).map(
             |id| json!({"id": id, "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"]}),
         ));
-        all_created(&session.ask(&json!({"op": "create_accounts", "events": accounts}).to_string()));
-        let gifts: Vec<Value> = (1..=20)
+        all_created(&session.send(&json!({"op": "create_accounts", "events": accounts}).to_string()));
+        let deposits: Vec<Value> = (1..=20)
             .map(|id| {
                 json!({"id": 5_000 + id, "debit_account_id": "1000", "credit_account_id": id, "amount": "1000",
                     "ledger": 156, "code": 1})
             })
             .collect();
-        all_created(&session.ask(&json!({"op": "create_transfers", "events": gifts}).to_string()));
-        all_created(&session.ask(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
+        all_created(&session.send(&json!({"op": "create_transfers", "events": deposits}).to_string()));
+        all_created(&session.send(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
             "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
             "interest_accrual": "daily", "day_count": "act/365", "rounding": {"mode": "half_up", "to": "1"},
             "amount_min": "50000", "amount_max": "30000000"}).to_string()));
-        assert_eq!(session.end(), 0);
+        assert_eq!(session.finish(), 0);
         bank
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("books")
+        self.directory.path().join("books")
     }
 
     fn session(&self) -> Session {
@@ -64,7 +64,7 @@ impl Bank {
     }
 
     fn file(&self, name: &str, content: &str) -> PathBuf {
-        let path = self.folder.path().join(name);
+        let path = self.directory.path().join(name);
         fs::write(&path, content).unwrap();
         path
     }
@@ -72,9 +72,9 @@ impl Bank {
     /// Gives a command with `--data` and `--json`; its exit code and its lines.
     fn batch(&self, arguments: &[&str]) -> (i32, Vec<Value>) {
         let data = self.data();
-        let whole: Vec<&str> =
+        let command_line: Vec<&str> =
             ["batch"].iter().chain(arguments).copied().chain(["--data", text(&data), "--json"]).collect();
-        let output = run(&whole, b"");
+        let output = run(&command_line, b"");
         let lines = out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         assert!(code(&output) < 2, "{}", err(&output));
         (code(&output), lines)
@@ -83,8 +83,8 @@ impl Bank {
     /// Closes days up to one; the lines that it printed.
     fn day_end(&self, through: &str) -> Vec<Value> {
         let data = self.data();
-        let words = ["day-end", "run", "--through", through, "--data", text(&data), "--json"];
-        let output = run(&words, b"");
+        let command_line = ["day-end", "run", "--through", through, "--data", text(&data), "--json"];
+        let output = run(&command_line, b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
         out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
@@ -96,11 +96,11 @@ impl Bank {
         out(&output)
     }
 
-    fn refusal(&self, arguments: &[&str]) -> String {
+    fn rejection(&self, arguments: &[&str]) -> String {
         let data = self.data();
-        let whole: Vec<&str> =
+        let command_line: Vec<&str> =
             ["batch"].iter().chain(arguments).copied().chain(["--data", text(&data)]).collect();
-        let output = run(&whole, b"");
+        let output = run(&command_line, b"");
         assert_eq!(code(&output), 1, "{}", out(&output));
         err(&output)
     }
@@ -123,7 +123,7 @@ const LOANS: &str = "id,credit_account,loan_id,amount,periods\n\
                      L-1,4,105,600.00,5\n";
 
 #[test]
-fn a_file_of_loans_is_disbursed_once_and_answered() {
+fn loan_file_is_disbursed_once_and_reported() {
     let bank = Bank::open();
     let (rules, file) = (bank.file("rules.toml", RULES), bank.file("loans.csv", LOANS));
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LOANS-1", "--by", "anna"];
@@ -134,7 +134,7 @@ fn a_file_of_loans_is_disbursed_once_and_answered() {
         [&json!("done"), &json!(2), &json!(3), &json!("3000.00")]
     );
     let results = bank.result("LOANS-1", "csv");
-    let told: Vec<String> = results
+    let output: Vec<String> = results
         .lines()
         .skip(1)
         .map(|line| {
@@ -143,7 +143,7 @@ fn a_file_of_loans_is_disbursed_once_and_answered() {
         })
         .collect();
     assert_eq!(
-        told,
+        output,
         [
             "L-1 1000.00 ACSC ",
             "L-2 0.00 RJCT AM02",
@@ -162,7 +162,7 @@ fn a_file_of_loans_is_disbursed_once_and_answered() {
     assert_eq!(item[0]["transfer"]["id"], item[0]["id"]);
     let (exit, item) = bank.batch(&["item", "LOANS-1", "L-2"]);
     assert_eq!((exit, &item[0]["found"], &item[0]["transfer"]), (1, &json!(false), &Value::Null), "{item:?}");
-    assert!(bank.refusal(&["item", "LOANS-9", "L-2"]).contains("no file with the message id 'LOANS-9'"));
+    assert!(bank.rejection(&["item", "LOANS-9", "L-2"]).contains("no file with the message id 'LOANS-9'"));
     let report = bank.result("LOANS-1", "pain.002");
     for line in [
         "<GrpSts>PART</GrpSts>",
@@ -173,48 +173,48 @@ fn a_file_of_loans_is_disbursed_once_and_answered() {
         assert!(report.contains(line), "{line} is missing in {report}");
     }
     let before = bank.result("LOANS-1", "ndjson");
-    let (_, again) = bank.batch(&submit);
-    assert_eq!([&again[0]["taken"], &again[0]["taken_sum"]], [&json!(2), &json!("3000.00")]);
+    let (_, resubmitted) = bank.batch(&submit);
+    assert_eq!([&resubmitted[0]["taken"], &resubmitted[0]["taken_sum"]], [&json!(2), &json!("3000.00")]);
     assert_eq!(bank.result("LOANS-1", "ndjson"), before, "a resubmission gets the first results");
     let mut session = bank.session();
-    let accounts = session.ask(r#"{"op": "lookup_accounts", "ids": [1, 2, 77]}"#);
+    let accounts = session.send(r#"{"op": "lookup_accounts", "ids": [1, 2, 77]}"#);
     let credits: Vec<&Value> =
         accounts["results"].as_array().unwrap().iter().map(|account| &account["credits_posted"]).collect();
     assert_eq!(credits, ["101000", "1000", "200000"], "the account that was missing is opened");
-    session.end();
+    session.finish();
 }
 
 #[test]
-fn another_file_under_the_same_message_id_is_refused() {
+fn another_file_under_the_same_message_id_is_rejected() {
     let bank = Bank::open();
     let rules = bank.file("rules.toml", RULES);
     let (file, other) = (bank.file("a.csv", LOANS), bank.file("b.csv", &LOANS.replace("400.00", "700.00")));
     bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "M"]);
-    let answer = bank.folder.path().join("answer.xml");
+    let report = bank.directory.path().join("answer.xml");
     for command in ["submit", "check"] {
         let mut arguments = vec![command, text(&other), "--rules", text(&rules), "--message-id", "M"];
         if command == "submit" {
-            arguments.extend(["--report", text(&answer)]);
+            arguments.extend(["--report", text(&report)]);
         }
-        let told = bank.refusal(&arguments);
-        assert!(told.contains("DU01") && told.contains("new message id"), "{told}");
+        let output = bank.rejection(&arguments);
+        assert!(output.contains("DU01") && output.contains("new message id"), "{output}");
     }
-    let answer = fs::read_to_string(answer).unwrap();
-    assert!(answer.contains("<GrpSts>RJCT</GrpSts>") && answer.contains("<Cd>DU01</Cd>"), "{answer}");
+    let report = fs::read_to_string(report).unwrap();
+    assert!(report.contains("<GrpSts>RJCT</GrpSts>") && report.contains("<Cd>DU01</Cd>"), "{report}");
 }
 
 #[test]
-fn parties_whose_long_names_begin_alike_are_two() {
+fn initiators_with_a_common_long_prefix_are_distinct() {
     let bank = Bank::open();
-    let begin = "Shenzhen Municipal Housing and Construction Bureau, ".repeat(3);
+    let prefix = "Shenzhen Municipal Housing and Construction Bureau, ".repeat(3);
     for (party, amount) in [("Longgang", "1.00"), ("Luohu", "2.00")] {
-        let head = json!({"message_id": "RENT", "initiator": format!("{begin}{party}")});
+        let head = json!({"message_id": "RENT", "initiator": format!("{prefix}{party}")});
         let item = json!({"id": "a", "act": "transfer", "debit_account": 1, "credit_account": 2, "amount": amount,
             "currency": "CNY"});
         let file = bank.file(party, &format!("{head}\n{item}\n"));
         let (exit, lines) = bank.batch(&["submit", text(&file)]);
         assert_eq!((exit, &lines[0]["taken_sum"]), (0, &json!(amount)));
-        let (_, item) = bank.batch(&["item", "RENT", "a", "--initiator", &format!("{begin}{party}")]);
+        let (_, item) = bank.batch(&["item", "RENT", "a", "--initiator", &format!("{prefix}{party}")]);
         assert_eq!(item[0]["transfer"]["amount"], amount.replace('.', ""));
     }
     let data = bank.data();
@@ -223,28 +223,28 @@ fn parties_whose_long_names_begin_alike_are_two() {
 }
 
 #[test]
-fn a_message_id_fits_the_answer() {
+fn message_id_must_fit_the_status_report() {
     let output = run(&["batch", "check", "salaries.csv", "--message-id", &"M".repeat(36)], b"");
     assert_eq!(code(&output), 2);
     assert!(err(&output).contains("1 to 35 characters"), "{}", err(&output));
 }
 
 #[test]
-fn a_command_that_fails_leaves_what_is_there() {
+fn failed_command_leaves_existing_files_intact() {
     let bank = Bank::open();
-    let (data, nowhere) = (bank.data(), bank.folder.path().join("typo"));
+    let (data, missing_dir) = (bank.data(), bank.directory.path().join("typo"));
     let file = bank.file("one.csv", &transfers(1));
-    let answer = bank.file("answer.xml", "the last one");
-    let out = ["--out", text(&answer), "--data", text(&data)];
+    let report = bank.file("answer.xml", "the last one");
+    let out = ["--out", text(&report), "--data", text(&data)];
     let statement = ["batch", "statement", "4711", "--from", "2026-03-02"];
     assert_eq!(code(&run(&[&statement[..], &out].concat(), b"")), 1);
     bank.batch(&["submit", text(&file), "--message-id", "ONE"]);
-    let result = ["batch", "result", "ONE", "--files", text(&nowhere)];
-    let elsewhere = run(&[&result[..], &out].concat(), b"");
-    assert!(err(&elsewhere).contains("name its folder with --files"), "{}", err(&elsewhere));
-    assert_eq!(fs::read_to_string(&answer).unwrap(), "the last one");
-    assert_eq!(code(&run(&["batch", "check", text(&file), "--data", text(&nowhere)], b"")), 3);
-    assert!(!nowhere.exists(), "a check makes no books");
+    let result = ["batch", "result", "ONE", "--files", text(&missing_dir)];
+    let wrong_dir_output = run(&[&result[..], &out].concat(), b"");
+    assert!(err(&wrong_dir_output).contains("name its folder with --files"), "{}", err(&wrong_dir_output));
+    assert_eq!(fs::read_to_string(&report).unwrap(), "the last one");
+    assert_eq!(code(&run(&["batch", "check", text(&file), "--data", text(&missing_dir)], b"")), 3);
+    assert!(!missing_dir.exists(), "a check makes no books");
 }
 
 fn transfers(count: u32) -> String {
@@ -255,24 +255,24 @@ fn transfers(count: u32) -> String {
 }
 
 #[test]
-fn a_killed_run_goes_on_where_it_was() {
-    killed_and_run_again(|_| {});
+fn killed_run_resumes() {
+    kill_and_resume(|_| {});
 }
 
 #[test]
-fn lost_outcomes_are_made_again_by_the_file() {
-    killed_and_run_again(|data| {
-        let folder = fs::read_dir(data.join("batches")).unwrap().flatten().next().unwrap().path();
-        fs::remove_file(folder.join("outcomes")).unwrap();
+fn lost_outcomes_are_rebuilt_from_the_file() {
+    kill_and_resume(|data| {
+        let directory = fs::read_dir(data.join("batches")).unwrap().flatten().next().unwrap().path();
+        fs::remove_file(directory.join("outcomes")).unwrap();
     });
 }
 
 /// A file of so many items.
-const COUNT: u32 = 12_000;
+const ITEM_COUNT: u32 = 12_000;
 
 /// Kills a run of the file `MANY` in its middle; how many outcomes it kept.
-fn killed(bank: &Bank) -> u64 {
-    let file = bank.file("many.csv", &transfers(COUNT));
+fn kill_run(bank: &Bank) -> u64 {
+    let file = bank.file("many.csv", &transfers(ITEM_COUNT));
     let data = bank.data();
     let submit = ["batch", "submit", text(&file), "--message-id", "MANY", "--data", text(&data)];
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
@@ -287,44 +287,44 @@ fn killed(bank: &Bank) -> u64 {
 }
 
 /// Kills a run, lets something happen to what it left, and runs it to its end.
-fn killed_and_run_again(happens: impl Fn(&Path)) {
+fn kill_and_resume(tamper: impl Fn(&Path)) {
     let bank = Bank::open();
-    let (data, kept) = (bank.data(), killed(&bank));
-    if kept < u64::from(COUNT) {
-        happens(&data);
+    let (data, stored) = (bank.data(), kill_run(&bank));
+    if stored < u64::from(ITEM_COUNT) {
+        tamper(&data);
     }
     let (exit, lines) = bank.batch(&["run"]);
     assert_eq!(exit, 0);
     // The very last moment may have been after its end; then there is nothing left to run.
-    assert!(lines.is_empty() == (kept >= u64::from(COUNT)), "{kept} outcomes were kept");
+    assert!(lines.is_empty() == (stored >= u64::from(ITEM_COUNT)), "{stored} outcomes were kept");
     let (_, lines) = bank.batch(&["status", "MANY"]);
-    assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(COUNT)]);
+    assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(ITEM_COUNT)]);
     let mut session = bank.session();
-    let treasury = session.ask(r#"{"op": "lookup_accounts", "ids": [1000]}"#);
-    assert_eq!(treasury["results"][0]["debits_posted"], json!((COUNT + 20_000).to_string()));
-    session.end();
+    let treasury = session.send(r#"{"op": "lookup_accounts", "ids": [1000]}"#);
+    assert_eq!(treasury["results"][0]["debits_posted"], json!((ITEM_COUNT + 20_000).to_string()));
+    session.finish();
     assert_eq!(code(&run(&["verify", "--data", text(&data)], b"")), 0);
 }
 
 /// How many outcomes lie in the first file's folder.
 fn outcomes_in(data: &Path) -> u64 {
-    let Ok(folders) = fs::read_dir(data.join("batches")) else { return 0 };
-    let sizes = folders.flatten().filter_map(|folder| fs::metadata(folder.path().join("outcomes")).ok());
+    let Ok(directories) = fs::read_dir(data.join("batches")) else { return 0 };
+    let sizes = directories.flatten().filter_map(|directory| fs::metadata(directory.path().join("outcomes")).ok());
     sizes.map(|outcomes| outcomes.len() / 32).max().unwrap_or(0)
 }
 
 #[test]
-fn a_second_person_releases_a_large_file() {
+fn large_file_needs_approval() {
     let bank = Bank::open();
     let rules = bank.file("rules.toml", RULES);
     let file = bank.file("large.csv", "id,credit_account,amount,periods\nL-1,1,200000.00,5\n");
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LARGE"];
-    assert!(bank.refusal(&submit).contains("--by"));
+    assert!(bank.rejection(&submit).contains("--by"));
     let by: Vec<&str> = submit.into_iter().chain(["--by", "anna"]).collect();
     let (exit, lines) = bank.batch(&by);
     assert_eq!((exit, &lines[0]["state"], &lines[0]["taken"]), (0, &json!("awaits_release"), &json!(0)));
     assert!(bank.batch(&["run"]).1.is_empty(), "what awaits its release is not run");
-    assert!(bank.refusal(&["release", "LARGE", "--by", "anna"]).contains("four eyes"));
+    assert!(bank.rejection(&["release", "LARGE", "--by", "anna"]).contains("four eyes"));
     let (_, lines) = bank.batch(&["release", "LARGE", "--by", "bo"]);
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(1)]);
     assert_eq!(lines[0]["released_by"], "bo");
@@ -337,7 +337,7 @@ fn a_second_person_releases_a_large_file() {
 }
 
 #[test]
-fn a_file_is_done_under_the_rules_that_it_was_taken_under() {
+fn file_runs_under_the_rules_it_was_accepted_with() {
     let bank = Bank::open();
     let file = bank.file(
         "pay.csv",
@@ -346,19 +346,19 @@ fn a_file_is_done_under_the_rules_that_it_was_taken_under() {
     let strict = bank.file("strict.toml", "[transfer]\ncode = 4\n[release]\nabove = \"1\"\n");
     let rules = bank.file("rules.toml", "[transfer]\ncode = 9\n");
     let submit = |rules| ["submit", text(&file), "--rules", text(rules), "--message-id", "PAY"];
-    assert!(bank.refusal(&submit(&strict)).contains("--by"), "it was not taken");
+    assert!(bank.rejection(&submit(&strict)).contains("--by"), "it was not taken");
     bank.batch(&submit(&rules));
     let (_, item) = bank.batch(&["item", "PAY", "P-1"]);
     assert_eq!(item[0]["transfer"]["code"], 9, "{item:?}");
 }
 
 #[test]
-fn several_currencies_come_to_a_control_sum() {
+fn control_sum_spans_currencies() {
     let bank = Bank::open();
     let mut session = bank.session();
     let yen = [1, 2].map(|id| json!({"id": 100 + id, "ledger": 392, "code": 1}));
-    all_created(&session.ask(&json!({"op": "create_accounts", "events": yen}).to_string()));
-    session.end();
+    all_created(&session.send(&json!({"op": "create_accounts", "events": yen}).to_string()));
+    session.finish();
     let items = "Y,transfer,101,102,500,JPY\nC,transfer,1,2,1.50,CNY\n";
     let file =
         bank.file("both.csv", &format!("id,act,debit_account,credit_account,amount,currency\n{items}"));
@@ -367,7 +367,7 @@ fn several_currencies_come_to_a_control_sum() {
 }
 
 #[test]
-fn day_end_does_each_file_on_its_day() {
+fn day_end_executes_each_file_on_its_day() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
     let rules = bank.file("rules.toml", RULES);
@@ -378,8 +378,8 @@ fn day_end_does_each_file_on_its_day() {
     let (_, lines) = bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "LATER"]);
     assert_eq!([&lines[0]["state"], &lines[0]["next_on"]], [&json!("waits"), &json!("2026-03-04")]);
     let lines = bank.day_end("2026-03-08");
-    let told: Vec<[&Value; 2]> = lines.iter().map(|line| [&line["state"], &line["taken_sum"]]).collect();
-    assert_eq!(told[..2], [[&json!("waits"), &json!("600.00")], [&json!("done"), &json!("1300.00")]]);
+    let output: Vec<[&Value; 2]> = lines.iter().map(|line| [&line["state"], &line["taken_sum"]]).collect();
+    assert_eq!(output[..2], [[&json!("waits"), &json!("600.00")], [&json!("done"), &json!("1300.00")]]);
     assert_eq!(lines[2]["business_date"], "2026-03-09");
     let data = bank.data();
     for (account, day) in [("1", "2026-03-04"), ("2", "2026-03-06")] {
@@ -389,11 +389,11 @@ fn day_end_does_each_file_on_its_day() {
 }
 
 #[test]
-fn a_product_may_forbid_collections_in_part() {
+fn product_may_forbid_partial_collection() {
     let bank = Bank::open();
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "put_product", "id": "8", "ledger": 156, "daily_rate": "0.05",
         "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
         "interest_accrual": "daily", "day_count": "act/365", "rounding": {"mode": "half_up", "to": "1"},
@@ -402,13 +402,13 @@ fn a_product_may_forbid_collections_in_part() {
         ),
     );
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "8",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     let rules = bank.file("rules.toml", "[collect]\npartly = true\n");
     let file =
         bank.file("collect.csv", "id,act,loan_id,debit_account,amount,currency\nC-1,repay,55,9,600.00,CNY\n");
@@ -418,7 +418,7 @@ fn a_product_may_forbid_collections_in_part() {
 }
 
 #[test]
-fn all_or_none_is_done_as_one() {
+fn all_or_nothing_file_is_atomic() {
     let bank = Bank::open();
     let item = |id: &str, debit: u32| json!({"id": id, "act": "transfer", "debit_account": debit, "credit_account": 2, "amount": "6.00", "currency": "CNY"});
     let file = |name: &str, items: &[Value]| {
@@ -436,50 +436,50 @@ fn all_or_none_is_done_as_one() {
 
 /// What became of a file is gathered anew from the books, and nothing that was refused is done on this occasion.
 #[test]
-fn a_file_that_ended_does_nothing_more_when_it_is_sent_again() {
+fn resubmitting_a_finished_file_executes_nothing() {
     let bank = Bank::open();
     let due = bank.file("due.csv", "id,act,loan_id,debit_account,amount,currency\nR-1,repay,55,1,5.00,CNY\n");
     let submit = ["submit", text(&due), "--message-id", "EARLY"];
     assert_eq!(bank.batch(&submit).1[0]["refused"], 1, "there is no such loan yet");
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "1", "amount": "50000", "periods": 5, "effective_on": "2026-03-02"})
             .to_string(),
         ),
     );
-    session.end();
-    for folder in fs::read_dir(bank.data().join("batches")).unwrap().flatten() {
-        fs::remove_file(folder.path().join("outcomes")).unwrap();
+    session.finish();
+    for directory in fs::read_dir(bank.data().join("batches")).unwrap().flatten() {
+        fs::remove_file(directory.path().join("outcomes")).unwrap();
     }
     bank.batch(&submit);
     assert!(bank.result("EARLY", "csv").contains("0.00,RJCT,MS03"), "{}", bank.result("EARLY", "csv"));
     let mut session = bank.session();
-    let accounts = session.ask(r#"{"op": "lookup_accounts", "ids": [1]}"#);
+    let accounts = session.send(r#"{"op": "lookup_accounts", "ids": [1]}"#);
     assert_eq!(accounts["results"][0]["debits_posted"], "0");
-    session.end();
+    session.finish();
 }
 
 #[test]
-fn repayments_take_what_is_there_and_ask_again() {
+fn repayments_collect_partially_and_retry() {
     let bank = Bank::open();
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
         "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     // 10.00 and 60.00 less are there: 70.00 of 110.00.
     let rules = bank.file("rules.toml", "[collect]\npartly = true\nretry_days = 2\n");
     let file =
@@ -492,22 +492,22 @@ fn repayments_take_what_is_there_and_ask_again() {
     assert!(bank.result("COLLECT", "csv").contains("70.00,PDNG,AM04,short"));
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "98", "debit_account_id": "1000",
         "credit_account_id": "9", "amount": "100000", "ledger": 156, "code": 1}]})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     let lines = bank.day_end("2026-03-02");
     assert_eq!(lines.len(), 2, "the day is closed, then what is due on the next one is done");
     let (file, day) = (&lines[0], &lines[1]);
     assert_eq!([&file["state"], &file["taken_sum"]], [&json!("done"), &json!("110.00")]);
     assert_eq!([&day["status"], &day["business_date"]], [&json!("created"), &json!("2026-03-03")]);
     let mut session = bank.session();
-    let account = session.ask(r#"{"op": "lookup_accounts", "ids": [9]}"#);
+    let account = session.send(r#"{"op": "lookup_accounts", "ids": [9]}"#);
     let debits = account["results"][0]["debits_posted"].as_str().unwrap().to_owned();
     assert_eq!(debits, "55000", "the second day takes what the first one left");
-    session.end();
+    session.finish();
     assert!(bank.batch(&["run"]).1.is_empty());
 }

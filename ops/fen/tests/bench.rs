@@ -6,7 +6,7 @@ use fen::{code, err, out, run, text};
 use serde_json::Value;
 
 /// A directory on the disk that holds the sources: the temporary one of the machine may be in memory.
-fn place() -> tempfile::TempDir {
+fn temp_dir() -> tempfile::TempDir {
     tempfile::Builder::new()
         .prefix("fen-bench-")
         .tempdir_in(env!("CARGO_TARGET_TMPDIR"))
@@ -19,9 +19,9 @@ fn last_line(output: &std::process::Output) -> Value {
 }
 
 #[test]
-fn a_small_run_is_verified_and_reported() {
-    let place = place();
-    let (data, page) = (place.path().join("books"), place.path().join("report.html"));
+fn small_run_is_verified_and_reported() {
+    let directory = temp_dir();
+    let (data, page) = (directory.path().join("books"), directory.path().join("report.html"));
     let arguments = ["bench", "transfers", "--accounts", "100", "--transfers", "30000", "--json"];
     let arguments = [&arguments[..], &["--data", text(&data), "--report", text(&page)]].concat();
     let output = run(&arguments, b"");
@@ -59,8 +59,8 @@ fn a_small_run_is_verified_and_reported() {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
-    let place = place();
-    let data = place.path().join("books");
+    let directory = temp_dir();
+    let data = directory.path().join("books");
     let arguments = ["bench", "restart", "--accounts", "500", "--transfers", "40000", "--batch", "500"];
     let output = run(&[&arguments[..], &["--clients", "3", "--json", "--data", text(&data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
@@ -70,11 +70,11 @@ fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
 }
 
 #[test]
-fn a_cluster_whose_leader_is_killed_is_verified_and_compared() {
-    let place = place();
+fn failover_run_is_verified_and_compared() {
+    let directory = temp_dir();
     let mut reports = Vec::new();
     for scenario in ["failover", "singles"] {
-        let data = place.path().join(scenario);
+        let data = directory.path().join(scenario);
         let arguments = ["bench", scenario, "--replicas", "3", "--accounts", "100", "--transfers", "1000"];
         let output = run(&[&arguments[..], &["--json", "--data", text(&data)]].concat(), b"");
         assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
@@ -84,21 +84,21 @@ fn a_cluster_whose_leader_is_killed_is_verified_and_compared() {
             (report["done"].as_u64(), report["gap_ms"].is_f64()),
             (Some(1_000), scenario == "failover")
         );
-        let path = place.path().join(format!("{scenario}.json"));
+        let path = directory.path().join(format!("{scenario}.json"));
         std::fs::write(&path, out(&output)).expect("written");
         reports.push(path);
     }
     let output = run(&["bench", "compare", text(&reports[0]), text(&reports[1])], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    for word in ["scenario", "failover", "p99 ms", "ratio"] {
-        assert!(out(&output).contains(word), "{word}: {}", out(&output));
+    for expected in ["scenario", "failover", "p99 ms", "ratio"] {
+        assert!(out(&output).contains(expected), "{expected}: {}", out(&output));
     }
 }
 
 #[test]
 fn several_client_processes_pay_between_shards_and_are_verified() {
-    let place = place();
-    let data = place.path().join("books");
+    let directory = temp_dir();
+    let data = directory.path().join("books");
     let arguments = ["bench", "singles", "--replicas", "3", "--shards", "2", "--clients", "4", "--processes"];
     let more =
         ["2", "--accounts", "100", "--transfers", "600", "--crossing", "20", "--refused", "5", "--json"];
@@ -106,17 +106,17 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
     let report = last_line(&output);
     // One that is asked for again after a slow answer hears that its id was refused before.
-    let refused = report["refused"].as_object().expect("refusals by status");
-    let refused: u64 = refused.values().filter_map(Value::as_u64).sum();
-    assert!(refused > 0, "some are refused");
-    assert_eq!(report["done"].as_u64().expect("a count") + refused, 600);
+    let rejected = report["refused"].as_object().expect("refusals by status");
+    let rejected: u64 = rejected.values().filter_map(Value::as_u64).sum();
+    assert!(rejected > 0, "some are refused");
+    assert_eq!(report["done"].as_u64().expect("a count") + rejected, 600);
     assert_eq!((&report["verified"], &report["processes"]), (&Value::from(true), &Value::from(2)));
 }
 
 #[test]
-fn a_city_on_three_nodes_lives_through_a_month() {
-    let place = place();
-    let (data, page) = (place.path().join("books"), place.path().join("city.html"));
+fn city_scenario_runs_a_month_on_three_nodes() {
+    let directory = temp_dir();
+    let (data, page) = (directory.path().join("books"), directory.path().join("city.html"));
     let arguments = ["bench", "shenzhen", "--loans", "300", "--replicas", "3", "--shards", "2", "--json"];
     let output = run(&[&arguments[..], &["--data", text(&data), "--report", text(&page)]].concat(), b"");
     assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
@@ -128,8 +128,8 @@ fn a_city_on_three_nodes_lives_through_a_month() {
 }
 
 #[test]
-fn wrong_use_is_told() {
-    for (arguments, word) in [
+fn usage_errors_are_reported() {
+    for (arguments, expected) in [
         (&["bench", "failover", "--replicas", "1"][..], "--replicas 3"),
         (&["bench", "day-end", "--endpoint", "127.0.0.1:1"], "--endpoint"),
         (&["bench", "failover", "--endpoint", "127.0.0.1:1"], "--endpoint"),
@@ -148,13 +148,13 @@ fn wrong_use_is_told() {
     ] {
         let output = run(arguments, b"");
         assert_eq!(code(&output), 2, "{arguments:?}");
-        assert!(err(&output).contains(word), "{arguments:?}: {}", err(&output));
+        assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
     }
 }
 
 #[test]
-fn the_cost_prints_every_assumption() {
-    let place = place();
+fn cost_prints_every_assumption() {
+    let directory = temp_dir();
     let report = fen_loadgen::RunReport {
         scenario: "transfers".to_owned(),
         verified: true,
@@ -165,13 +165,13 @@ fn the_cost_prints_every_assumption() {
         disk_bytes_per_record: 90.0,
         ..fen_loadgen::RunReport::default()
     };
-    let path = place.path().join("run.json");
+    let path = directory.path().join("run.json");
     std::fs::write(&path, report.json().expect("JSON")).expect("written");
     let prices = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/prices.toml");
     let output = run(&["cost", "--run", text(&path), "--prices", prices], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    for word in ["hardware share", "retention", "Not counted", "replace by quotations"] {
-        assert!(out(&output).contains(word), "{word}: {}", out(&output));
+    for expected in ["hardware share", "retention", "Not counted", "replace by quotations"] {
+        assert!(out(&output).contains(expected), "{expected}: {}", out(&output));
     }
     std::fs::write(&path, "{}").expect("written");
     assert_eq!(code(&run(&["cost", "--run", text(&path), "--prices", prices], b"")), 2);

@@ -25,26 +25,26 @@ struct Dev {
 }
 
 impl Dev {
-    fn start(folder: &std::path::Path) -> Self {
+    fn start(directory: &std::path::Path) -> Self {
         let port = Layout::free_port(3).unwrap();
         let mut process = Command::new(env!("CARGO_BIN_EXE_fen"))
             .args(["dev", "--plaintext", "--port", &port.to_string(), "--data"])
-            .arg(folder)
+            .arg(directory)
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let processes: Arc<Mutex<HashMap<u64, u32>>> = Arc::default();
         let (up, is_up) = mpsc::channel();
-        let known = processes.clone();
+        let pids = processes.clone();
         std::thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
                 let words: Vec<&str> = line.split([' ', ':', ',']).filter(|word| !word.is_empty()).collect();
                 if let ["node", node, "process", process, ..] = words[..] {
-                    known.lock().unwrap().insert(node.parse().unwrap(), process.parse().unwrap());
+                    pids.lock().unwrap().insert(node.parse().unwrap(), process.parse().unwrap());
                 } else if let [file, "is", "process", process] = words[..] {
                     let node = file.rsplit_once("node-").unwrap().1.trim_end_matches(".toml");
-                    known.lock().unwrap().insert(node.parse().unwrap(), process.parse().unwrap());
+                    pids.lock().unwrap().insert(node.parse().unwrap(), process.parse().unwrap());
                 } else if line.contains("nodes are up") {
                     up.send(()).unwrap();
                 }
@@ -64,9 +64,9 @@ impl Dev {
 impl Drop for Dev {
     fn drop(&mut self) {
         let process = self.process.id().to_string();
-        let told = Command::new("kill").args(["-TERM", &process]).status();
-        if told.is_ok_and(|status| status.success()) {
-            let _ended = self.process.wait();
+        let kill_status = Command::new("kill").args(["-TERM", &process]).status();
+        if kill_status.is_ok_and(|status| status.success()) {
+            let _status = self.process.wait();
         }
     }
 }
@@ -101,33 +101,33 @@ async fn leader(client: &Client) -> u64 {
 
 /// What the payers did.
 #[derive(Default)]
-struct Tally {
-    answered: AtomicU64,
+struct Progress {
+    acknowledged: AtomicU64,
     longest_gap_ms: AtomicU64,
-    last_answer: Mutex<Option<Instant>>,
+    last_response: Mutex<Option<Instant>>,
     stop: AtomicBool,
 }
 
-async fn pay_on(client: Client, tally: Arc<Tally>, payer: u64) -> Vec<u64> {
+async fn pay_until_stopped(client: Client, progress: Arc<Progress>, payer: u64) -> Vec<u64> {
     let mut done = Vec::new();
     let mut id = payer << 32;
-    while !tally.stop.load(Ordering::Relaxed) {
+    while !progress.stop.load(Ordering::Relaxed) {
         id += 1;
         let status = client.create_transfers(&[pay(id)]).await.unwrap()[0].status;
         assert!(matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists), "{status}");
         done.push(id);
-        tally.answered.fetch_add(1, Ordering::Relaxed);
-        let gap = tally.last_answer.lock().unwrap().replace(Instant::now()).map(|last| last.elapsed());
+        progress.acknowledged.fetch_add(1, Ordering::Relaxed);
+        let gap = progress.last_response.lock().unwrap().replace(Instant::now()).map(|last| last.elapsed());
         let gap = gap.map_or(0, |gap| u64::try_from(gap.as_millis()).unwrap());
-        tally.longest_gap_ms.fetch_max(gap, Ordering::Relaxed);
+        progress.longest_gap_ms.fetch_max(gap, Ordering::Relaxed);
     }
     done
 }
 
-async fn answers(tally: &Tally, more: u64) {
-    let goal = tally.answered.load(Ordering::Relaxed) + more;
+async fn wait_for_responses(progress: &Progress, more: u64) {
+    let goal = progress.acknowledged.load(Ordering::Relaxed) + more;
     let waiting = async {
-        while tally.answered.load(Ordering::Relaxed) < goal {
+        while progress.acknowledged.load(Ordering::Relaxed) < goal {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
@@ -135,23 +135,23 @@ async fn answers(tally: &Tally, more: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_answered_is_there_once_whatever_was_killed() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path());
+async fn acknowledged_transfers_survive_kills_exactly_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path());
     let client = Client::new(&dev.endpoints, ClientOptions::default()).unwrap();
     open(&client).await;
-    let tally = Arc::new(Tally::default());
+    let progress = Arc::new(Progress::default());
     let payers: Vec<_> = (1..=8)
         .map(|payer| {
             let client = Client::new(&dev.endpoints, ClientOptions::default()).unwrap();
-            tokio::spawn(pay_on(client, tally.clone(), payer))
+            tokio::spawn(pay_until_stopped(client, progress.clone(), payer))
         })
         .collect();
-    answers(&tally, 200).await;
+    wait_for_responses(&progress, 200).await;
 
     dev.signal(leader(&client).await, "-KILL");
-    answers(&tally, 200).await;
-    eprintln!("gap after kill -9 of the leader: {} ms", tally.longest_gap_ms.swap(0, Ordering::Relaxed));
+    wait_for_responses(&progress, 200).await;
+    eprintln!("gap after kill -9 of the leader: {} ms", progress.longest_gap_ms.swap(0, Ordering::Relaxed));
 
     // The killed one has to be back, or a second one down is no majority.
     let stopped = leader(&client).await;
@@ -169,28 +169,28 @@ async fn what_was_answered_is_there_once_whatever_was_killed() {
     };
     tokio::time::timeout(Duration::from_secs(30), all_back).await.unwrap();
     dev.signal(stopped, "-STOP");
-    answers(&tally, 200).await;
+    wait_for_responses(&progress, 200).await;
     dev.signal(stopped, "-CONT");
-    eprintln!("gap after the leader was stopped: {} ms", tally.longest_gap_ms.swap(0, Ordering::Relaxed));
+    eprintln!("gap after the leader was stopped: {} ms", progress.longest_gap_ms.swap(0, Ordering::Relaxed));
 
     for node in 1..=3 {
         dev.signal(node, "-KILL");
     }
-    answers(&tally, 200).await;
+    wait_for_responses(&progress, 200).await;
     eprintln!(
         "gap after all were killed, two seconds of pause included: {} ms",
-        tally.longest_gap_ms.load(Ordering::Relaxed)
+        progress.longest_gap_ms.load(Ordering::Relaxed)
     );
 
-    tally.stop.store(true, Ordering::Relaxed);
+    progress.stop.store(true, Ordering::Relaxed);
     let mut ids = Vec::new();
     for payer in payers {
         ids.extend(payer.await.unwrap());
     }
-    let wanted: Vec<TransferId> = ids.iter().map(|id| TransferId::new(u128::from(*id))).collect();
-    for some in wanted.chunks(4_000) {
+    let expected: Vec<TransferId> = ids.iter().map(|id| TransferId::new(u128::from(*id))).collect();
+    for chunk in expected.chunks(4_000) {
         assert!(
-            client.lookup_transfers(some).await.unwrap().iter().all(Option::is_some),
+            client.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some),
             "answered, so there"
         );
     }

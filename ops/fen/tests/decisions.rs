@@ -19,19 +19,19 @@ fn lines(output: &str) -> Vec<Value> {
 
 /// Scores of real loans are those that LightGBM itself gave, on every row.
 #[test]
-fn a_real_banks_loans_have_lightgbms_scores() {
+fn real_loan_scores_match_lightgbm() {
     let (model, features) = (example("berka/risk.txt"), example("berka/features.csv"));
     let output = run(&["model", "score", &model, "--features", &features, "--expected", "score"], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    let told = out(&output);
+    let reported = out(&output);
     let end = "160 rows, 0 refused; all scored ones are as 'score' says, to 0.000001";
-    assert_eq!(told.lines().last(), Some(end));
-    assert!(told.starts_with("line 2      0.54986092"), "{told}");
+    assert_eq!(reported.lines().last(), Some(end));
+    assert!(reported.starts_with("line 2      0.54986092"), "{reported}");
 
-    let folder = tempfile::tempdir().unwrap();
-    let changed = folder.path().join("features.csv");
-    let whole = std::fs::read_to_string(&features).unwrap();
-    std::fs::write(&changed, whole.replace("0.5498609269", "0.5498709269")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let changed = directory.path().join("features.csv");
+    let content = std::fs::read_to_string(&features).unwrap();
+    std::fs::write(&changed, content.replace("0.5498609269", "0.5498709269")).unwrap();
     let arguments = ["model", "score", &model, "--features", text(&changed), "--expected", "score", "--json"];
     let output = run(&arguments, b"");
     let rows = lines(&out(&output));
@@ -40,25 +40,25 @@ fn a_real_banks_loans_have_lightgbms_scores() {
 }
 
 #[test]
-fn a_model_tells_what_it_asks_for_and_is_kept_by_its_hash() {
-    let folder = tempfile::tempdir().unwrap();
-    let arguments = ["model", "check", &example("scorecard.toml"), "--keep", text(folder.path()), "--json"];
+fn model_lists_its_features_and_is_stored_by_hash() {
+    let directory = tempfile::tempdir().unwrap();
+    let arguments = ["model", "check", &example("scorecard.toml"), "--keep", text(directory.path()), "--json"];
     let output = run(&arguments, b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    let told = &lines(&out(&output))[0];
-    assert_eq!((&told["form"], &told["score"]), (&json!("scorecard"), &json!("points")));
+    let reported = &lines(&out(&output))[0];
+    assert_eq!((&reported["form"], &reported["score"]), (&json!("scorecard"), &json!("points")));
     let home = json!({"name": "home", "kind": "one_of", "values": ["own", "parents", "rent"], "seen": null,
         "may_be_missing": false});
-    assert_eq!(told["features"][1], home);
-    let kept = folder.path().join(format!("{}.model", told["hash"].as_str().unwrap()));
-    assert_eq!(std::fs::read(kept).unwrap(), std::fs::read(example("scorecard.toml")).unwrap());
+    assert_eq!(reported["features"][1], home);
+    let stored = directory.path().join(format!("{}.model", reported["hash"].as_str().unwrap()));
+    assert_eq!(std::fs::read(stored).unwrap(), std::fs::read(example("scorecard.toml")).unwrap());
 
     let output = run(&["model", "check", &example("berka/risk.txt")], b"");
     assert!(out(&output).starts_with("LightGBM v4, 25 trees, 11 features; the score is a probability"));
 }
 
 #[test]
-fn each_line_is_a_decision() {
+fn each_input_line_gets_a_decision() {
     let input = br#"{"id": "A-17", "amount": "5000000", "features": {"months_employed": 30, "home": "rent", "instalments_to_income": 0.15, "late_payments": 0}}
 {"home": "own", "late_payments": null, "months_employed": 3, "instalments_to_income": "0.6"}
 "#;
@@ -91,20 +91,20 @@ fn each_line_is_a_decision() {
     assert_eq!((&second["limit"], second.get("id")), (&Value::Null, None));
     assert_eq!(second["reasons"][0]["feature"], "instalments_to_income");
 
-    let told = out(&run(&["decide", "--policy", &example("policy.toml")], input));
+    let reported = out(&run(&["decide", "--policy", &example("policy.toml")], input));
     assert!(
-        told.starts_with(
+        reported.starts_with(
             "A-17: approved up to 200,000.00 CNY, 9.6 % a year, 24 periods (score 440, band 3)\n"
         )
     );
     assert!(
-        told.contains("line 2: refused (score 305, band 1)\n  reasons: instalments_to_income 0.6 (-50)"),
-        "{told}"
+        reported.contains("line 2: refused (score 305, band 1)\n  reasons: instalments_to_income 0.6 (-50)"),
+        "{reported}"
     );
 }
 
 #[test]
-fn what_is_wrong_with_a_line_is_named_and_the_next_is_decided() {
+fn invalid_line_is_reported_and_processing_continues() {
     let input = br#"{"features": {"months_employed": "two", "home": "boat", "late_payments": 1e999}}
 nonsense
 {"features": {}, "colour": 1}
@@ -114,40 +114,40 @@ nonsense
 "#;
     let output = run(&["decide", "--policy", &example("policy.toml"), "--json"], input);
     assert_eq!(code(&output), 1);
-    let answers = lines(&out(&output));
-    let error = &answers[0]["error"];
+    let responses = lines(&out(&output));
+    let error = &responses[0]["error"];
     assert_eq!((&error["line"], &error["field"]), (&json!(1), &json!("months_employed")));
     let more: Vec<&Value> = error["more"].as_array().unwrap().iter().map(|one| &one["field"]).collect();
     assert_eq!(more, ["home", "late_payments", "instalments_to_income"]);
     assert_eq!(error["more"][1]["reason"], "'1e999' is out of range");
-    assert_eq!((&answers[1]["error"]["line"], &answers[1]["error"]["field"]), (&json!(2), &json!("")));
-    assert_eq!(answers[2]["error"]["field"], "colour");
-    assert_eq!(answers[3]["error"]["field"], "amount");
-    assert_eq!((answers.len(), &answers[4]["decision"]), (5, &json!("approve")));
+    assert_eq!((&responses[1]["error"]["line"], &responses[1]["error"]["field"]), (&json!(2), &json!("")));
+    assert_eq!(responses[2]["error"]["field"], "colour");
+    assert_eq!(responses[3]["error"]["field"], "amount");
+    assert_eq!((responses.len(), &responses[4]["decision"]), (5, &json!("approve")));
 }
 
 #[test]
-fn a_file_stops_all_decisions() {
-    let folder = tempfile::tempdir().unwrap();
+fn stop_file_refers_all_decisions() {
+    let directory = tempfile::tempdir().unwrap();
     for name in ["policy.toml", "risk.txt"] {
-        std::fs::copy(example(&format!("berka/{name}")), folder.path().join(name)).unwrap();
+        std::fs::copy(example(&format!("berka/{name}")), directory.path().join(name)).unwrap();
     }
     let case = br#"{"loan_amount": 50000, "loan_months": 24, "monthly_payment": 2084, "monthly_income": 30000, "payment_to_income": 0.07, "monthly_bills": 4000, "balance_mean": 40000, "balance_least": 12000, "penalty_interest": 0, "days_known": 300, "statement": 0}"#;
-    let policy = folder.path().join("policy.toml");
+    let policy = directory.path().join("policy.toml");
     let decide = || lines(&out(&run(&["decide", "--policy", text(&policy), "--json"], case))).remove(0);
     let (before, cause) = (decide(), json!("stopped"));
     assert_ne!(before["cause"], cause);
-    std::fs::write(folder.path().join("STOP"), "").unwrap();
+    std::fs::write(directory.path().join("STOP"), "").unwrap();
     let stopped = decide();
     assert_eq!((&stopped["decision"], &stopped["cause"]), (&json!("refer"), &cause));
     assert_eq!((&stopped["score"], &stopped["features"]), (&before["score"], &before["features"]));
 }
 
 #[test]
-fn files_that_do_not_fit_are_refused_with_what_to_do() {
-    let folder = tempfile::tempdir().unwrap();
+fn invalid_files_are_rejected_with_a_remedy() {
+    let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         std::fs::write(&path, content).unwrap();
         text(&path).to_owned()
     };
@@ -160,8 +160,8 @@ fn files_that_do_not_fit_are_refused_with_what_to_do() {
     let applicants = file("applicants.csv", table);
     let output = score(&applicants, &[]);
     assert_eq!(code(&output), 1);
-    let told = "the model asks for no feature called id; --ignore 'id' leaves it out\n";
-    assert!(err(&output).ends_with(told), "{}", err(&output));
+    let reported = "the model asks for no feature called id; --ignore 'id' leaves it out\n";
+    assert!(err(&output).ends_with(reported), "{}", err(&output));
     let output = score(&applicants, &["--ignore", "id"]);
     assert_eq!(
         (code(&output), err(&output).as_str()),
@@ -178,8 +178,8 @@ fn files_that_do_not_fit_are_refused_with_what_to_do() {
         err(&output)
     );
 
-    let cut = std::fs::read_to_string(example("berka/risk.txt")).unwrap();
-    let output = run(&["model", "check", &file("cut.txt", &cut[..cut.len() / 2])], b"");
+    let model_text = std::fs::read_to_string(example("berka/risk.txt")).unwrap();
+    let output = run(&["model", "check", &file("cut.txt", &model_text[..model_text.len() / 2])], b"");
     assert_eq!(code(&output), 1);
     assert!(err(&output).contains("cut off"), "{}", err(&output));
     assert_eq!(code(&run(&["model", "check", &example("nothing.txt")], b"")), 3);
@@ -192,21 +192,21 @@ fn files_that_do_not_fit_are_refused_with_what_to_do() {
 
 /// The loan names the decision, and the same case is paid out once.
 #[test]
-fn what_is_approved_is_paid_out_in_the_same_call() {
-    let folder = tempfile::tempdir().unwrap();
-    let books = folder.path().join("books");
-    let does = |command: &str| {
+fn approved_loan_is_disbursed_in_the_same_call() {
+    let directory = tempfile::tempdir().unwrap();
+    let data_dir = directory.path().join("books");
+    let run_ok = |command: &str| {
         let output =
-            run(&[&command.split(' ').collect::<Vec<_>>()[..], &["--data", text(&books)]].concat(), b"");
+            run(&[&command.split(' ').collect::<Vec<_>>()[..], &["--data", text(&data_dir)]].concat(), b"");
         assert_eq!(code(&output), 0, "{command}: {}", err(&output));
     };
-    does("account open 1001 --currency CNY");
-    does(&format!("product {}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR")));
+    run_ok("account open 1001 --currency CNY");
+    run_ok(&format!("product {}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR")));
     let policy = example("policy.toml");
-    let arguments = ["decide", "--policy", &policy, "--disburse", "102", "--data", text(&books), "--json"];
+    let arguments = ["decide", "--policy", &policy, "--disburse", "102", "--data", text(&data_dir), "--json"];
     assert!(err(&run(&arguments, b"")).starts_with("fen: the books have no business date yet"));
-    does("account open 1002 --currency CNY");
-    does("loan disburse 1002 30000.00 --product 102 --annual-rate 12 --periods 12 --on 2026-03-02");
+    run_ok("account open 1002 --currency CNY");
+    run_ok("loan disburse 1002 30000.00 --product 102 --annual-rate 12 --periods 12 --on 2026-03-02");
 
     let good =
         r#"{"months_employed": 30, "home": "rent", "instalments_to_income": 0.15, "late_payments": 0}"#;
@@ -217,44 +217,44 @@ fn what_is_approved_is_paid_out_in_the_same_call() {
     let cases =
         [case("A-17", good), case("A-18", &bad), case("A-17", good), format!(r#"{{"features": {good}}}"#)];
     let output = run(&arguments, cases.join("\n").as_bytes());
-    let answers = lines(&out(&output));
-    assert_eq!(answers[0]["paid_out"]["status"], "created", "{}", out(&output));
-    assert_eq!((&answers[1]["decision"], answers[1].get("paid_out")), (&json!("refuse"), None));
-    assert_eq!(answers[2]["paid_out"]["status"], "exists");
-    assert_eq!((code(&output), &answers[3]["error"]["field"]), (1, &json!("id")));
+    let responses = lines(&out(&output));
+    assert_eq!(responses[0]["paid_out"]["status"], "created", "{}", out(&output));
+    assert_eq!((&responses[1]["decision"], responses[1].get("paid_out")), (&json!("refuse"), None));
+    assert_eq!(responses[2]["paid_out"]["status"], "exists");
+    assert_eq!((code(&output), &responses[3]["error"]["field"]), (1, &json!("id")));
 
-    let account = lines(&out(&run(&["account", "1001", "--data", text(&books), "--json"], b""))).remove(0);
+    let account = lines(&out(&run(&["account", "1001", "--data", text(&data_dir), "--json"], b""))).remove(0);
     assert!(account.to_string().contains("\"5000000\""), "{account}");
-    let loan = answers[0]["paid_out"]["loan_id"].as_str().unwrap();
-    let loan = lines(&out(&run(&["loan", loan, "--data", text(&books), "--json"], b""))).remove(0);
+    let loan = responses[0]["paid_out"]["loan_id"].as_str().unwrap();
+    let loan = lines(&out(&run(&["loan", loan, "--data", text(&data_dir), "--json"], b""))).remove(0);
     assert_eq!(loan["score"], json!(440));
-    let show = ["decision", "show", "A-17", "--data", text(&books), "--json"];
+    let show = ["decision", "show", "A-17", "--data", text(&data_dir), "--json"];
     let recorded = &lines(&out(&run(&show, b"")))[0];
-    assert_eq!(recorded["hash"], answers[0]["hash"]);
-    let order = format!("{{\"op\":\"lookup_decisions\",\"ids\":[{}]}}\n", loan["decision"]);
-    let found = &lines(&out(&run(&["exec", "--data", text(&books)], order.as_bytes())))[0]["results"][0];
-    assert_eq!(found["hash"], answers[0]["hash"], "the loan names the decision");
+    assert_eq!(recorded["hash"], responses[0]["hash"]);
+    let request = format!("{{\"op\":\"lookup_decisions\",\"ids\":[{}]}}\n", loan["decision"]);
+    let found = &lines(&out(&run(&["exec", "--data", text(&data_dir)], request.as_bytes())))[0]["results"][0];
+    assert_eq!(found["hash"], responses[0]["hash"], "the loan names the decision");
 
     let output = run(&["decide", "--policy", &policy, "--disburse", "102"], b"");
     assert_eq!(code(&output), 2);
-    let output = run(&["decide", "--policy", &policy, "--disburse", "103", "--data", text(&books)], b"");
+    let output = run(&["decide", "--policy", &policy, "--disburse", "103", "--data", text(&data_dir)], b"");
     assert_eq!((code(&output), err(&output).as_str()), (1, "fen: there is no product 103\n"));
 }
 
 /// An auditor who has the features, the policy and the model decides again and gets the same, bit for bit.
 #[test]
-fn recorded_decisions_are_repeated() {
-    let folder = tempfile::tempdir().unwrap();
+fn recorded_decisions_are_reproducible() {
+    let directory = tempfile::tempdir().unwrap();
     for name in ["policy.toml", "scorecard.toml"] {
-        std::fs::copy(example(name), folder.path().join(name)).unwrap();
+        std::fs::copy(example(name), directory.path().join(name)).unwrap();
     }
-    let (policy, books) = (folder.path().join("policy.toml"), folder.path().join("books"));
+    let (policy, data_dir) = (directory.path().join("policy.toml"), directory.path().join("books"));
     let sandbox = "\n[sandbox]\napprovals = 1\namount = \"9000000\"\n";
-    let whole = std::fs::read_to_string(&policy).unwrap() + sandbox;
-    std::fs::write(&policy, &whole).unwrap();
+    let content = std::fs::read_to_string(&policy).unwrap() + sandbox;
+    std::fs::write(&policy, &content).unwrap();
     let call = |command: &[&str], input: &str| {
         let output = run(
-            &[command, &["--policy", text(&policy), "--data", text(&books), "--json"]].concat(),
+            &[command, &["--policy", text(&policy), "--data", text(&data_dir), "--json"]].concat(),
             input.as_bytes(),
         );
         (code(&output), lines(&out(&output)))
@@ -266,14 +266,14 @@ fn recorded_decisions_are_repeated() {
     };
     let cases = [case("A-1", 0), case("A-2", 0), case("A-3", 9)].join("\n");
     let (exit, decided) = call(&["decide"], &cases);
-    let told: Vec<_> =
+    let reported: Vec<_> =
         decided.iter().map(|one| (&one["decision"], &one["cause"], &one["recorded"])).collect();
-    let [approve, refer, refuse] = ["approve", "refer", "refuse"].map(|name| json!(name));
+    let [approve, refer, reject] = ["approve", "refer", "refuse"].map(|name| json!(name));
     let [score, full, created] = ["score", "sandbox", "created"].map(|name| json!(name));
     assert_eq!(exit, 0, "{decided:?}");
-    assert_eq!(told[..2], [(&approve, &score, &created), (&refer, &full, &created)], "one approval is all");
-    assert_ne!(told[2].0, &approve);
-    assert!([refer, refuse].contains(told[2].0));
+    assert_eq!(reported[..2], [(&approve, &score, &created), (&refer, &full, &created)], "one approval is all");
+    assert_ne!(reported[2].0, &approve);
+    assert!([refer, reject].contains(reported[2].0));
 
     let (exit, again) = call(&["decide"], &cases);
     assert_eq!((exit, &again[1]["recorded"]), (0, &json!("exists")), "sent again, it is the same decision");
@@ -287,27 +287,27 @@ fn recorded_decisions_are_repeated() {
     assert_eq!(differs, ["it was decided from other features", "the books have no decision of this case"]);
     let (exit, other) = call(&["decide"], &case("A-1", 1));
     assert_eq!((exit, &other[0]["recorded"]), (1, &json!("exists_with_different_decision")));
-    std::fs::write(&policy, whole.replace("9.6", "9.7")).unwrap();
+    std::fs::write(&policy, content.replace("9.6", "9.7")).unwrap();
     let (_, checked) = call(&["decision", "check"], &case("A-1", 0));
     assert_eq!(checked[0]["differs"], "it was decided by another policy");
 
-    let output = run(&["portfolio", "--data", text(&books), "--json"], b"");
+    let output = run(&["portfolio", "--data", text(&data_dir), "--json"], b"");
     let portfolio = &lines(&out(&output))[0];
     let model = &portfolio["models"][0];
     assert_eq!((&model["scale"], &model["months"][0]["approved"]), (&json!("points"), &json!(1)));
-    let told = out(&run(&["portfolio", "--data", text(&books)], b""));
-    assert!(told.contains("420 to 440") || told.contains("440 to 460"), "{told}");
+    let reported = out(&run(&["portfolio", "--data", text(&data_dir)], b""));
+    assert!(reported.contains("420 to 440") || reported.contains("440 to 460"), "{reported}");
 }
 
 /// Facts that a source signed count while the customer's consent stands, and nobody else may tell them.
 #[test]
-fn shared_facts_are_used_while_the_consent_stands() {
-    let folder = tempfile::tempdir().unwrap();
-    let (policy, books) = (example("shared/policy.toml"), folder.path().join("books"));
+fn shared_facts_require_valid_consent() {
+    let directory = tempfile::tempdir().unwrap();
+    let (policy, data_dir) = (example("shared/policy.toml"), directory.path().join("books"));
     let cases = std::fs::read_to_string(example("shared/cases.jsonl")).unwrap();
-    let at = ["--policy", &policy, "--data", text(&books), "--json"];
+    let options = ["--policy", &policy, "--data", text(&data_dir), "--json"];
     let call = |command: &[&str], input: &str| {
-        let output = run(&[command, &at[..]].concat(), input.as_bytes());
+        let output = run(&[command, &options[..]].concat(), input.as_bytes());
         (code(&output), lines(&out(&output)))
     };
     let (exit, decided) = call(&["decide"], &cases);
@@ -315,17 +315,17 @@ fn shared_facts_are_used_while_the_consent_stands() {
     let consent = "0192f0a1-0000-7000-8000-000000000001";
     assert_eq!((&decided[0]["shared"][0]["consent"], decided[1].get("shared")), (&json!(consent), None));
 
-    let (exit, told) =
+    let (exit, reported) =
         call(&["decide"], r#"{"id": "B-3", "features": {"home": "rent", "months_insured": 99}}"#);
-    assert_eq!((exit, &told[0]["error"]["field"]), (1, &json!("months_insured")));
-    let (exit, told) = call(&["decide"], &cases.replace("\"77\"", "\"79\""));
-    assert_eq!((exit, &told[0]["error"]["field"]), (1, &json!("shared[0]")));
+    assert_eq!((exit, &reported[0]["error"]["field"]), (1, &json!("months_insured")));
+    let (exit, reported) = call(&["decide"], &cases.replace("\"77\"", "\"79\""));
+    assert_eq!((exit, &reported[0]["error"]["field"]), (1, &json!("shared[0]")));
 
-    let withdraw = ["decision", "withdraw", consent, "--account", "1001", "--data", text(&books)];
+    let withdraw = ["decision", "withdraw", consent, "--account", "1001", "--data", text(&data_dir)];
     let output = run(&withdraw, b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    let (exit, told) = call(&["decide"], &cases.replace("B-1", "B-4"));
-    assert_eq!((exit, &told[0]["recorded"]), (1, &json!("consent_withdrawn")));
+    let (exit, reported) = call(&["decide"], &cases.replace("B-1", "B-4"));
+    assert_eq!((exit, &reported[0]["recorded"]), (1, &json!("consent_withdrawn")));
     let (exit, checked) = call(&["decision", "check"], &cases);
     assert_eq!((exit, &checked[0]["is_repeated"]), (0, &json!(true)), "what was decided before stands");
 }

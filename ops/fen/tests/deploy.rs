@@ -16,8 +16,8 @@ fn text(path: &Path) -> String {
 }
 
 /// Words that begin with `fen_`, as figures are called.
-fn figures(text: &str) -> BTreeSet<String> {
-    let words = text.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
+fn metric_names(text: &str) -> BTreeSet<String> {
+    let words = text.split(|character: char| !(character.is_ascii_alphanumeric() || character == '_'));
     let name = |word: &str| word.strip_suffix("_bucket").unwrap_or(word).to_owned();
     words.filter(|word| word.starts_with("fen_") && word.len() > 4).map(name).collect()
 }
@@ -25,25 +25,25 @@ fn figures(text: &str) -> BTreeSet<String> {
 #[test]
 fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let alerts = text(&ops().join("alerts/fen.yml"));
-    let named: BTreeSet<String> =
+    let alert_names: BTreeSet<String> =
         alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).map(str::to_owned).collect();
-    let written: BTreeSet<String> = std::fs::read_dir(ops().join("runbooks"))
+    let runbooks: BTreeSet<String> = std::fs::read_dir(ops().join("runbooks"))
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
         // The others are what an operator does of his own accord.
         .filter(|name| name.starts_with("Fen"))
         .collect();
-    assert!(!named.is_empty());
-    assert_eq!(named, written);
-    for alert in &named {
+    assert!(!alert_names.is_empty());
+    assert_eq!(alert_names, runbooks);
+    for alert in &alert_names {
         assert!(alerts.contains(&format!("runbook: ops/runbooks/{alert}.md")), "{alert} names its runbook");
     }
 }
 
 #[test]
-fn dashboards_and_alerts_ask_for_figures_that_nodes_show() {
+fn dashboards_and_alerts_only_query_exposed_metrics() {
     let cluster = ops().join("../cluster");
-    let shown: BTreeSet<String> = [
+    let exposed: BTreeSet<String> = [
         "src/gateway/metrics_page.rs",
         "src/gateway/sites.rs",
         "raft/src/machine.rs",
@@ -52,23 +52,23 @@ fn dashboards_and_alerts_ask_for_figures_that_nodes_show() {
         "../ops/relay/src/status.rs",
     ]
     .iter()
-    .flat_map(|file| figures(&text(&cluster.join(file))))
+    .flat_map(|file| metric_names(&text(&cluster.join(file))))
     .collect();
     let dashboard = text(&ops().join("dashboards/fen.json"));
     serde_json::from_str::<serde_json::Value>(&dashboard).unwrap();
-    for asked in figures(&dashboard).into_iter().chain(figures(&text(&ops().join("alerts/fen.yml")))) {
-        assert!(shown.contains(&asked), "{asked} is asked for and not shown");
+    for queried in metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops().join("alerts/fen.yml")))) {
+        assert!(exposed.contains(&queried), "{queried} is asked for and not shown");
     }
 }
 
 #[test]
-fn the_example_of_a_configuration_is_one() {
+fn example_configuration_parses() {
     let config: fen_cluster::config::Config = toml::from_str(&text(&ops().join("deploy/node.toml"))).unwrap();
     assert_eq!((config.node, config.data.as_path()), (1, Path::new("/var/lib/fen")));
 }
 
 #[test]
-fn the_service_gives_up_at_last_and_keeps_the_books_to_itself() {
+fn service_limits_restarts_and_keeps_data_private() {
     let service = text(&ops().join("deploy/fen.service"));
     // systemd takes these two in the section of the unit alone, and passes over them elsewhere.
     let (unit, rest) = service.split_once("[Service]").unwrap();
@@ -81,7 +81,7 @@ fn the_service_gives_up_at_last_and_keeps_the_books_to_itself() {
 }
 
 #[test]
-fn the_containers_have_the_addresses_and_folders_that_their_configurations_name() {
+fn containers_match_their_node_configurations() {
     let compose = text(&ops().join("deploy/compose.yml"));
     let image = text(&ops().join("../xtask/dist/src/image.rs"));
     assert!(
@@ -89,10 +89,10 @@ fn the_containers_have_the_addresses_and_folders_that_their_configurations_name(
         "the image that is made"
     );
     // As README.md makes them.
-    let folder = tempfile::tempdir().unwrap();
-    let bank = folder.path().join("bank");
-    let words = ["cluster", "prepare", fen::text(&bank), "10.77.0.11", "10.77.0.12", "10.77.0.13"];
-    let prepared = fen::run(&words, b"");
+    let directory = tempfile::tempdir().unwrap();
+    let bank = directory.path().join("bank");
+    let arguments = ["cluster", "prepare", fen::text(&bank), "10.77.0.11", "10.77.0.12", "10.77.0.13"];
+    let prepared = fen::run(&arguments, b"");
     assert_eq!(fen::code(&prepared), 0, "{}", fen::err(&prepared));
     for (number, service) in (1..).zip(compose.split("\n  node-").skip(1).take(3)) {
         let config = text(&bank.join(format!("node-{number}/node.toml")));

@@ -9,7 +9,7 @@
 mod page;
 
 use fen_cluster::local::Layout;
-use page::{Block, Mark, Page, calls_in, code_in, links_in, shows};
+use page::{Block, Directive, Page, calls_in, code_in, links_in, output_matches};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -18,10 +18,10 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 const FEN: &str = env!("CARGO_BIN_EXE_fen");
 
 /// Pages whose commands are run.
-const RUN: [&str; 2] = ["README.md", "docs"];
+const EXECUTED_PAGES: [&str; 2] = ["README.md", "docs"];
 
 /// Further pages, whose words and names are checked.
-const READ: [&str; 5] = [
+const CHECKED_PAGES: [&str; 5] = [
     "ARCHITECTURE.md",
     "ops/design-decisions",
     "ops/runbooks",
@@ -30,7 +30,7 @@ const READ: [&str; 5] = [
 ];
 
 /// Words with a private sense, and those to write instead.
-const PRIVATE: [(&str, &str); 9] = [
+const JARGON: [(&str, &str); 9] = [
     ("scribe", "log writer"),
     ("parcel", "entry batch"),
     ("crew", "executor"),
@@ -48,9 +48,9 @@ fn root() -> PathBuf {
 }
 
 /// Reads the given files, and all Markdown files in the given directories and their subdirectories.
-fn pages(places: &[&str]) -> Vec<Page> {
+fn pages(paths: &[&str]) -> Vec<Page> {
     let mut files = Vec::new();
-    let mut pending: Vec<PathBuf> = places.iter().map(|place| root().join(place)).collect();
+    let mut pending: Vec<PathBuf> = paths.iter().map(|path| root().join(path)).collect();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
             pending.extend(std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
@@ -63,36 +63,36 @@ fn pages(places: &[&str]) -> Vec<Page> {
 }
 
 /// Where something stands, for a report.
-fn place(page: &Page, line: usize) -> String {
+fn location(page: &Page, line: usize) -> String {
     format!("{}:{line}", page.file.strip_prefix(root()).unwrap().display())
 }
 
-fn report(faults: &[String]) {
-    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
+fn assert_no_problems(problems: &[String]) {
+    assert!(problems.is_empty(), "{} faults:\n{}", problems.len(), problems.join("\n"));
 }
 
 /// A shell in which `fen` is the one that was built. It ends by itself.
-fn shell(folder: &Path, script: &str) -> Command {
+fn shell(directory: &Path, script: &str) -> Command {
     let programs = Path::new(FEN).parent().unwrap().display();
     let path = std::env::var("PATH").unwrap_or_default();
     let mut command = Command::new("timeout");
-    command.args(["120", "sh", "-eu", "-c", script]).current_dir(folder);
+    command.args(["120", "sh", "-eu", "-c", script]).current_dir(directory);
     command.env("PATH", format!("{programs}:{path}")).stdin(Stdio::null());
     command
 }
 
 /// A command that goes on while the rest of its page runs; told to stop when dropped.
-struct Beside {
+struct BackgroundCommand {
     child: Child,
     _output: BufReader<ChildStdout>,
 }
 
-impl Beside {
+impl BackgroundCommand {
     /// Starts it, and waits until it has printed a line with this text.
-    fn start(folder: &Path, command: &str, until: &str) -> Result<Self, String> {
+    fn start(directory: &Path, command: &str, until: &str) -> Result<Self, String> {
         let mut child = Command::new(FEN)
             .args(command.split_whitespace().skip(1))
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -100,172 +100,172 @@ impl Beside {
             .unwrap();
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let is_ready = output.by_ref().lines().map_while(Result::ok).any(|line| line.contains(until));
-        let beside = Self { child, _output: output };
-        if is_ready { Ok(beside) } else { Err(format!("`{command}` ended before it printed '{until}'")) }
+        let background = Self { child, _output: output };
+        if is_ready { Ok(background) } else { Err(format!("`{command}` ended before it printed '{until}'")) }
     }
 }
 
-impl Drop for Beside {
+impl Drop for BackgroundCommand {
     fn drop(&mut self) {
         // As Ctrl-C: a cluster ends its nodes then, and they leave the folder in peace.
-        let _told = Command::new("sh").args(["-c", &format!("kill -INT {}", self.child.id())]).status();
-        let _gone = self.child.wait();
+        let _signalled = Command::new("sh").args(["-c", &format!("kill -INT {}", self.child.id())]).status();
+        let _status = self.child.wait();
     }
 }
 
 /// Runs a page's blocks one after the other in a folder of their own; tells what was not as the page says.
 fn run(page: &Page) -> Vec<String> {
-    let folder = tempfile::tempdir().unwrap();
-    std::os::unix::fs::symlink(root().join("ops"), folder.path().join("ops")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(root().join("ops"), directory.path().join("ops")).unwrap();
     let port = Layout::free_port(3).unwrap();
-    let mut beside = Vec::new();
-    let mut faults = Vec::new();
-    for Block { line, mark, script, output } in page.blocks() {
+    let mut background = Vec::new();
+    let mut problems = Vec::new();
+    for Block { line, directive: mark, script, output } in page.blocks() {
         // Other tests may have a cluster at the same time.
         let script = script
             .replace("127.0.0.1:7001", &format!("127.0.0.1:{port}"))
             .replace("fen dev ", &format!("fen dev --port {port} "));
-        let fault = match mark {
-            Mark::NotRun => None,
-            Mark::Beside { until } => {
-                Beside::start(folder.path(), &script, &until).map(|child| beside.push(child)).err()
+        let problem = match mark {
+            Directive::NotRun => None,
+            Directive::Background { until } => {
+                BackgroundCommand::start(directory.path(), &script, &until).map(|child| background.push(child)).err()
             }
-            Mark::Runs { exit } => {
+            Directive::Runs { exit } => {
                 let Output { status, stdout, .. } =
-                    shell(folder.path(), &format!("exec 2>&1\n{script}")).output().unwrap();
+                    shell(directory.path(), &format!("exec 2>&1\n{script}")).output().unwrap();
                 let printed = String::from_utf8_lossy(&stdout);
                 if status.code() != Some(exit) {
                     Some(format!("ends with {status}, not {exit}:\n{printed}"))
-                } else if output.is_some_and(|shown| !shows(&shown, &printed)) {
+                } else if output.is_some_and(|expected| !output_matches(&expected, &printed)) {
                     Some(format!("prints other than the page shows:\n{printed}"))
                 } else {
                     None
                 }
             }
         };
-        faults.extend(fault.map(|fault| format!("{}: {fault}", place(page, line))));
+        problems.extend(problem.map(|problem| format!("{}: {problem}", location(page, line))));
     }
-    faults
+    problems
 }
 
 /// As [`run`]. On a busy machine a cluster may be between two leaders at the moment in which a page says that all is well, so a
 /// page with a cluster is begun anew, twice at most.
-fn run_patiently(page: &Page) -> Vec<String> {
-    let has_cluster = page.blocks().iter().any(|block| matches!(block.mark, Mark::Beside { .. }));
-    let mut faults = run(page);
-    for _again in 0..2 {
-        if faults.is_empty() || !has_cluster {
+fn run_with_retries(page: &Page) -> Vec<String> {
+    let has_cluster = page.blocks().iter().any(|block| matches!(block.directive, Directive::Background { .. }));
+    let mut problems = run(page);
+    for _retry in 0..2 {
+        if problems.is_empty() || !has_cluster {
             break;
         }
-        faults = run(page);
+        problems = run(page);
     }
-    faults
+    problems
 }
 
 #[test]
-fn the_commands_of_the_pages_run() {
+fn documented_commands_run() {
     // One after the other: several clusters at once would keep each other from being well.
-    report(&pages(&RUN).iter().flat_map(run_patiently).collect::<Vec<_>>());
+    assert_no_problems(&pages(&EXECUTED_PAGES).iter().flat_map(run_with_retries).collect::<Vec<_>>());
 }
 
 /// Why `fen` would not take a command, as its own parser says; a place for a value, such as `N`, is as good as one.
-fn refusal(call: &str) -> Option<String> {
+fn parse_error(call: &str) -> Option<String> {
     let words = call.split_whitespace().skip(1);
     let words = words.take_while(|word| !word.starts_with(['<', '>', '#'])).filter(|word| *word != "...");
     let output = Command::new(FEN).args(words).arg("--help").stdin(Stdio::null()).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     let value = errors.split_once("invalid value '").and_then(|(_, value)| value.chars().next());
-    let is_place = value.is_some_and(|first| first.is_ascii_uppercase() || first == '$');
-    (!output.status.success() && !is_place)
+    let is_placeholder = value.is_some_and(|first| first.is_ascii_uppercase() || first == '$');
+    (!output.status.success() && !is_placeholder)
         .then(|| format!("`{call}`: {}", errors.lines().next().unwrap_or_default()))
 }
 
 /// Whether a text in backticks names a file or folder of the project.
 fn is_path(code: &str) -> bool {
     let tops = ["benches/", "cluster/", "compat/", "docs/", "ledger/", "loadgen/", "ops/", "xtask/"];
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-".contains(character);
     tops.iter().any(|top| code.starts_with(top)) && code.chars().all(is_plain)
 }
 
 /// What is wrong with a link, if anything.
-fn broken(page: &Page, link: &str) -> Option<String> {
+fn link_problem(page: &Page, link: &str) -> Option<String> {
     let (file, section) = link.split_once('#').unwrap_or((link, ""));
     let target = if file.is_empty() { page.file.clone() } else { page.file.parent().unwrap().join(file) };
     if !target.exists() {
         return Some(format!("leads to {file}, which is not there"));
     }
-    let is_there = section.is_empty() || Page::read(&target).anchors().iter().any(|anchor| anchor == section);
-    (!is_there).then(|| format!("leads to {link}, which has no such section"))
+    let exists = section.is_empty() || Page::read(&target).anchors().iter().any(|anchor| anchor == section);
+    (!exists).then(|| format!("leads to {link}, which has no such section"))
 }
 
 #[test]
-fn commands_files_and_sections_that_pages_name_exist() {
-    let mut faults = Vec::new();
+fn referenced_commands_files_and_sections_exist() {
+    let mut problems = Vec::new();
     // Many pages name the same command: each is asked for once.
     let mut calls: BTreeMap<String, String> = BTreeMap::new();
-    for page in pages(&[&RUN[..], &READ[..]].concat()) {
-        for block in page.blocks().iter().filter(|block| block.mark == Mark::NotRun) {
-            calls.extend(calls_in(&block.script).into_iter().map(|call| (call, place(&page, block.line))));
+    for page in pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..]].concat()) {
+        for block in page.blocks().iter().filter(|block| block.directive == Directive::NotRun) {
+            calls.extend(calls_in(&block.script).into_iter().map(|call| (call, location(&page, block.line))));
         }
         for (line, text) in page.prose() {
-            let here = place(&page, line);
+            let source_line = location(&page, line);
             for code in code_in(text) {
                 if code.starts_with("fen ") {
-                    calls.insert(code.to_owned(), here.clone());
+                    calls.insert(code.to_owned(), source_line.clone());
                 } else if is_path(code) && !root().join(code).exists() {
-                    faults.push(format!("{here}: {code} is not there"));
+                    problems.push(format!("{source_line}: {code} is not there"));
                 }
             }
-            faults.extend(
-                links_in(text).filter_map(|link| broken(&page, link)).map(|fault| format!("{here}: {fault}")),
+            problems.extend(
+                links_in(text).filter_map(|link| link_problem(&page, link)).map(|problem| format!("{source_line}: {problem}")),
             );
         }
     }
     assert!(calls.len() > 50, "the pages name many commands, and {} were found", calls.len());
-    faults.extend(calls.iter().filter_map(|(call, place)| Some(format!("{place}: {}", refusal(call)?))));
-    report(&faults);
+    problems.extend(calls.iter().filter_map(|(call, source)| Some(format!("{source}: {}", parse_error(call)?))));
+    assert_no_problems(&problems);
 }
 
 /// The help of a command and of all below it, each with its name.
 fn help(command: &[String]) -> Vec<(String, String)> {
     let output = Command::new(FEN).args(command).arg("--help").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    let below =
+    let subcommands =
         text.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let names = below.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+    let names = subcommands.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
     let mut all: Vec<_> = names.flat_map(|name| help(&[command, &[name.to_owned()]].concat())).collect();
     all.push((format!("fen {} --help", command.join(" ")), text));
     all
 }
 
 /// The private words of a text; paths in the sources and links may have them.
-fn private_words(text: &str) -> Vec<String> {
-    let mut faults = Vec::new();
+fn find_jargon(text: &str) -> Vec<String> {
+    let mut problems = Vec::new();
     for line in text.lines() {
-        let kept: Vec<&str> = line.split_whitespace().filter(|word| !word.contains('/')).collect();
-        let line = kept.join(" ").to_lowercase();
-        let words: Vec<&str> = line.split(|letter: char| !letter.is_alphanumeric()).collect();
-        for (private, instead) in PRIVATE {
-            if words.iter().any(|word| word.strip_suffix('s').unwrap_or(word) == private) {
-                faults.push(format!("'{private}': write {instead}"));
+        let tokens: Vec<&str> = line.split_whitespace().filter(|word| !word.contains('/')).collect();
+        let line = tokens.join(" ").to_lowercase();
+        let words: Vec<&str> = line.split(|character: char| !character.is_alphanumeric()).collect();
+        for (jargon, replacement) in JARGON {
+            if words.iter().any(|word| word.strip_suffix('s').unwrap_or(word) == jargon) {
+                problems.push(format!("'{jargon}': write {replacement}"));
             }
         }
         if line.contains("mend:") {
-            faults.push("'mend:': write help:".to_owned());
+            problems.push("'mend:': write help:".to_owned());
         }
     }
-    faults
+    problems
 }
 
 #[test]
-fn pages_and_help_use_words_of_the_field() {
-    assert_eq!(private_words("Scribes `cluster/raft/src/scribe.rs` write"), ["'scribe': write log writer"]);
-    let pages = pages(&[&RUN[..], &READ[..], &["CHANGELOG.md"]].concat());
-    let texts = pages.into_iter().map(|page| (place(&page, 1), page.text));
+fn pages_and_help_use_standard_terms() {
+    assert_eq!(find_jargon("Scribes `cluster/raft/src/scribe.rs` write"), ["'scribe': write log writer"]);
+    let pages = pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..], &["CHANGELOG.md"]].concat());
+    let texts = pages.into_iter().map(|page| (location(&page, 1), page.text));
     let all: Vec<_> = texts.chain(help(&[])).collect();
     assert!(all.len() > 80, "pages and commands are many, and {} were found", all.len());
-    let faults = all.iter().flat_map(|(place, text)| {
-        private_words(text).into_iter().map(move |fault| format!("{place}: {fault}"))
+    let problems = all.iter().flat_map(|(source, text)| {
+        find_jargon(text).into_iter().map(move |problem| format!("{source}: {problem}"))
     });
-    report(&faults.collect::<Vec<_>>());
+    assert_no_problems(&problems.collect::<Vec<_>>());
 }

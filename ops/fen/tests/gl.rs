@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// A folder with books and the example's chart.
 struct Bank {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 fn example(name: &str) -> PathBuf {
@@ -20,56 +20,56 @@ fn example(name: &str) -> PathBuf {
 impl Bank {
     /// Its December: capital, deposits, two loans, one of which is late, a fee and salaries; all days closed.
     fn new() -> Self {
-        let bank = Self { folder: tempfile::tempdir().unwrap() };
-        bank.does(&["product", text(&example("products/consumer-loan.toml"))]);
-        bank.does(&["day-end", "run", "--through", "2026-10-31"]);
+        let bank = Self { directory: tempfile::tempdir().unwrap() };
+        bank.run_ok(&["product", text(&example("products/consumer-loan.toml"))]);
+        bank.run_ok(&["day-end", "run", "--through", "2026-10-31"]);
         for (account, code) in [("10", "1001"), ("30", "3001"), ("41", "4101"), ("52", "5201")] {
-            bank.does(&["account", "open", account, "--currency", "CNY", "--bank", "--code", code]);
+            bank.run_ok(&["account", "open", account, "--currency", "CNY", "--bank", "--code", code]);
         }
         for account in ["1001", "1002"] {
-            bank.does(&["account", "open", account, "--currency", "CNY"]);
+            bank.run_ok(&["account", "open", account, "--currency", "CNY"]);
         }
-        bank.does(&["pay", "10", "30", "1000000.00"]);
-        bank.does(&["pay", "10", "1001", "50000.00"]);
+        bank.run_ok(&["pay", "10", "30", "1000000.00"]);
+        bank.run_ok(&["pay", "10", "1001", "50000.00"]);
         for (loan, account) in [("5", "1001"), ("6", "1002")] {
-            let lent = ["loan", "disburse", account, "30000.00", "--product", "102", "--loan", loan];
-            bank.does(
-                &[&lent[..], &["--annual-rate", "12", "--periods", "12", "--on", "2026-11-01"]].concat(),
+            let disburse = ["loan", "disburse", account, "30000.00", "--product", "102", "--loan", loan];
+            bank.run_ok(
+                &[&disburse[..], &["--annual-rate", "12", "--periods", "12", "--on", "2026-11-01"]].concat(),
             );
         }
-        bank.does(&["pay", "1002", "10", "30000.00"]);
-        bank.does(&["day-end", "run", "--through", "2026-12-30"]);
-        bank.does(&["pay", "1001", "41", "15.00"]);
-        bank.does(&["pay", "52", "1001", "800.00"]);
-        bank.does(&["day-end", "run"]);
+        bank.run_ok(&["pay", "1002", "10", "30000.00"]);
+        bank.run_ok(&["day-end", "run", "--through", "2026-12-30"]);
+        bank.run_ok(&["pay", "1001", "41", "15.00"]);
+        bank.run_ok(&["pay", "52", "1001", "800.00"]);
+        bank.run_ok(&["day-end", "run"]);
         bank
     }
 
-    fn tries(&self, command: &[&str]) -> (i32, String, String) {
-        let data = self.folder.path().join("books");
+    fn try_run(&self, command: &[&str]) -> (i32, String, String) {
+        let data = self.directory.path().join("books");
         let output = run(&[command, &["--data", text(&data)]].concat(), b"");
         (code(&output), out(&output), err(&output))
     }
 
-    fn does(&self, command: &[&str]) -> String {
-        let (exit, said, fault) = self.tries(command);
-        assert_eq!(exit, 0, "{command:?}: {said}{fault}");
-        said
+    fn run_ok(&self, command: &[&str]) -> String {
+        let (exit, stdout, stderr) = self.try_run(command);
+        assert_eq!(exit, 0, "{command:?}: {stdout}{stderr}");
+        stdout
     }
 
     /// A command of `fen gl` with the example's chart.
     fn gl(&self, command: &[&str]) -> String {
         let chart = example("gl/small-bank.toml");
-        self.does(&[&["gl"], command, &["--chart", text(&chart)]].concat())
+        self.run_ok(&[&["gl"], command, &["--chart", text(&chart)]].concat())
     }
 
-    fn tells(&self, command: &[&str]) -> Value {
+    fn gl_json(&self, command: &[&str]) -> Value {
         serde_json::from_str(&self.gl(&[command, &["--json"]].concat())).unwrap()
     }
 
     /// A table of an export.
-    fn table(&self, what: &[&str]) -> Vec<std::collections::HashMap<String, String>> {
-        let table = self.does(&[&["export", "--what"], what].concat());
+    fn table(&self, kind: &[&str]) -> Vec<std::collections::HashMap<String, String>> {
+        let table = self.run_ok(&[&["export", "--what"], kind].concat());
         let mut reader = csv::Reader::from_reader(table.as_bytes());
         reader.deserialize().map(Result::unwrap).collect()
     }
@@ -77,16 +77,16 @@ impl Bank {
 
 /// The balance of an account of the chart, in minor units.
 fn balance(sheet: &Value, number: &str) -> i128 {
-    let figures = sheet["sheets"][0]["figures"].as_array().unwrap();
-    let found = figures.iter().find(|figure| figure["account"] == number);
-    found.map_or(0, |figure| figure["balance"].as_str().unwrap().parse().unwrap())
+    let lines = sheet["sheets"][0]["figures"].as_array().unwrap();
+    let found = lines.iter().find(|line| line["account"] == number);
+    found.map_or(0, |line| line["balance"].as_str().unwrap().parse().unwrap())
 }
 
 #[test]
 fn a_small_bank_closes_its_year() {
     let bank = Bank::new();
     let chart = example("gl/small-bank.toml");
-    let checked = bank.does(&["gl", "chart", text(&chart)]);
+    let checked = bank.run_ok(&["gl", "chart", text(&chart)]);
     assert!(checked.contains("Everything in the books has one place."), "{checked}");
 
     let journal = bank.gl(&["day", "2026-12-31"]);
@@ -97,7 +97,7 @@ fn a_small_bank_closes_its_year() {
     assert!(journal.contains(",CNY,4100,Fee and commission income,,15.00,1\n"), "{journal}");
     assert_eq!(bank.gl(&["day", "2026-12-31"]), journal, "asked again it is the same");
 
-    let sheet = bank.tells(&["balance-sheet", "2026-12-31"]);
+    let sheet = bank.gl_json(&["balance-sheet", "2026-12-31"]);
     assert_eq!((&sheet["balanced"], balance(&sheet, "3000")), (&Value::Bool(true), 100_000_000));
     let result: i128 = sheet["sheets"][0]["result_not_closed"].as_str().unwrap().parse().unwrap();
     let income = bank.gl(&["income", "2026-01-01", "2026-12-31"]);
@@ -108,43 +108,43 @@ fn a_small_bank_closes_its_year() {
     assert!(bank.gl(&["close", "2026"]).contains("Closed 2026 to 3200 Retained earnings"));
     assert!(bank.gl(&["close", "2026"]).contains("was closed before; nothing was posted again."));
     assert_eq!(bank.gl(&["income", "2026-01-01", "2026-12-31"]), income, "the year's statement stays");
-    let after = bank.tells(&["balance-sheet", "2027-01-01"]);
+    let after = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     assert_eq!(
         (balance(&after, "3200"), &after["sheets"][0]["result_not_closed"]),
         (result, &Value::from("0"))
     );
 
-    let detail = bank.tells(&["balance-sheet", "2026-12-31", "--detail", "2000"]);
-    let traced = detail["accounts"][0]["transfers"].as_str().unwrap();
-    assert!(traced.starts_with("fen statement 1001 --to 2026-12-31 --data "), "{traced}");
+    let detail = bank.gl_json(&["balance-sheet", "2026-12-31", "--detail", "2000"]);
+    let drill_down = detail["accounts"][0]["transfers"].as_str().unwrap();
+    assert!(drill_down.starts_with("fen statement 1001 --to 2026-12-31 --data "), "{drill_down}");
 }
 
 #[test]
-fn a_late_entry_counts_in_the_business_year_that_was_closed() {
+fn late_entry_counts_in_the_closed_business_year() {
     let bank = Bank::new();
     let closed = bank.gl(&["close", "2026-11..2026-12"]);
     assert!(closed.contains("Closed 2026-11-01 to 2026-12-31 to 3200 Retained earnings"), "{closed}");
     let chart = example("gl/small-bank.toml");
     let adjust = ["gl", "adjust", "2026-12-31", "52", "1001", "5.00", "--chart", text(&chart)];
-    let (exit, _, fault) = bank.tries(&adjust);
-    assert!(exit == 1 && fault.contains("period is closed") && fault.contains("fen gl reopen"), "{fault}");
+    let (exit, _, stderr) = bank.try_run(&adjust);
+    assert!(exit == 1 && stderr.contains("period is closed") && stderr.contains("fen gl reopen"), "{stderr}");
     bank.gl(&["reopen", "2026-12"]);
-    bank.does(&adjust);
+    bank.run_ok(&adjust);
     let december = bank.gl(&["income", "2026-12-01", "2026-12-31", "--previous"]);
     assert!(december.contains("2025-12-01 to 2025-12-31") && december.contains("805.00"), "{december}");
     assert!(!bank.gl(&["income", "2027-01-01", "2027-01-01"]).contains("Personnel"));
     let detail = bank.gl(&["income", "2026-12-01", "2026-12-31", "--detail", "5200"]);
     assert!(detail.contains("fen statement 52 --from 2026-12-01 --to 2026-12-31 --by value"), "{detail}");
     let period = ["--from", "2026-12-01", "--to", "2026-12-31"];
-    let traced = bank.does(&[&["statement", "52", "--by", "value"][..], &period].concat());
+    let drill_down = bank.run_ok(&[&["statement", "52", "--by", "value"][..], &period].concat());
     assert!(
-        traced.contains("2027-01-01  2026-12-31  late entry  ") && traced.contains("805.00 Dr"),
-        "{traced}"
+        drill_down.contains("2027-01-01  2026-12-31  late entry  ") && drill_down.contains("805.00 Dr"),
+        "{drill_down}"
     );
     assert!(bank.gl(&["close", "2026-11..2026-12"]).contains("Retained earnings: 1 transfer."));
-    let after = bank.tells(&["balance-sheet", "2027-01-01"]);
+    let after = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     assert_eq!(after["sheets"][0]["result_not_closed"], "0");
-    bank.does(&["day-end", "run"]);
+    bank.run_ok(&["day-end", "run"]);
     let journal = bank.gl(&["day", "2027-01-01"]);
     assert!(
         journal.lines().any(|line| line.starts_with("2026-12-31,") && line.contains("5.00")),
@@ -154,43 +154,43 @@ fn a_late_entry_counts_in_the_business_year_that_was_closed() {
 }
 
 #[test]
-fn a_month_that_lacks_a_revaluation_says_so() {
+fn closing_a_month_warns_of_a_missing_revaluation() {
     let bank = Bank::new();
-    let rates = bank.folder.path().join("rates.csv");
+    let rates = bank.directory.path().join("rates.csv");
     std::fs::write(&rates, "currency,rate,date\nUSD,7.00,2027-01-01\nUSD,7.20,2027-01-31\n").unwrap();
-    bank.does(&["account", "open", "1003", "--currency", "USD"]);
+    bank.run_ok(&["account", "open", "1003", "--currency", "USD"]);
     bank.gl(&["exchange", "1001", "1003", "700.00", "--rates", text(&rates)]);
-    bank.does(&["day-end", "run", "--through", "2027-01-31"]);
+    bank.run_ok(&["day-end", "run", "--through", "2027-01-31"]);
     let close = ["close", "2027-01", "--rates", text(&rates)];
     let closed = bank.gl(&close);
-    let lost = "the position in USD was not revalued on 2027-01-31: a loss of 20.00 is missing";
-    assert!(closed.contains("Closed 2027-01-01 to 2027-01-31") && closed.contains(lost), "{closed}");
+    let warning = "the position in USD was not revalued on 2027-01-31: a loss of 20.00 is missing";
+    assert!(closed.contains("Closed 2027-01-01 to 2027-01-31") && closed.contains(warning), "{closed}");
     assert!(closed.contains("fen gl reopen 2027-01 "), "{closed}");
     bank.gl(&["reopen", "2027-01"]);
     bank.gl(&["revalue", "--on", "2027-01-31", "--rates", text(&rates)]);
-    let closed = bank.tells(&close);
+    let closed = bank.gl_json(&close);
     assert_eq!(
         (&closed["status"], &closed["forgotten"]),
         (&Value::from("created"), &Value::from(Vec::<Value>::new()))
     );
     let january = bank.gl(&["income", "2027-01-01", "2027-01-31"]);
     assert!(january.contains("Net gains from foreign exchange") && january.contains("-20.00"), "{january}");
-    bank.does(&["account", "open", "4201", "--currency", "USD", "--bank", "--code", "4101"]);
-    bank.does(&["pay", "1003", "4201", "30.00"]);
+    bank.run_ok(&["account", "open", "4201", "--currency", "USD", "--bank", "--code", "4101"]);
+    bank.run_ok(&["pay", "1003", "4201", "30.00"]);
     let positions = bank.gl(&["positions"]);
     assert!(positions.contains("-100.00") && positions.contains("30.00"), "{positions}");
     assert!(bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"), "both together");
 }
 
 #[test]
-fn what_one_customer_owes_is_not_set_off_against_what_another_has() {
+fn overdrafts_are_not_netted_against_deposits() {
     let bank = Bank::new();
-    bank.does(&["account", "open", "1004", "--currency", "CNY", "--overdraft", "300.00"]);
-    let before = bank.tells(&["balance-sheet", "2027-01-01"]);
-    bank.does(&["pay", "1004", "10", "200.00"]);
-    let sheet = bank.tells(&["balance-sheet", "2027-01-01"]);
+    bank.run_ok(&["account", "open", "1004", "--currency", "CNY", "--overdraft", "300.00"]);
+    let before = bank.gl_json(&["balance-sheet", "2027-01-01"]);
+    bank.run_ok(&["pay", "1004", "10", "200.00"]);
+    let sheet = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     assert_eq!((balance(&sheet, "1330"), balance(&sheet, "2000")), (20_000, balance(&before, "2000")));
-    let detail = bank.tells(&["balance-sheet", "2027-01-01", "--detail", "1330"]);
+    let detail = bank.gl_json(&["balance-sheet", "2027-01-01", "--detail", "1330"]);
     assert_eq!(
         (&detail["accounts"][0]["account_id"], &detail["accounts"][0]["balance"]),
         (&Value::from("1004"), &Value::from("20000"))
@@ -200,7 +200,7 @@ fn what_one_customer_owes_is_not_set_off_against_what_another_has() {
 #[test]
 fn exports_agree_with_the_general_ledger() {
     let bank = Bank::new();
-    let sheet = bank.tells(&["balance-sheet", "2027-01-01"]);
+    let sheet = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     let sum = |rows: &[std::collections::HashMap<String, String>], column: &str| -> i128 {
         rows.iter().map(|row| row[column].parse::<i128>().unwrap()).sum()
     };
@@ -217,44 +217,44 @@ fn exports_agree_with_the_general_ledger() {
     assert_eq!(sum(&current, "balance") - sum(&current, "overdrawn"), balance(&sheet, "2000"));
     let accounts = bank.table(&["accounts", "--as-of", "2026-12-31"]);
     let customers: Vec<_> = accounts.into_iter().filter(|row| row["code"] == "1").collect();
-    let closed = bank.tells(&["balance-sheet", "2026-12-31"]);
-    let of_customers = sum(&customers, "credits_posted") - sum(&customers, "debits_posted");
-    assert_eq!(of_customers, balance(&closed, "2000"));
-    let (exit, _, fault) = bank.tries(&["export", "--what", "loans", "--as-of", "2026-12-01"]);
-    assert!(exit == 2 && fault.contains("2027-01-01"), "{fault}");
+    let closed = bank.gl_json(&["balance-sheet", "2026-12-31"]);
+    let customer_total = sum(&customers, "credits_posted") - sum(&customers, "debits_posted");
+    assert_eq!(customer_total, balance(&closed, "2000"));
+    let (exit, _, stderr) = bank.try_run(&["export", "--what", "loans", "--as-of", "2026-12-01"]);
+    assert!(exit == 2 && stderr.contains("2027-01-01"), "{stderr}");
 }
 
 #[test]
 fn a_customer_exchanges_money_and_a_statement_is_reconciled() {
     let bank = Bank::new();
     let rates = example("gl/rates.csv");
-    bank.does(&["account", "open", "1003", "--currency", "USD"]);
-    let order =
+    bank.run_ok(&["account", "open", "1003", "--currency", "USD"]);
+    let exchange =
         ["exchange", "1001", "1003", "710.54", "--rates", text(&rates), "--margin", "1", "--id", "900"];
-    let done = bank.gl(&order);
-    assert!(done.contains("710.54 CNY of 1001 for 99.00 USD") && done.contains("margin 7.11 CNY"), "{done}");
-    assert!(bank.gl(&order).contains("This was done before"));
+    let output = bank.gl(&exchange);
+    assert!(output.contains("710.54 CNY of 1001 for 99.00 USD") && output.contains("margin 7.11 CNY"), "{output}");
+    assert!(bank.gl(&exchange).contains("This was done before"));
     assert!(bank.gl(&["positions"]).contains("-99.00"));
     assert!(bank.gl(&["revalue", "--rates", text(&rates)]).contains("nothing was posted"));
 
-    let statement = bank.folder.path().join("theirs.sta");
+    let statement = bank.directory.path().join("theirs.sta");
     let entries = ":20:1\n:25:9\n:60F:C261231CNY0,00\n:61:270101C50,00NTRFNONREF\n:62F:C270101CNY50,00\n";
     std::fs::write(&statement, entries).unwrap();
-    bank.does(&["account", "open", "1101", "--currency", "CNY", "--bank", "--code", "1101"]);
-    let (exit, said, _) = bank.tries(&["gl", "reconcile", "1101", text(&statement)]);
-    assert!(exit == 1 && said.contains("only on the other bank's statement"), "{said}");
-    bank.does(&["pay", "1101", "10", "50.00"]);
-    assert!(bank.does(&["gl", "reconcile", "1101", text(&statement)]).contains("Nothing is open."));
+    bank.run_ok(&["account", "open", "1101", "--currency", "CNY", "--bank", "--code", "1101"]);
+    let (exit, stdout, _) = bank.try_run(&["gl", "reconcile", "1101", text(&statement)]);
+    assert!(exit == 1 && stdout.contains("only on the other bank's statement"), "{stdout}");
+    bank.run_ok(&["pay", "1101", "10", "50.00"]);
+    assert!(bank.run_ok(&["gl", "reconcile", "1101", text(&statement)]).contains("Nothing is open."));
 }
 
 #[test]
-fn what_has_no_place_is_named_with_the_lines_to_add() {
+fn unmapped_accounts_are_reported_with_the_lines_to_add() {
     let bank = Bank::new();
-    bank.does(&["account", "open", "77", "--currency", "CNY", "--bank", "--code", "7777"]);
+    bank.run_ok(&["account", "open", "77", "--currency", "CNY", "--bank", "--code", "7777"]);
     let chart = example("gl/chinese-standard.toml");
-    let (exit, _, fault) = bank.tries(&["gl", "chart", text(&chart)]);
-    assert!(exit == 1 && fault.contains("code 7777 has no place: 1 account"), "{fault}");
-    assert!(fault.contains("[[account]]") && fault.contains("codes = [7777]"), "{fault}");
-    let (exit, _, fault) = bank.tries(&["gl", "day", "2027-01-01", "--chart", text(&chart)]);
-    assert!(exit == 1 && fault.contains("2027-01-01 is not closed"), "{fault}");
+    let (exit, _, stderr) = bank.try_run(&["gl", "chart", text(&chart)]);
+    assert!(exit == 1 && stderr.contains("code 7777 has no place: 1 account"), "{stderr}");
+    assert!(stderr.contains("[[account]]") && stderr.contains("codes = [7777]"), "{stderr}");
+    let (exit, _, stderr) = bank.try_run(&["gl", "day", "2027-01-01", "--chart", text(&chart)]);
+    assert!(exit == 1 && stderr.contains("2027-01-01 is not closed"), "{stderr}");
 }

@@ -100,21 +100,21 @@ impl Bank {
     /// The arguments of an import into `books`.
     fn arguments(&self, books: &str) -> Vec<String> {
         let path = |name: &str| text(&self.path(name)).to_owned();
-        let words = ["import", "--json", "--map"].map(str::to_owned);
-        words.into_iter().chain([path("map.toml"), "--data".into(), path(books), path("bank.csv")]).collect()
+        let base_arguments = ["import", "--json", "--map"].map(str::to_owned);
+        base_arguments.into_iter().chain([path("map.toml"), "--data".into(), path(books), path("bank.csv")]).collect()
     }
 
     /// Imports and gives the summary.
-    fn import(&self, books: &str, more: &[&str]) -> Value {
+    fn import(&self, books: &str, extra_arguments: &[&str]) -> Value {
         let arguments = self.arguments(books);
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).chain(more.iter().copied()).collect();
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).chain(extra_arguments.iter().copied()).collect();
         let output = run(&arguments, b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
         serde_json::from_str(&out(&output)).unwrap()
     }
 
     /// Imports what ends with this exit code and a summary.
-    fn import_ending(&self, books: &str, exit: i32) -> Value {
+    fn import_with_exit_code(&self, books: &str, exit: i32) -> Value {
         let arguments = self.arguments(books);
         let output = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), b"");
         assert_eq!(code(&output), exit, "{}", err(&output));
@@ -122,7 +122,7 @@ impl Bank {
     }
 
     /// Imports what must fail; gives the exit code and what was said.
-    fn refused(&self) -> (i32, String) {
+    fn import_failure(&self) -> (i32, String) {
         let arguments = self.arguments("books");
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let output = run(&arguments, b"");
@@ -131,7 +131,7 @@ impl Bank {
 }
 
 #[test]
-fn rows_are_posted_in_their_order_and_differences_are_named() {
+fn rows_are_posted_in_order_and_differences_are_reported() {
     let bank = Bank::new(ROWS);
     let summary = bank.import("books", &[]);
     assert_eq!(summary["rows"], json!(8));
@@ -142,12 +142,12 @@ fn rows_are_posted_in_their_order_and_differences_are_named() {
         summary["balances"],
         json!({"agree": 5, "rounding": 1, "breaks": 1, "unprinted": 1, "below_zero": 2})
     );
-    let named = &summary["breaks"][0];
+    let first_break = &summary["breaks"][0];
     assert_eq!(
-        (&named["row"], &named["line"], &named["key"]),
+        (&first_break["row"], &first_break["line"], &first_break["key"]),
         (&json!(7), &json!(8), &json!("7 05.01.2024"))
     );
-    assert_eq!((&named["expected"], &named["printed"]), (&json!("-31.00"), &json!("-35.00")));
+    assert_eq!((&first_break["expected"], &first_break["printed"]), (&json!("-31.00"), &json!("-35.00")));
     assert_eq!(summary["ledgers"][0]["debits"], summary["ledgers"][0]["credits"]);
     let report = fs::read_to_string(summary["report"].as_str().unwrap()).unwrap();
     assert_eq!(report.lines().count(), 3, "{report}");
@@ -159,27 +159,27 @@ fn rows_are_posted_in_their_order_and_differences_are_named() {
 
 /// The same rows into a ledger and into a cluster with two shards, twice: the same figures, nothing posted again.
 #[test]
-fn a_cluster_takes_the_rows_as_a_ledger_does() {
+fn cluster_import_matches_local_import() {
     let bank = Bank::new(ROWS);
-    let alone = bank.import("books", &[]);
+    let local = bank.import("books", &[]);
     let mut nodes = nodes::Nodes::new();
     nodes.add(1);
-    nodes.done(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
     let path = |name: &str| text(&bank.path(name)).to_owned();
     let import = || -> Value {
-        let words = ["import", "--json", "--map", &path("map.toml"), "--endpoint", &nodes.endpoints(&[1])[0]];
-        serde_json::from_str(&nodes.done(&[&words[..], &[&path("bank.csv")]].concat())).unwrap()
+        let base_arguments = ["import", "--json", "--map", &path("map.toml"), "--endpoint", &nodes.endpoints(&[1])[0]];
+        serde_json::from_str(&nodes.run_ok(&[&base_arguments[..], &[&path("bank.csv")]].concat())).unwrap()
     };
     let (first, again) = (import(), import());
-    for figure in ["rows", "posted", "refused", "accounts_agree", "balances", "ledgers"] {
-        assert_eq!(first[figure], alone[figure], "{figure}");
+    for field in ["rows", "posted", "refused", "accounts_agree", "balances", "ledgers"] {
+        assert_eq!(first[field], local[field], "{field}");
     }
     assert_eq!((&again["posted"], &again["present"]), (&json!(0), &json!(8)));
     assert_eq!(again["ledgers"], first["ledgers"]);
 }
 
 #[test]
-fn importing_again_posts_nothing_and_changes_nothing() {
+fn import_is_idempotent() {
     let bank = Bank::new(ROWS);
     let first = bank.import("books", &[]);
     let again = bank.import("books", &[]);
@@ -194,7 +194,7 @@ fn importing_again_posts_nothing_and_changes_nothing() {
 }
 
 #[test]
-fn the_order_of_the_file_and_the_size_of_batches_leave_no_trace() {
+fn row_order_and_batch_size_do_not_affect_the_result() {
     let bank = Bank::new(ROWS);
     let sorted = bank.import("sorted", &[]);
     let mut rows: Vec<&str> = ROWS.split_inclusive("\r\n").collect();
@@ -206,11 +206,11 @@ fn the_order_of_the_file_and_the_size_of_batches_leave_no_trace() {
 }
 
 #[test]
-fn a_row_that_comes_twice_is_named() {
+fn duplicate_row_is_reported() {
     let twice = ROWS.to_owned() + "8;05.01.2024;A;EUR;Einzahlung;;5,00;\r\n";
     let bank = Bank::new(&twice);
     for (posted, present) in [(8, 0), (0, 8)] {
-        let summary = bank.import_ending("books", 1);
+        let summary = bank.import_with_exit_code("books", 1);
         assert_eq!((&summary["posted"], &summary["present"]), (&json!(posted), &json!(present)));
         assert_eq!(
             summary["not_posted"],
@@ -220,8 +220,8 @@ fn a_row_that_comes_twice_is_named() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_leaves_the_books_alone() {
-    for (wrong, said) in [
+fn invalid_file_leaves_the_ledger_untouched() {
+    for (bad_row, expected) in [
         ("9;05.01.2024;A;EUR;t;;1,00;\r\nx", "line 11: the file ends in the middle of this row"),
         ("9;05.01.2024;A;EUR;t;;1,00;;;x\r\n", "line 10: has 10 columns where the header has 8"),
         ("9;31.02.2024;A;EUR;t;;1,00;\r\n", "column \"Datum\": invalid date '31.02.2024'"),
@@ -235,18 +235,18 @@ fn a_file_that_cannot_be_read_leaves_the_books_alone() {
         ("9;05.01.2024;A;EUR;t;1,00;1,00;\r\n", "exactly one"),
         ("9;05.01.2024;;EUR;t;1,00;;\r\n", "names no account"),
     ] {
-        let bank = Bank::new(&(ROWS.to_owned() + wrong));
-        let (exit, what) = bank.refused();
-        assert_eq!(exit, 1, "{what}");
-        assert!(what.contains(said), "{wrong}: {what}");
-        assert!(what.contains("nothing was imported"), "{what}");
+        let bank = Bank::new(&(ROWS.to_owned() + bad_row));
+        let (exit, stderr) = bank.import_failure();
+        assert_eq!(exit, 1, "{stderr}");
+        assert!(stderr.contains(expected), "{bad_row}: {stderr}");
+        assert!(stderr.contains("nothing was imported"), "{stderr}");
         assert!(!bank.path("books").exists());
     }
 }
 
 #[test]
-fn a_wrong_mapping_is_wrong_usage() {
-    for (from, to, said) in [
+fn invalid_mapping_is_a_usage_error() {
+    for (from, to, expected) in [
         ("column = \"Konto\"", "column = \"Konton\"", "account.column: there is no column \"Konton\""),
         ("code = 7", "code = 0", "no code may be 0"),
         ("\"history\"", "\"linked\"", "account.flags: 'linked' is not a flag here"),
@@ -255,24 +255,24 @@ fn a_wrong_mapping_is_wrong_usage() {
     ] {
         let bank = Bank::new(ROWS);
         fs::write(bank.path("map.toml"), MAP.replace(from, to)).unwrap();
-        let (exit, what) = bank.refused();
-        assert_eq!(exit, 2, "{what}");
-        assert!(what.contains(said), "{what}");
+        let (exit, stderr) = bank.import_failure();
+        assert_eq!(exit, 2, "{stderr}");
+        assert!(stderr.contains(expected), "{stderr}");
     }
     let bank = Bank::new(ROWS);
     fs::remove_file(bank.path("bank.csv")).unwrap();
-    assert_eq!(bank.refused().0, 3);
+    assert_eq!(bank.import_failure().0, 3);
 }
 
 #[test]
-fn a_kill_in_the_middle_leaves_no_trace() {
+fn killed_import_resumes_to_the_same_result() {
     let mut rows = String::new();
     for row in 0..3_000 {
         let (day, account) = (row / 100 + 1, row % 7);
         writeln!(rows, "{row};{day:02}.01.2024;K{account};EUR;t;;0,01;\r").unwrap();
     }
     let bank = Bank::new(&rows);
-    let whole = bank.import("whole", &[]);
+    let uninterrupted = bank.import("whole", &[]);
 
     let mut import =
         fen(&[]).args(bank.arguments("killed")).args(["--batch", "5"]).stdout(Stdio::null()).spawn().unwrap();
@@ -283,8 +283,8 @@ fn a_kill_in_the_middle_leaves_no_trace() {
     import.wait().unwrap();
 
     let resumed = bank.import("killed", &[]);
-    assert_eq!(resumed["digest"], whole["digest"]);
-    assert_eq!(resumed["ledgers"], whole["ledgers"]);
+    assert_eq!(resumed["digest"], uninterrupted["digest"]);
+    assert_eq!(resumed["ledgers"], uninterrupted["ledgers"]);
     let (posted, present) = (resumed["posted"].as_u64().unwrap(), resumed["present"].as_u64().unwrap());
     assert_eq!(posted + present, 3_000);
     assert!(present > 0, "nothing had been posted before the kill");
@@ -296,7 +296,7 @@ fn has_mark(imports: &Path) -> bool {
 }
 
 #[test]
-fn without_a_directory_it_is_a_rehearsal() {
+fn import_without_a_directory_is_a_dry_run() {
     let bank = Bank::new(ROWS);
     let output = run(&["import", text(&bank.path("bank.csv")), "--map", text(&bank.path("map.toml"))], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));

@@ -17,11 +17,11 @@ fn exec(data: &Path, commands: &[Value]) -> Vec<Value> {
 }
 
 /// A payment, a reservation that was posted in part, one that was voided, one that is open, and a loan.
-fn books(data: &Path) {
-    let transfer = |id: u32, amount: u32, more: Value| {
+fn create_ledger(data: &Path) {
+    let transfer = |id: u32, amount: u32, extra_fields: Value| {
         let mut transfer = json!({"id": id.to_string(), "debit_account_id": "1", "credit_account_id": "2",
             "amount": amount.to_string(), "ledger": 156, "code": 9, "user_data_64": 77});
-        transfer.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        transfer.as_object_mut().unwrap().extend(extra_fields.as_object().unwrap().clone());
         transfer
     };
     let events = [
@@ -50,11 +50,11 @@ fn books(data: &Path) {
 }
 
 #[test]
-fn exported_books_are_made_again() {
-    let place = tempfile::tempdir().unwrap();
-    let (old, new) = (place.path().join("old"), place.path().join("new"));
-    books(&old);
-    let (accounts, all) = (place.path().join("accounts.csv"), place.path().join("all.csv"));
+fn exported_ledger_round_trips() {
+    let directory = tempfile::tempdir().unwrap();
+    let (old, new) = (directory.path().join("old"), directory.path().join("new"));
+    create_ledger(&old);
+    let (accounts, all) = (directory.path().join("accounts.csv"), directory.path().join("all.csv"));
     for arguments in
         [["--what", "accounts", "--out", text(&accounts)], ["--what", "transfers", "--out", text(&all)]]
     {
@@ -78,28 +78,28 @@ fn exported_books_are_made_again() {
         serde_json::from_str::<Value>(&out(&output)).unwrap()["lines"].clone()
     };
     assert_eq!(balances(&new), balances(&old));
-    let ask = [json!({"op": "lookup_transfers", "ids": ["10", "12", "15"]})];
-    let stamps = |data: &Path| {
-        let found = exec(data, &ask)[0]["results"].clone();
+    let lookup = [json!({"op": "lookup_transfers", "ids": ["10", "12", "15"]})];
+    let timestamps = |data: &Path| {
+        let found = exec(data, &lookup)[0]["results"].clone();
         found.as_array().unwrap().iter().map(|transfer| transfer["timestamp"].clone()).collect::<Vec<_>>()
     };
-    assert_eq!(stamps(&new), stamps(&old));
+    assert_eq!(timestamps(&new), timestamps(&old));
 }
 
 /// What a command answers about books, as JSON.
-fn told(data: &Path, arguments: &[&str]) -> Value {
+fn query_json(data: &Path, arguments: &[&str]) -> Value {
     let output = run(&[arguments, &["--json", "--data", text(data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{arguments:?}: {}", err(&output));
     serde_json::from_str(&out(&output)).unwrap()
 }
 
 /// A book whose loans are in arrears, repaid early, charged and spread anew; with a limit, and a reservation that lapses.
-fn busy_books(data: &Path) {
-    books(data);
-    let event = |op: &str, id: u32, loan: u32, on: &str, more: Value| {
+fn create_busy_ledger(data: &Path) {
+    create_ledger(data);
+    let event = |op: &str, id: u32, loan: u32, on: &str, extra_fields: Value| {
         let mut event =
             json!({"op": op, "id": id.to_string(), "loan_id": loan.to_string(), "effective_on": on});
-        event.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        event.as_object_mut().unwrap().extend(extra_fields.as_object().unwrap().clone());
         event
     };
     let replies = exec(
@@ -138,18 +138,18 @@ fn busy_books(data: &Path) {
             json!({"op": "day_end", "through": "2026-08-10"}),
         ],
     );
-    let refused = |result: &Value| !matches!(result["status"].as_str(), Some("created" | "set"));
+    let rejected = |result: &Value| !matches!(result["status"].as_str(), Some("created" | "set"));
     for reply in &replies {
         let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
-        assert!(!results.iter().any(refused), "{reply}");
+        assert!(!results.iter().any(rejected), "{reply}");
     }
 }
 
 /// A reservation's id and amount, and the second in which it lapses.
-type Reserved = (Value, Value, u64);
+type Reservation = (Value, Value, u64);
 
 /// Limits, and reservations with the second in which they lapse.
-fn positions(data: &Path) -> Vec<(Value, Vec<Reserved>)> {
+fn positions(data: &Path) -> Vec<(Value, Vec<Reservation>)> {
     let reply = &exec(data, &[json!({"op": "lookup_positions", "ids": ["1", "2", "3"]})])[0];
     let pending = |pending: &Value| {
         let second = pending["expires_at"].as_u64().unwrap_or_default() / 1_000_000_000;
@@ -163,14 +163,14 @@ fn positions(data: &Path) -> Vec<(Value, Vec<Reserved>)> {
 }
 
 #[test]
-fn a_whole_bank_is_exported_and_made_again() {
-    let place = tempfile::tempdir().unwrap();
-    let path = |name: &str| place.path().join(name);
+fn full_bank_export_round_trips() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
     let (old, new) = (path("old"), path("new"));
-    busy_books(&old);
-    let files = ["accounts", "transfers", "loans"].map(|what| (what, path(what)));
-    for (what, file) in &files {
-        let output = run(&["export", "--data", text(&old), "--what", what, "--out", text(file)], b"");
+    create_busy_ledger(&old);
+    let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
+    for (kind, file) in &files {
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
@@ -183,13 +183,13 @@ fn a_whole_bank_is_exported_and_made_again() {
     assert_eq!((&first["refused"], &first["present"]), (&json!(0), &json!(0)), "{first}");
 
     for loan in ["5", "6"] {
-        let held = told(&new, &["loan", loan]);
-        assert_eq!(held, told(&old, &["loan", loan]));
-        assert!(held["instalments"].as_array().unwrap().len() >= 3);
+        let stored = query_json(&new, &["loan", loan]);
+        assert_eq!(stored, query_json(&old, &["loan", loan]));
+        assert!(stored["instalments"].as_array().unwrap().len() >= 3);
     }
-    assert!(told(&old, &["loan", "5"])["days_past_due"].as_u64().unwrap() > 90);
-    assert_eq!(told(&new, &["trial-balance"])["lines"], told(&old, &["trial-balance"])["lines"]);
-    assert_eq!(told(&new, &["portfolio"]), told(&old, &["portfolio"]));
+    assert!(query_json(&old, &["loan", "5"])["days_past_due"].as_u64().unwrap() > 90);
+    assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
+    assert_eq!(query_json(&new, &["portfolio"]), query_json(&old, &["portfolio"]));
     assert_eq!(positions(&new), positions(&old));
     assert_eq!(positions(&new)[2].0, json!("8500"));
     assert_eq!(code(&run(&["verify", "--data", text(&new)], b"")), 0);
@@ -203,18 +203,18 @@ fn a_whole_bank_is_exported_and_made_again() {
     for data in [&old, &new] {
         exec(data, &[json!({"op": "day_end", "through": "2026-10-01"})]);
     }
-    assert_eq!(told(&new, &["loan", "6"]), told(&old, &["loan", "6"]));
+    assert_eq!(query_json(&new, &["loan", "6"]), query_json(&old, &["loan", "6"]));
 }
 
 /// Loans in every state that there is, of several products: each is paid out to an account of its own.
-fn books_of_every_state(data: &Path) {
+fn create_loans_in_every_state(data: &Path) {
     const LOANS: u32 = 36;
     let mut id = 100_000;
-    let mut event = |op: &str, loan: u32, on: &str, more: Value| {
+    let mut event = |op: &str, loan: u32, on: &str, extra_fields: Value| {
         id += 1;
         let mut event =
             json!({"op": op, "id": id.to_string(), "loan_id": loan.to_string(), "effective_on": on});
-        event.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        event.as_object_mut().unwrap().extend(extra_fields.as_object().unwrap().clone());
         event
     };
     let account = |loan: u32| (1_000 + loan).to_string();
@@ -230,7 +230,7 @@ fn books_of_every_state(data: &Path) {
         json!({"op": "create_accounts", "events": opened}),
         json!({"op": "create_transfers", "events": funded}),
     ];
-    for (product, more) in [
+    for (product, extra_fields) in [
         ("11", json!({"amortisation": "equal_instalment", "auto_debit": false})),
         ("12", json!({"amortisation": "equal_principal", "auto_debit": true})),
         (
@@ -245,7 +245,7 @@ fn books_of_every_state(data: &Path) {
     ] {
         let mut put = json!({"op": "put_product", "id": product, "ledger": 156, "annual_rate": "12", "periods": 6,
             "period": {"unit": "month", "every": 1}, "rounding": {"mode": "half_up", "to": "1"}});
-        put.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        put.as_object_mut().unwrap().extend(extra_fields.as_object().unwrap().clone());
         commands.push(put);
     }
     for loan in 1..=LOANS {
@@ -275,8 +275,8 @@ fn books_of_every_state(data: &Path) {
             )),
             8 => {
                 let repaid = event("repay", loan, day, payer("5000"));
-                let back = json!({"op": "reverse", "id": (900_000 + loan).to_string(), "event_id": repaid["id"], "effective_on": day});
-                commands.extend([repaid, back]);
+                let reversal = json!({"op": "reverse", "id": (900_000 + loan).to_string(), "event_id": repaid["id"], "effective_on": day});
+                commands.extend([repaid, reversal]);
             }
             9 => commands.push(event(
                 "charge",
@@ -288,22 +288,22 @@ fn books_of_every_state(data: &Path) {
         }
     }
     commands.push(json!({"op": "day_end", "through": "2025-07-10"}));
-    let refused = |result: &Value| result["status"] != "created";
+    let rejected = |result: &Value| result["status"] != "created";
     for reply in exec(data, &commands) {
         let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
-        assert!(!results.iter().any(refused), "{reply}");
+        assert!(!results.iter().any(rejected), "{reply}");
     }
 }
 
 #[test]
-fn loans_of_every_state_go_into_empty_books() {
-    let place = tempfile::tempdir().unwrap();
-    let path = |name: &str| place.path().join(name);
+fn loans_in_every_state_import_into_an_empty_ledger() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
     let (old, new) = (path("old"), path("new"));
-    books_of_every_state(&old);
-    let files = ["accounts", "transfers", "loans"].map(|what| (what, path(what)));
-    for (what, file) in &files {
-        let output = run(&["export", "--data", text(&old), "--what", what, "--out", text(file)], b"");
+    create_loans_in_every_state(&old);
+    let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
+    for (kind, file) in &files {
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
@@ -312,21 +312,21 @@ fn loans_of_every_state_go_into_empty_books() {
 
     let ids: Vec<String> = (1..=36).map(|loan: u32| loan.to_string()).collect();
     let all = |data: &Path| exec(data, &[json!({"op": "lookup_loans", "ids": ids})])[0]["results"].clone();
-    let held = all(&old);
+    let stored = all(&old);
     let states: std::collections::BTreeSet<&str> =
-        held.as_array().unwrap().iter().map(|loan| loan["state"].as_str().unwrap()).collect();
-    let wanted = ["active", "approved", "charged_off", "closed", "overpaid", "sold", "written_off"];
-    assert_eq!(states, wanted.into_iter().collect());
-    assert_eq!(all(&new), held);
-    assert_eq!(told(&new, &["portfolio"]), told(&old, &["portfolio"]));
-    assert_eq!(told(&new, &["trial-balance"])["lines"], told(&old, &["trial-balance"])["lines"]);
+        stored.as_array().unwrap().iter().map(|loan| loan["state"].as_str().unwrap()).collect();
+    let expected = ["active", "approved", "charged_off", "closed", "overpaid", "sold", "written_off"];
+    assert_eq!(states, expected.into_iter().collect());
+    assert_eq!(all(&new), stored);
+    assert_eq!(query_json(&new, &["portfolio"]), query_json(&old, &["portfolio"]));
+    assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
 }
 
 /// Savings, a rule whose rest is paid back, and a receivable that the bank has bought.
 #[test]
-fn what_books_post_by_themselves_they_post_again() {
-    let place = tempfile::tempdir().unwrap();
-    let path = |name: &str| place.path().join(name);
+fn automatic_postings_are_reproduced_after_import() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
     let (old, new, savings) = (path("old"), path("new"), path("savings.toml"));
     fs::write(
         &savings,
@@ -356,9 +356,9 @@ fn what_books_post_by_themselves_they_post_again() {
         let output = run(&arguments, b"");
         assert_eq!(code(&output), 0, "{command}: {}", err(&output));
     }
-    let files = ["accounts", "transfers", "loans"].map(|what| (what, path(what)));
-    for (what, file) in &files {
-        let output = run(&["export", "--data", text(&old), "--what", what, "--out", text(file)], b"");
+    let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
+    for (kind, file) in &files {
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
@@ -367,14 +367,14 @@ fn what_books_post_by_themselves_they_post_again() {
     for data in [&old, &new] {
         exec(data, &[json!({"op": "day_end", "through": "2026-09-02"})]);
     }
-    assert_eq!(told(&new, &["trial-balance"])["lines"], told(&old, &["trial-balance"])["lines"]);
-    assert_eq!(told(&new, &["deposit", "show", "1001"]), told(&old, &["deposit", "show", "1001"]));
+    assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
+    assert_eq!(query_json(&new, &["deposit", "show", "1001"]), query_json(&old, &["deposit", "show", "1001"]));
 }
 
 #[test]
-fn a_file_of_unknown_columns_needs_a_mapping() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("bank.csv");
+fn file_with_unknown_columns_needs_a_mapping() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("bank.csv");
     fs::write(&file, "date,amount\n2026-03-01,5\n").unwrap();
     let output = run(&["import", text(&file)], b"");
     assert_eq!(code(&output), 2);
@@ -382,9 +382,9 @@ fn a_file_of_unknown_columns_needs_a_mapping() {
 }
 
 #[test]
-fn a_spreadsheet_gets_amounts_days_and_whole_ids() {
-    let place = tempfile::tempdir().unwrap();
-    let data = place.path().join("books");
+fn spreadsheet_export_has_amounts_dates_and_intact_ids() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("books");
     let long = "170141183460469231731687303715884105727";
     exec(
         &data,
@@ -396,7 +396,7 @@ fn a_spreadsheet_gets_amounts_days_and_whole_ids() {
     );
     let output = run(&["export", "--spreadsheet", "--data", text(&data)], b"");
     let table = out(&output);
-    let (head, row) = table.trim_end().split_once('\n').unwrap();
-    assert!(head.starts_with("\u{feff}booked_on,value_on,id,kind"), "{head}");
+    let (header, row) = table.trim_end().split_once('\n').unwrap();
+    assert!(header.starts_with("\u{feff}booked_on,value_on,id,kind"), "{header}");
     assert!(row.ends_with(",10,posted,1,0x7fffffffffffffffffffffffffffffff,1234.56,CNY,9,,"), "{row}");
 }

@@ -13,7 +13,7 @@ const TERMS: &str = r#"{"currency": "CNY", "opened_on": "2026-01-05", "through":
     "posting": {"every": "quarter", "last_day": 20, "booked": "next_day"}}"#;
 
 #[test]
-fn postings_are_one_object_with_money_as_text() {
+fn postings_are_one_object_with_amounts_as_strings() {
     let output = run(&["interest"], TERMS.as_bytes());
     assert_eq!(code(&output), 0, "{}", err(&output));
     let earned: Value = serde_json::from_str(&out(&output)).unwrap();
@@ -37,7 +37,7 @@ fn postings_are_one_object_with_money_as_text() {
 }
 
 #[test]
-fn people_may_have_a_table() {
+fn table_output_is_available() {
     let output = run(&["interest", "--table"], TERMS.as_bytes());
     assert_eq!(out(&output).lines().nth(1), Some("  2026-03-21  interest    7.50"));
     assert!(
@@ -49,7 +49,7 @@ fn people_may_have_a_table() {
 }
 
 #[test]
-fn terms_that_cannot_be_reckoned_name_the_field_and_what_to_do() {
+fn invalid_terms_report_the_field() {
     for (from, to, field) in [
         ("2026-07-01", "2026-01-05", "through"),
         ("\"annual_rate\": \"0.36\"", "\"annual_rate\": \"0,36\"", "annual_rate"),

@@ -19,24 +19,24 @@ use tempfile::TempDir;
 
 /// The folder of each release.
 fn releases() -> Vec<PathBuf> {
-    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
-    let folders = std::fs::read_dir(kept).unwrap().map(|entry| entry.unwrap().path());
-    let mut releases: Vec<PathBuf> = folders.filter(|path| path.join("ledger.txt").is_file()).collect();
+    let compat_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
+    let directories = std::fs::read_dir(compat_dir).unwrap().map(|entry| entry.unwrap().path());
+    let mut releases: Vec<PathBuf> = directories.filter(|path| path.join("ledger.txt").is_file()).collect();
     releases.sort();
     assert!(!releases.is_empty());
     releases
 }
 
-fn unpack(release: &Path, name: &str, folder: &Path) {
+fn unpack(release: &Path, name: &str, directory: &Path) {
     let archive = release.join(format!("{name}.tar.xz"));
-    let done = std::process::Command::new("tar").arg("-xJf").arg(archive).current_dir(folder).status();
-    assert!(done.unwrap().success(), "tar and xz unpack {name}");
+    let status = std::process::Command::new("tar").arg("-xJf").arg(archive).current_dir(directory).status();
+    assert!(status.unwrap().success(), "tar and xz unpack {name}");
 }
 
 fn unpacked(release: &Path, name: &str) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    unpack(release, name, folder.path());
-    folder
+    let directory = tempfile::tempdir().unwrap();
+    unpack(release, name, directory.path());
+    directory
 }
 
 /// Who asks, where the nodes know people: the name of a file with a token.
@@ -44,26 +44,26 @@ const AUDITOR: &str = "people/auditor-1";
 
 /// Asks what was asked when the books were kept, and compares. `place` says where the books are now; questions about
 /// payment files and the audit's are asked where `files` has them.
-fn ask_again(release: &Path, name: &str, folder: &Path, place: &[&str], files: Option<&str>) {
-    let kept = std::fs::read_to_string(release.join(name).with_extension("txt")).unwrap();
-    let mut found = Vec::new();
-    for part in kept.split("\n$ ") {
+fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str], files: Option<&str>) {
+    let recorded = std::fs::read_to_string(release.join(name).with_extension("txt")).unwrap();
+    let mut mismatches = Vec::new();
+    for part in recorded.split("\n$ ") {
         let mut lines = part.trim_start_matches("$ ").lines();
-        let question = lines.next().unwrap();
-        if files.is_none() && (question.contains("--files") || question.starts_with("audit")) {
+        let query = lines.next().unwrap();
+        if files.is_none() && (query.contains("--files") || query.starts_with("audit")) {
             continue;
         }
-        let (input, answer): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with("> "));
-        let words =
-            question.split(' ').map(|word| if word == "FILES" { files.unwrap_or_default() } else { word });
+        let (input, expected): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with("> "));
+        let arguments =
+            query.split(' ').map(|word| if word == "FILES" { files.unwrap_or_default() } else { word });
         let mut fen = fen();
-        if folder.join(AUDITOR).exists() {
+        if directory.join(AUDITOR).exists() {
             fen.env("FEN_TOKEN", AUDITOR);
         }
         let mut child = fen
-            .current_dir(folder)
-            .args(words)
-            .args(place)
+            .current_dir(directory)
+            .args(arguments)
+            .args(location)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -74,32 +74,32 @@ fn ask_again(release: &Path, name: &str, folder: &Path, place: &[&str], files: O
         // What reads no input closes it; that is its right.
         drop(child.stdin.take().unwrap().write_all(input.as_bytes()));
         let output = child.wait_with_output().unwrap();
-        let now = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
-        found.extend(differences(&answer, &now).into_iter().map(|what| format!("{question}: {what}")));
+        let current = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
+        mismatches.extend(differences(&expected, &current).into_iter().map(|difference| format!("{query}: {difference}")));
     }
-    assert!(found.is_empty(), "{} answers otherwise than {}:\n{}", name, release.display(), found.join("\n"));
+    assert!(mismatches.is_empty(), "{} answers otherwise than {}:\n{}", name, release.display(), mismatches.join("\n"));
 }
 
 #[test]
-fn no_command_or_flag_of_a_release_is_gone() {
-    let now = commands::listed();
+fn no_released_command_or_flag_is_removed() {
+    let current = commands::list_all();
     // `cargo xtask keep` begins a release's folder so.
-    if let Some(folder) = std::env::var_os("FEN_KEEP") {
-        let lines: Vec<String> = now.iter().cloned().collect();
-        std::fs::write(Path::new(&folder).join("commands.txt"), lines.join("\n") + "\n").unwrap();
+    if let Some(directory) = std::env::var_os("FEN_KEEP") {
+        let lines: Vec<String> = current.iter().cloned().collect();
+        std::fs::write(Path::new(&directory).join("commands.txt"), lines.join("\n") + "\n").unwrap();
     }
     for release in releases() {
-        let kept = std::fs::read_to_string(release.join("commands.txt")).unwrap();
-        let gone: Vec<&str> = kept.lines().filter(|line| !now.contains(*line)).collect();
-        assert!(gone.is_empty(), "{} has these, and `fen` has not: {gone:#?}", release.display());
+        let recorded = std::fs::read_to_string(release.join("commands.txt")).unwrap();
+        let removed: Vec<&str> = recorded.lines().filter(|line| !current.contains(*line)).collect();
+        assert!(removed.is_empty(), "{} has these, and `fen` has not: {removed:#?}", release.display());
     }
 }
 
 #[test]
-fn a_released_ledger_opens_and_answers_as_it_did() {
+fn released_ledger_opens_and_responds_unchanged() {
     for release in releases() {
-        let folder = unpacked(&release, "ledger");
-        ask_again(&release, "ledger", folder.path(), &["--data", "ledger"], Some("ledger/batches"));
+        let directory = unpacked(&release, "ledger");
+        replay_queries(&release, "ledger", directory.path(), &["--data", "ledger"], Some("ledger/batches"));
     }
 }
 
@@ -116,13 +116,13 @@ impl Drop for Dev {
 }
 
 #[test]
-fn a_released_cluster_starts_and_answers_as_it_did() {
+fn released_cluster_starts_and_responds_unchanged() {
     // Its members know each other by these ports.
     const PORT: &str = "21611";
     for release in releases() {
-        let folder = unpacked(&release, "cluster");
+        let directory = unpacked(&release, "cluster");
         let dev = fen()
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", PORT])
             .stdout(Stdio::piped())
             .spawn();
@@ -131,15 +131,15 @@ fn a_released_cluster_starts_and_answers_as_it_did() {
         let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
         assert!(is_up, "the cluster of {} starts", release.display());
         let endpoint = format!("127.0.0.1:{PORT}");
-        ask_again(&release, "cluster", folder.path(), &["--endpoint", &endpoint], Some("files"));
+        replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
     }
 }
 
 /// The last moment that the logs beside a backup reach, where there are some.
-fn last_moment(nodes: &Nodes) -> Option<String> {
-    let archive = nodes.folder().join("archive");
+fn latest_restore_point(nodes: &Nodes) -> Option<String> {
+    let archive = nodes.directory().join("archive");
     archive.exists().then(|| {
-        let listed = nodes.done(&["cluster", "archive", "backup", "--archive", "archive", "--json"]);
+        let listed = nodes.run_ok(&["cluster", "archive", "backup", "--archive", "archive", "--json"]);
         let listed: serde_json::Value = serde_json::from_str(&listed).unwrap();
         let last = listed["moments"].as_array().and_then(|moments| moments.last()).unwrap();
         last["until"].as_str().unwrap().to_owned()
@@ -147,24 +147,24 @@ fn last_moment(nodes: &Nodes) -> Option<String> {
 }
 
 #[test]
-fn a_released_backup_is_restored_and_answers_as_its_cluster_did() {
+fn released_backup_restores_and_responds_unchanged() {
     for release in releases() {
         let mut nodes = Nodes::new();
-        unpack(&release, "backup", nodes.folder());
-        let people = std::fs::read_to_string(nodes.folder().join("people/node.toml")).unwrap_or_default();
+        unpack(&release, "backup", nodes.directory());
+        let auth_config = std::fs::read_to_string(nodes.directory().join("people/node.toml")).unwrap_or_default();
         for node in 1..=3 {
             nodes.write_config(node, "beef");
             let mut config = File::options().append(true).open(nodes.config(node)).unwrap();
-            config.write_all(people.as_bytes()).unwrap();
+            config.write_all(auth_config.as_bytes()).unwrap();
         }
-        let mut words = vec!["cluster", "restore", "backup", "node-1.toml", "node-2.toml", "node-3.toml"];
-        let moment = last_moment(&nodes);
-        if let Some(moment) = &moment {
-            words.extend(["--until", moment.as_str(), "--archive", "archive"]);
+        let mut arguments = vec!["cluster", "restore", "backup", "node-1.toml", "node-2.toml", "node-3.toml"];
+        let restore_point = latest_restore_point(&nodes);
+        if let Some(restore_point) = &restore_point {
+            arguments.extend(["--until", restore_point.as_str(), "--archive", "archive"]);
         }
-        nodes.done(&words);
+        nodes.run_ok(&arguments);
         (1..=3).for_each(|node| nodes.start(node));
         let endpoints = nodes.endpoints(&[1, 2, 3]).join(",");
-        ask_again(&release, "cluster", nodes.folder(), &["--endpoint", &endpoints], None);
+        replay_queries(&release, "cluster", nodes.directory(), &["--endpoint", &endpoints], None);
     }
 }

@@ -4,41 +4,41 @@ use crate::fen::{code, err, out, text};
 use std::process::Output;
 
 /// `fen` on a desk whose locale is Chinese.
-struct Desk {
-    folder: tempfile::TempDir,
+struct Workstation {
+    directory: tempfile::TempDir,
 }
 
-impl Desk {
-    fn asks_in(&self, variables: &[(&str, &str)], command: &str) -> Output {
+impl Workstation {
+    fn run_with_env(&self, variables: &[(&str, &str)], command: &str) -> Output {
         let mut fen = crate::fen::fen(&command.split(' ').collect::<Vec<_>>());
         for name in ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"] {
             fen.env_remove(name);
         }
-        fen.envs(variables.iter().copied()).current_dir(self.folder.path()).output().unwrap()
+        fen.envs(variables.iter().copied()).current_dir(self.directory.path()).output().unwrap()
     }
 
-    fn says(&self, command: &str) -> String {
-        let output = self.asks_in(&[("LANG", "zh_CN.UTF-8")], command);
+    fn run_in_chinese(&self, command: &str) -> String {
+        let output = self.run_with_env(&[("LANG", "zh_CN.UTF-8")], command);
         out(&output) + &err(&output)
     }
 }
 
 /// Words of the usual letters that are no commands, options, placeholders or codes.
-fn english(said: &str) -> Vec<&str> {
-    let is_word = |word: &&str| word.len() > 2 && word.chars().all(|letter| letter.is_ascii_lowercase());
-    let prose = said.lines().map(|line| line.split("fen ").next().unwrap_or_default());
+fn english_words(text_output: &str) -> Vec<&str> {
+    let is_word = |word: &&str| word.len() > 2 && word.chars().all(|character| character.is_ascii_lowercase());
+    let prose = text_output.lines().map(|line| line.split("fen ").next().unwrap_or_default());
     let words = prose.flat_map(|line| {
-        line.split(|letter: char| letter.is_whitespace() || "：，。；（）|".contains(letter))
+        line.split(|character: char| character.is_whitespace() || "：，。；（）|".contains(character))
     });
     words.filter(is_word).collect()
 }
 
 #[test]
-fn a_clerk_works_in_chinese() {
-    let desk = Desk { folder: tempfile::tempdir().unwrap() };
+fn staff_commands_are_fully_translated() {
+    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
     let product = format!("{}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR"));
     let mut all = String::new();
-    for (command, begins) in [
+    for (command, prefix) in [
         ("account open 1 --currency CNY --bank --code 1001 --data books", "已开立账户 1，币种 CNY。"),
         (
             "account open 1001 --currency CNY --overdraft 500.00 --data books",
@@ -59,13 +59,13 @@ fn a_clerk_works_in_chinese() {
         ("trial-balance --data books", "试算平衡表，当前余额，"),
         ("day-end status --data books", "还没有营业日期"),
     ] {
-        let said = desk.says(command);
-        assert!(said.starts_with(begins), "{command}: {said}");
-        all += &said;
+        let text_output = workstation.run_in_chinese(command);
+        assert!(text_output.starts_with(prefix), "{command}: {text_output}");
+        all += &text_output;
     }
-    let put = desk.says(&format!("product {product} --data books"));
+    let put = workstation.run_in_chinese(&format!("product {product} --data books"));
     assert!(put.contains("已生效"), "{put}");
-    for (command, begins) in [
+    for (command, prefix) in [
         (
             "loan disburse 1001 1200.00 --product 102 --annual-rate 12 --periods 3 --on 2026-03-02 --loan 5 --data books",
             "已放款 1,200.00 CNY 至 1001：贷款 5，年利率 12%",
@@ -77,27 +77,27 @@ fn a_clerk_works_in_chinese() {
         ("statement 1001 --data books", "账户 1001，CNY\n"),
         ("customer 1001 --data books", "客户 1001，王伟\n"),
     ] {
-        let said = desk.says(command);
-        assert!(said.starts_with(begins), "{command}: {said}");
-        all += &said;
+        let text_output = workstation.run_in_chinese(command);
+        assert!(text_output.starts_with(prefix), "{command}: {text_output}");
+        all += &text_output;
     }
-    assert_eq!(english(&all), Vec::<&str>::new(), "{all}");
+    assert_eq!(english_words(&all), Vec::<&str>::new(), "{all}");
 }
 
 #[test]
 fn columns_line_up_under_wide_characters() {
-    let desk = Desk { folder: tempfile::tempdir().unwrap() };
-    desk.says("account open 1001 --currency CNY --data books");
-    let said = desk.says("account 1001 --data books");
-    let width = |line: &str| line.chars().map(|letter| if letter.is_ascii() { 1 } else { 2 }).sum::<usize>();
-    let figures: Vec<usize> = said.lines().filter(|line| line.ends_with("0.00")).map(width).collect();
-    assert!(figures.len() == 6 && figures.iter().all(|end| *end == figures[0]), "{said}");
+    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    workstation.run_in_chinese("account open 1001 --currency CNY --data books");
+    let text_output = workstation.run_in_chinese("account 1001 --data books");
+    let width = |line: &str| line.chars().map(|character| if character.is_ascii() { 1 } else { 2 }).sum::<usize>();
+    let line_widths: Vec<usize> = text_output.lines().filter(|line| line.ends_with("0.00")).map(width).collect();
+    assert!(line_widths.len() == 6 && line_widths.iter().all(|end| *end == line_widths[0]), "{text_output}");
 }
 
 #[test]
-fn help_and_wrong_calls_are_explained_in_chinese() {
-    let desk = Desk { folder: tempfile::tempdir().unwrap() };
-    let help = desk.says("pay --help");
+fn help_and_usage_errors_are_translated() {
+    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    let help = workstation.run_in_chinese("pay --help");
     for text in [
         "从一个账户付款到另一个账户\n",
         "用法： fen pay [选项] <FROM> <TO> <AMOUNT>",
@@ -107,10 +107,10 @@ fn help_and_wrong_calls_are_explained_in_chinese() {
     ] {
         assert!(help.contains(text), "{text}: {help}");
     }
-    let list = desk.says("--help");
+    let list = workstation.run_in_chinese("--help");
     let pay = ["pay", "从一个账户付款到另一个账户"];
     assert!(list.lines().any(|line| line.split_whitespace().eq(pay)), "{list}");
-    for (command, exit, what) in [
+    for (command, exit, expected) in [
         ("pay 1 2", 2, "错误：缺少以下必填参数：--data <DIR>, <AMOUNT>"),
         ("pay 1 2 3 --dta books", 2, "错误：没有参数“--dta”"),
         ("pay x 2 3 --data books", 2, "错误：“<FROM>”的值“x”无效："),
@@ -120,20 +120,20 @@ fn help_and_wrong_calls_are_explained_in_chinese() {
         ("loan", 2, "用法："),
         ("help loan", 0, "查看贷款：状态"),
     ] {
-        let output = desk.asks_in(&[("LC_ALL", "zh_CN.UTF-8")], command);
-        let said = out(&output) + &err(&output);
-        assert!(code(&output) == exit && said.contains(what), "{command}: {said}");
+        let output = workstation.run_with_env(&[("LC_ALL", "zh_CN.UTF-8")], command);
+        let text_output = out(&output) + &err(&output);
+        assert!(code(&output) == exit && text_output.contains(expected), "{command}: {text_output}");
         assert_eq!(out(&output).is_empty(), exit != 0, "{command}");
     }
 }
 
 #[test]
-fn programs_read_the_same_in_every_language() {
-    let desk = Desk { folder: tempfile::tempdir().unwrap() };
-    desk.says("account open 1001 --currency CNY --data books");
-    desk.says("account open 1 --currency CNY --bank --data books");
-    desk.says("pay 1 1001 5.00 --id 7 --data books");
-    std::fs::write(desk.folder.path().join("names.csv"), "customer number,name\n1001,Li\nx,Wu\n").unwrap();
+fn machine_output_is_identical_in_every_language() {
+    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    workstation.run_in_chinese("account open 1001 --currency CNY --data books");
+    workstation.run_in_chinese("account open 1 --currency CNY --bank --data books");
+    workstation.run_in_chinese("pay 1 1001 5.00 --id 7 --data books");
+    std::fs::write(workstation.directory.path().join("names.csv"), "customer number,name\n1001,Li\nx,Wu\n").unwrap();
     for command in [
         "account 1001 --json --data books",
         "statement 1001 --json --data books",
@@ -148,15 +148,15 @@ fn programs_read_the_same_in_every_language() {
         "export --data nowhere",
         "--version",
     ] {
-        let [english, chinese] = ["en", "zh"].map(|name| desk.asks_in(&[("FEN_LANG", name)], command));
-        assert_eq!(out(&english), out(&chinese), "{command}");
+        let [english_output, chinese] = ["en", "zh"].map(|name| workstation.run_with_env(&[("FEN_LANG", name)], command));
+        assert_eq!(out(&english_output), out(&chinese), "{command}");
         let is_for_programs = command.starts_with("export");
-        assert!(!is_for_programs || err(&english) == err(&chinese), "{command}: {}", err(&chinese));
-        assert_eq!(code(&english), code(&chinese), "{command}");
+        assert!(!is_for_programs || err(&english_output) == err(&chinese), "{command}: {}", err(&chinese));
+        assert_eq!(code(&english_output), code(&chinese), "{command}");
     }
-    let path = desk.folder.path().join("books");
+    let path = workstation.directory.path().join("books");
     assert!(
-        err(&desk.asks_in(
+        err(&workstation.run_with_env(
             &[("LANG", "zh_CN.UTF-8"), ("FEN_LANG", "en")],
             &format!("account 9 --data {}", text(&path))
         ))

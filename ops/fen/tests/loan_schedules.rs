@@ -7,7 +7,7 @@ use fen::{code, err, out, run};
 use serde_json::{Map, Value, json};
 
 /// Every combination of these with every other; each a product of its own.
-const SHAPES: &[(&str, &[&str])] = &[
+const TERM_CHOICES: &[(&str, &[&str])] = &[
     ("amortisation", &["equal_instalment", "equal_principal", "interest_only", "bullet"]),
     ("interest", &["declining", "flat"]),
     ("interest_accrual", &["daily", "per_period"]),
@@ -24,34 +24,34 @@ fn extras() -> [Value; 4] {
     ]
 }
 
-fn shapes() -> Vec<Map<String, Value>> {
-    let mut shapes = vec![Map::new()];
-    for (field, choices) in SHAPES {
-        shapes = (shapes.into_iter())
-            .flat_map(|shape| {
+fn combinations() -> Vec<Map<String, Value>> {
+    let mut combinations = vec![Map::new()];
+    for (field, choices) in TERM_CHOICES {
+        combinations = (combinations.into_iter())
+            .flat_map(|combination| {
                 choices.iter().map(move |choice| {
-                    let mut shape = shape.clone();
-                    shape.insert((*field).to_owned(), json!(choice));
-                    shape
+                    let mut combination = combination.clone();
+                    combination.insert((*field).to_owned(), json!(choice));
+                    combination
                 })
             })
             .collect();
     }
-    for (shape, extra) in shapes.iter_mut().zip(extras().iter().cycle()) {
-        shape.insert("annual_rate".into(), json!("7.2"));
-        shape.insert("periods".into(), json!(6));
-        shape.insert("period".into(), json!({"unit": "month", "every": 1}));
-        shape.insert("rounding".into(), json!({"mode": "half_even", "to": "0.01"}));
+    for (combination, extra) in combinations.iter_mut().zip(extras().iter().cycle()) {
+        combination.insert("annual_rate".into(), json!("7.2"));
+        combination.insert("periods".into(), json!(6));
+        combination.insert("period".into(), json!({"unit": "month", "every": 1}));
+        combination.insert("rounding".into(), json!({"mode": "half_even", "to": "0.01"}));
         for (field, value) in extra.as_object().expect("an object") {
-            shape.insert(field.clone(), value.clone());
+            combination.insert(field.clone(), value.clone());
         }
     }
-    shapes
+    combinations
 }
 
 /// Due day, principal and interest of every row, in minor units.
-fn planned(shape: &Map<String, Value>) -> Vec<(String, String, String)> {
-    let mut terms = shape.clone();
+fn planned(combination: &Map<String, Value>) -> Vec<(String, String, String)> {
+    let mut terms = combination.clone();
     terms.insert("principal".into(), json!("12345.67"));
     terms.insert("currency".into(), json!("CNY"));
     terms.insert("disbursed_on".into(), json!("2024-01-31"));
@@ -76,12 +76,12 @@ fn text(value: &Value) -> String {
 }
 
 #[test]
-fn a_booked_loan_falls_due_as_its_schedule_says() {
-    let shapes = shapes();
+fn booked_loan_matches_its_schedule() {
+    let combinations = combinations();
     let mut commands =
         vec![json!({"op": "create_accounts", "events": [{"id": "1001", "ledger": 156, "code": 1}]})];
-    for (index, shape) in shapes.iter().enumerate() {
-        let mut product = shape.clone();
+    for (index, combination) in combinations.iter().enumerate() {
+        let mut product = combination.clone();
         product.insert("op".into(), json!("put_product"));
         product.insert("id".into(), json!(format!("{}", index + 1)));
         product.insert("ledger".into(), json!(156));
@@ -96,11 +96,11 @@ fn a_booked_loan_falls_due_as_its_schedule_says() {
     let input = commands.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
     let output = run(&["exec"], input.as_bytes());
     assert_eq!(code(&output), 0, "{}", err(&output));
-    let answers = out(&output);
-    let lookups = answers.lines().filter(|line| line.contains("\"lookup_loans\""));
+    let replies = out(&output);
+    let lookups = replies.lines().filter(|line| line.contains("\"lookup_loans\""));
     let booked: Vec<_> = lookups.map(|line| booked(&serde_json::from_str(line).expect("JSON"))).collect();
-    assert_eq!(booked.len(), shapes.len());
-    for (shape, booked) in shapes.iter().zip(booked) {
-        assert_eq!(booked, planned(shape), "{}", Value::Object(shape.clone()));
+    assert_eq!(booked.len(), combinations.len());
+    for (combination, booked) in combinations.iter().zip(booked) {
+        assert_eq!(booked, planned(combination), "{}", Value::Object(combination.clone()));
     }
 }

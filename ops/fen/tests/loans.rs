@@ -7,12 +7,12 @@ use crate::fen;
 use fen::{Session, code, err, out, run};
 use serde_json::{Value, json};
 
-fn ask(session: &mut Session, command: &Value) -> Value {
-    session.ask(&command.to_string())
+fn execute(session: &mut Session, command: &Value) -> Value {
+    session.send(&command.to_string())
 }
 
 fn status(session: &mut Session, command: &Value) -> String {
-    let reply = ask(session, command);
+    let reply = execute(session, command);
     reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{reply}")).to_owned()
 }
 
@@ -25,7 +25,7 @@ fn microloan() -> Value {
     }]})
 }
 
-fn lent() -> Session {
+fn session_with_loan() -> Session {
     let mut session = Session::start(&[]);
     let account = json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1}]});
     assert_eq!(status(&mut session, &account), "created");
@@ -40,18 +40,18 @@ fn lent() -> Session {
 }
 
 fn look_up(session: &mut Session) -> Value {
-    ask(session, &json!({"op": "lookup_loans", "ids": ["5"]}))["results"][0].clone()
+    execute(session, &json!({"op": "lookup_loans", "ids": ["5"]}))["results"][0].clone()
 }
 
 #[test]
-fn a_loan_is_lent_repaid_late_and_looked_up() {
-    let mut session = lent();
+fn loan_is_disbursed_repaid_late_and_looked_up() {
+    let mut session = session_with_loan();
     let interest = |loan: &Value| -> Vec<String> {
         let rows = loan["instalments"].as_array().unwrap().iter();
         rows.map(|row| row["due"]["interest"].as_str().unwrap().to_owned()).collect()
     };
     assert_eq!(interest(&look_up(&mut session)), ["15000", "12400", "9000", "6200", "3100"]);
-    let closed = ask(&mut session, &json!({"op": "day_end", "through": "2018-10-20"}));
+    let closed = execute(&mut session, &json!({"op": "day_end", "through": "2018-10-20"}));
     assert_eq!(closed["results"][0]["business_date"], "2018-10-21");
     let loan = look_up(&mut session);
     assert_eq!(
@@ -72,32 +72,32 @@ fn a_loan_is_lent_repaid_late_and_looked_up() {
     assert_eq!(status(&mut session, &json!({"op": "reverse", "event_id": "101"})), "created");
     assert_eq!(status(&mut session, &json!({"op": "reverse", "event_id": "101"})), "exists");
     assert_eq!(look_up(&mut session)["balances"]["principal"], "1000000");
-    let account = ask(&mut session, &json!({"op": "lookup_accounts", "ids": ["1"]}));
+    let account = execute(&mut session, &json!({"op": "lookup_accounts", "ids": ["1"]}));
     assert_eq!(account["results"][0]["credits_posted"], "1216500");
-    assert_eq!(session.end(), 0);
+    assert_eq!(session.finish(), 0);
 }
 
 #[test]
-fn a_wrong_field_is_named_and_a_refusal_has_a_name() {
-    let mut session = lent();
-    let wrong = ask(&mut session, &json!({"op": "repay", "events": [{"id": "1", "loan": "5"}]}));
-    assert_eq!(wrong["error"]["field"], "events[0].loan");
-    let wrong =
-        ask(&mut session, &json!({"op": "put_product", "id": "8", "allocation": {"order": ["due.fee"]}}));
-    assert_eq!(wrong["error"]["field"], "allocation.order");
-    let refused = |session: &mut Session, command: Value| status(session, &command);
+fn invalid_fields_and_rejections_are_named() {
+    let mut session = session_with_loan();
+    let invalid = execute(&mut session, &json!({"op": "repay", "events": [{"id": "1", "loan": "5"}]}));
+    assert_eq!(invalid["error"]["field"], "events[0].loan");
+    let invalid =
+        execute(&mut session, &json!({"op": "put_product", "id": "8", "allocation": {"order": ["due.fee"]}}));
+    assert_eq!(invalid["error"]["field"], "allocation.order");
+    let rejected = |session: &mut Session, command: Value| status(session, &command);
     let future = json!({"op": "charge_off", "id": "9", "loan_id": "5", "effective_on": "2018-09-12"});
-    assert_eq!(refused(&mut session, future), "effective_on_must_not_follow_business_date");
-    let nobody = json!({"op": "write_off", "id": "9", "loan_id": "6", "effective_on": "2018-09-11"});
-    assert_eq!(refused(&mut session, nobody), "loan_not_found");
+    assert_eq!(rejected(&mut session, future), "effective_on_must_not_follow_business_date");
+    let unknown_loan = json!({"op": "write_off", "id": "9", "loan_id": "6", "effective_on": "2018-09-11"});
+    assert_eq!(rejected(&mut session, unknown_loan), "loan_not_found");
     let yesterday = json!({"op": "day_end", "through": "2018-09-10"});
-    assert_eq!(refused(&mut session, yesterday), "day_already_closed");
-    assert_eq!(ask(&mut session, &json!({"op": "lookup_loans", "ids": ["6"]}))["results"], json!([null]));
-    assert_eq!(session.end(), 1);
+    assert_eq!(rejected(&mut session, yesterday), "day_already_closed");
+    assert_eq!(execute(&mut session, &json!({"op": "lookup_loans", "ids": ["6"]}))["results"], json!([null]));
+    assert_eq!(session.finish(), 1);
 }
 
 #[test]
-fn loans_outlive_the_process() {
+fn loans_survive_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();
     let mut session = Session::start(&["--data", data]);
@@ -108,11 +108,11 @@ fn loans_outlive_the_process() {
         "amount": "1000000", "effective_on": "2018-09-11", "periods": 5});
     assert_eq!(status(&mut session, &disburse), "created");
     let before = look_up(&mut session);
-    assert_eq!(session.end(), 0);
+    assert_eq!(session.finish(), 0);
     let mut session = Session::start(&["--data", data]);
     assert_eq!(look_up(&mut session), before);
     assert_eq!(status(&mut session, &disburse), "exists");
-    assert_eq!(session.end(), 0);
+    assert_eq!(session.finish(), 0);
 }
 
 /// A product of `ops/examples/products`, as a command.
@@ -123,30 +123,30 @@ fn example(name: &str) -> Value {
 }
 
 #[test]
-fn products_are_files_that_are_checked_and_put_into_the_books() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("books");
+fn product_files_are_validated_and_registered() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("books");
     let data = data.to_str().unwrap();
     let example = format!("{}/../examples/products/microloan.toml", env!("CARGO_MANIFEST_DIR"));
-    let told = |arguments: &[&str]| {
+    let run_product = |arguments: &[&str]| {
         let output = run(&[&["product"], arguments].concat(), b"");
         (code(&output), out(&output) + &err(&output))
     };
-    let (exit, said) = told(&[&example]);
-    assert!(exit == 0 && said.contains("only checked"), "{said}");
-    assert!(told(&[&example, "--data", data]).1.ends_with("is in force\n"));
-    assert!(told(&[&example, "--data", data]).1.ends_with("was in force already, just so\n"));
-    let wrong = folder.path().join("wrong.toml");
-    let wrong = wrong.to_str().unwrap();
+    let (exit, message) = run_product(&[&example]);
+    assert!(exit == 0 && message.contains("only checked"), "{message}");
+    assert!(run_product(&[&example, "--data", data]).1.ends_with("is in force\n"));
+    assert!(run_product(&[&example, "--data", data]).1.ends_with("was in force already, just so\n"));
+    let invalid = directory.path().join("wrong.toml");
+    let invalid = invalid.to_str().unwrap();
     let microloan = std::fs::read_to_string(&example).unwrap();
     for (from, to, reason) in [
         ("periods_max = 20", "periods_max = 4", "periods_band_is_empty\n  help: let periods_min"),
         ("periods_max", "periods_most", "periods_most: is not a field"),
         ("periods_max = 20", "periods_max =", "TOML"),
     ] {
-        std::fs::write(wrong, microloan.replace(from, to)).unwrap();
-        let (exit, said) = told(&[wrong, "--data", data]);
-        assert!(exit == 1 && said.contains(reason), "{said}");
+        std::fs::write(invalid, microloan.replace(from, to)).unwrap();
+        let (exit, message) = run_product(&[invalid, "--data", data]);
+        assert!(exit == 1 && message.contains(reason), "{message}");
     }
 }
 
@@ -159,7 +159,7 @@ fn rows(loan: &Value) -> Vec<(String, i64, i64)> {
 }
 
 /// Lends by an example product, and looks the loan up.
-fn lend_by(name: &str, amount: &str, on: &str, own: &Value) -> (Session, Value) {
+fn disburse_example(name: &str, amount: &str, on: &str, terms: &Value) -> (Session, Value) {
     let mut session = Session::start(&[]);
     let account = json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1}]});
     assert_eq!(status(&mut session, &account), "created");
@@ -168,40 +168,40 @@ fn lend_by(name: &str, amount: &str, on: &str, own: &Value) -> (Session, Value) 
     assert_eq!(status(&mut session, &product), "exists", "{name}");
     let mut event = json!({"id": "100", "loan_id": "5", "account_id": "1", "amount": amount, "effective_on": on,
         "product_id": product["events"][0]["id"]});
-    event.as_object_mut().unwrap().extend(own.as_object().unwrap().clone());
+    event.as_object_mut().unwrap().extend(terms.as_object().unwrap().clone());
     assert_eq!(status(&mut session, &json!({"op": "disburse", "events": [event]})), "created", "{name}");
     let loan = look_up(&mut session);
     (session, loan)
 }
 
 #[test]
-fn every_example_product_lends_as_its_first_lines_say() {
+fn example_products_match_their_descriptions() {
     let (_, loan) =
-        lend_by("microloan", "250000", "2018-07-12", &json!({"daily_rate": "0.05", "periods": 5}));
+        disburse_example("microloan", "250000", "2018-07-12", &json!({"daily_rate": "0.05", "periods": 5}));
     let interest: Vec<i64> = rows(&loan).iter().map(|row| row.2).collect();
     assert_eq!(interest, [3_875, 3_100, 2_250, 1_550, 750], "periods of 31, 31, 30, 31 and 30 days");
 
     let (_, loan) =
-        lend_by("consumer-loan", "1200000", "2026-01-31", &json!({"annual_rate": "12", "periods": 12}));
-    let levels: Vec<i64> = rows(&loan).iter().map(|row| row.1 + row.2).collect();
-    assert_eq!((levels[0], levels[10]), (106_619, 106_619), "12,000 at 1 % a month over twelve");
+        disburse_example("consumer-loan", "1200000", "2026-01-31", &json!({"annual_rate": "12", "periods": 12}));
+    let instalment_totals: Vec<i64> = rows(&loan).iter().map(|row| row.1 + row.2).collect();
+    assert_eq!((instalment_totals[0], instalment_totals[10]), (106_619, 106_619), "12,000 at 1 % a month over twelve");
     assert_eq!(rows(&loan)[0].0, "2026-02-28", "clamped to the month's end");
 
-    let (_, loan) = lend_by("tuition", "2500000", "2026-09-01", &json!({}));
+    let (_, loan) = disburse_example("tuition", "2500000", "2026-09-01", &json!({}));
     let first = rows(&loan)[0].clone();
     assert_eq!(first, ("2026-09-01".into(), 500_000, 0), "a fifth, on the day");
     assert_eq!(rows(&loan).iter().map(|row| row.1).sum::<i64>(), 2_500_000);
 
-    let (_, loan) = lend_by("home-renovation", "30000000", "2026-01-15", &json!({}));
+    let (_, loan) = disburse_example("home-renovation", "30000000", "2026-01-15", &json!({}));
     assert_eq!(rows(&loan).len(), 96);
     assert_eq!(rows(&loan)[0], ("2026-02-15".into(), 269_006, 92_500));
 
-    let (_, loan) = lend_by("start-up", "9000000", "2026-01-01", &json!({"annual_rate": "6", "periods": 12}));
+    let (_, loan) = disburse_example("start-up", "9000000", "2026-01-01", &json!({"annual_rate": "6", "periods": 12}));
     let principal: Vec<i64> = rows(&loan).iter().map(|row| row.1).take(4).collect();
     assert_eq!(principal, [0, 0, 0, 1_000_000]);
 
-    let own = json!({"annual_rate": "4.5", "collateral": "77"});
-    let (_, loan) = lend_by("technology", "5000000000", "2026-01-01", &own);
+    let terms = json!({"annual_rate": "4.5", "collateral": "77"});
+    let (_, loan) = disburse_example("technology", "5000000000", "2026-01-01", &terms);
     assert_eq!(
         rows(&loan)[0],
         ("2026-02-01".into(), 0, 19_375_000),
@@ -209,25 +209,25 @@ fn every_example_product_lends_as_its_first_lines_say() {
     );
     assert_eq!((rows(&loan)[35].1, &loan["collateral"]), (5_000_000_000, &json!("77")));
 
-    let (_, loan) = lend_by("receivable", "10000000", "2026-01-01", &json!({"annual_rate": "6"}));
+    let (_, loan) = disburse_example("receivable", "10000000", "2026-01-01", &json!({"annual_rate": "6"}));
     assert_eq!(rows(&loan), [("2026-04-01".into(), 10_000_000, 150_000)]);
 }
 
 #[test]
-fn an_example_product_refuses_what_it_does_not_lend() {
+fn example_product_rejects_loans_outside_its_terms() {
     let (mut session, _) =
-        lend_by("microloan", "1000000", "2026-03-01", &json!({"daily_rate": "0.05", "periods": 10}));
-    let mut refusal = |own: Value| {
+        disburse_example("microloan", "1000000", "2026-03-01", &json!({"daily_rate": "0.05", "periods": 10}));
+    let mut rejection = |terms: Value| {
         let mut event = json!({"id": "101", "loan_id": "6", "product_id": "101", "account_id": "1",
             "amount": "1000000", "effective_on": "2026-03-01", "daily_rate": "0.04", "periods": 5});
-        event.as_object_mut().unwrap().extend(own.as_object().unwrap().clone());
+        event.as_object_mut().unwrap().extend(terms.as_object().unwrap().clone());
         status(&mut session, &json!({"op": "disburse", "events": [event]}))
     };
-    assert_eq!(refusal(json!({"daily_rate": "0.06"})), "rate_outside_product");
-    assert_eq!(refusal(json!({"periods": 21})), "periods_outside_product");
-    assert_eq!(refusal(json!({"day_count": "act/360"})), "term_fixed_by_product");
-    assert_eq!(refusal(json!({"amount": "49999"})), "amount_below_product_minimum");
-    assert_eq!(refusal(json!({"product_id": "9"})), "product_not_found");
-    assert_eq!(refusal(json!({"account_id": "9"})), "account_not_found");
-    assert_eq!(refusal(json!({"amount": "0"})), "amount_must_not_be_zero");
+    assert_eq!(rejection(json!({"daily_rate": "0.06"})), "rate_outside_product");
+    assert_eq!(rejection(json!({"periods": 21})), "periods_outside_product");
+    assert_eq!(rejection(json!({"day_count": "act/360"})), "term_fixed_by_product");
+    assert_eq!(rejection(json!({"amount": "49999"})), "amount_below_product_minimum");
+    assert_eq!(rejection(json!({"product_id": "9"})), "product_not_found");
+    assert_eq!(rejection(json!({"account_id": "9"})), "account_not_found");
+    assert_eq!(rejection(json!({"amount": "0"})), "amount_must_not_be_zero");
 }

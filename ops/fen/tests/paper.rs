@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 
 /// Books with a customer, a loan and a payment, in a folder that papers are written to.
 struct Bank {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Bank {
     fn new() -> Self {
-        let bank = Self { folder: tempfile::tempdir().unwrap() };
+        let bank = Self { directory: tempfile::tempdir().unwrap() };
         let product = format!("{}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR"));
         for command in [
             "account open 1 --currency CNY --bank --code 1001",
@@ -31,7 +31,7 @@ impl Bank {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn tries(&self, command: &str) -> (i32, String) {
@@ -42,15 +42,15 @@ impl Bank {
     }
 
     fn does(&self, command: &str) -> String {
-        let (exit, said) = self.tries(command);
-        assert_eq!(exit, 0, "{command}: {said}");
-        said
+        let (exit, message) = self.tries(command);
+        assert_eq!(exit, 0, "{command}: {message}");
+        message
     }
 
     /// Writes a paper to a file; what stands in it.
-    fn writes(&self, paper: &str, name: &str) -> Vec<u8> {
+    fn write_document(&self, document: &str, name: &str) -> Vec<u8> {
         let path = self.path(name);
-        self.does(&format!("paper {paper} --out {}", text(&path)));
+        self.does(&format!("paper {document} --out {}", text(&path)));
         std::fs::read(path).unwrap()
     }
 }
@@ -62,54 +62,54 @@ fn is_pdf(bytes: &[u8]) -> bool {
 #[test]
 fn a_customer_gets_statement_receipt_and_schedule() {
     let bank = Bank::new();
-    let statement = String::from_utf8(bank.writes("statement 1001", "statement.csv")).unwrap();
+    let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
     for line in
         ["Customer,Anna", "Paid in,\"17,000.00\"", "Closing balance,\"17,000.00\"", ",,5000.00,5000.00"]
     {
         assert!(statement.contains(line), "{line} in {statement}");
     }
-    let schedule = String::from_utf8(bank.writes("schedule 5", "schedule.csv")).unwrap();
+    let schedule = String::from_utf8(bank.write_document("schedule 5", "schedule.csv")).unwrap();
     // Twelve instalments and their sum.
     assert!(schedule.contains("\r\n12,2027-03-02,"), "{schedule}");
     assert!(schedule.contains("\r\n,Total,12000.00,"), "{schedule}");
-    for paper in ["statement 1001", "receipt 77", "schedule 5", "rate --loan 5"] {
-        assert!(is_pdf(&bank.writes(paper, "paper.pdf")), "{paper}");
+    for document in ["statement 1001", "receipt 77", "schedule 5", "rate --loan 5"] {
+        assert!(is_pdf(&bank.write_document(document, "paper.pdf")), "{document}");
     }
-    let (exit, said) = bank.tries("paper reminder 5");
-    assert_eq!((exit, said.contains("nothing of loan 5 is past due")), (1, true), "{said}");
-    let (exit, said) = bank.tries("paper statement 1001 --out statement.doc");
-    assert_eq!((exit, said.contains("papers are .pdf or .csv")), (2, true), "{said}");
+    let (exit, message) = bank.tries("paper reminder 5");
+    assert_eq!((exit, message.contains("nothing of loan 5 is past due")), (1, true), "{message}");
+    let (exit, message) = bank.tries("paper statement 1001 --out statement.doc");
+    assert_eq!((exit, message.contains("papers are .pdf or .csv")), (2, true), "{message}");
 }
 
 #[test]
-fn a_months_statements_are_written_for_who_had_entries() {
+fn monthly_statements_cover_only_accounts_with_entries() {
     let bank = Bank::new();
     let outbox = bank.path("outbox");
-    let said = bank.does(&format!("paper statements --month 2026-03 --csv --folder {}", text(&outbox)));
+    let message = bank.does(&format!("paper statements --month 2026-03 --csv --folder {}", text(&outbox)));
     let files: Vec<String> = std::fs::read_dir(&outbox)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
-    assert_eq!(files, ["statement-1001-2026-03.csv"], "{said}");
+    assert_eq!(files, ["statement-1001-2026-03.csv"], "{message}");
 }
 
 #[test]
-fn statements_are_sent_once_to_who_has_an_address() {
+fn statements_are_mailed_once_to_customers_with_an_address() {
     let bank = Bank::new();
     bank.does("pay 1 1002 10.00");
     bank.does("customer 1001 --email anna@mail.example");
     let (settings, mails, outbox) = (bank.path("books/batches"), bank.path("mails"), bank.path("outbox"));
     std::fs::create_dir_all(&settings).unwrap();
-    let run = format!("paper statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
-    let (exit, said) = bank.tries(&run);
-    assert_eq!((exit, said.contains("2026-03-31 is not over")), (1, true), "{said}");
+    let send_command = format!("paper statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
+    let (exit, message) = bank.tries(&send_command);
+    assert_eq!((exit, message.contains("2026-03-31 is not over")), (1, true), "{message}");
     bank.does("day-end run --through 2026-03-31");
-    let (exit, said) = bank.tries(&run);
-    assert_eq!((exit, said.contains("name the bank's address")), (2, true), "{said}");
+    let (exit, message) = bank.tries(&send_command);
+    assert_eq!((exit, message.contains("name the bank's address")), (2, true), "{message}");
     let command =
         format!("[mail]\nfrom = 'bank@bank.example'\ncommand = ['sh', '-c', 'cat >> {}']\n", text(&mails));
     std::fs::write(settings.join("paper.toml"), command).unwrap();
-    assert!(bank.does(&run).contains("2 statements"), "one is sent, one is left to be printed");
+    assert!(bank.does(&send_command).contains("2 statements"), "one is sent, one is left to be printed");
     let mail = std::fs::read_to_string(&mails).unwrap();
     assert!(
         mail.contains("To: anna@mail.example\r\n") && mail.matches("MIME-Version").count() == 1,
@@ -117,26 +117,26 @@ fn statements_are_sent_once_to_who_has_an_address() {
     );
     assert!(outbox.join("sent/statement-1001-2026-03.csv").exists());
     assert!(outbox.join("statement-1002-2026-03.csv").exists(), "hers has no address");
-    assert!(bank.does(&run).contains("1 statement in"), "only who has no address is left");
+    assert!(bank.does(&send_command).contains("1 statement in"), "only who has no address is left");
     assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing is sent twice");
 }
 
 #[test]
-fn a_chinese_paper_needs_a_font_and_says_so() {
+fn chinese_pdf_reports_a_missing_font() {
     let bank = Bank::new();
     bank.does("customer 1001 --name 王伟");
     let settings = bank.path("books/batches");
     std::fs::create_dir_all(&settings).unwrap();
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\nfont = '/there/is/no/font.ttf'\n").unwrap();
-    let (exit, said) = bank.tries("paper statement 1001");
-    assert_eq!((exit, said.contains("no font of this machine has the letter")), (1, true), "{said}");
+    let (exit, message) = bank.tries("paper statement 1001");
+    assert_eq!((exit, message.contains("no font of this machine has the letter")), (1, true), "{message}");
     // A table needs none.
-    let statement = String::from_utf8(bank.writes("statement 1001", "statement.csv")).unwrap();
+    let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
     assert!(statement.contains("账户对账单") && statement.contains("客户,王伟"), "{statement}");
     // What this machine has is found by itself.
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\n").unwrap();
     let path = bank.path("paper.pdf");
-    let (exit, said) = bank.tries(&format!("paper statement 1001 --out {}", text(&path)));
+    let (exit, message) = bank.tries(&format!("paper statement 1001 --out {}", text(&path)));
     let has_font = Path::new("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc").exists();
-    assert!(exit == 0 && is_pdf(&std::fs::read(&path).unwrap()) || !has_font && exit == 1, "{said}");
+    assert!(exit == 0 && is_pdf(&std::fs::read(&path).unwrap()) || !has_font && exit == 1, "{message}");
 }

@@ -15,12 +15,12 @@ const OPEN: &str =
 
 /// A place with a key, and books in it.
 struct Bank {
-    place: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Bank {
     fn new(transfers: u32) -> Self {
-        let bank = Self { place: tempfile::tempdir().unwrap() };
+        let bank = Self { directory: tempfile::tempdir().unwrap() };
         bank.exec(OPEN);
         bank.post(1, transfers);
         bank.fen(&["key", "--name", "ledger.bank.example/retail", "--out", "@bank.key"]);
@@ -28,7 +28,7 @@ impl Bank {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.place.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn exec(&self, lines: &str) {
@@ -38,13 +38,13 @@ impl Bank {
 
     fn post(&self, first: u32, count: u32) {
         let mut lines = Vec::new();
-        for begin in (first..first + count).step_by(5_000) {
+        for start in (first..first + count).step_by(5_000) {
             let event = |id| {
                 format!(
                     r#"{{"id":{id},"debit_account_id":1,"credit_account_id":2,"amount":{id},"ledger":156,"code":1}}"#
                 )
             };
-            let events: Vec<String> = (begin..(first + count).min(begin + 5_000)).map(event).collect();
+            let events: Vec<String> = (start..(first + count).min(start + 5_000)).map(event).collect();
             lines.push(format!("{{\"op\":\"create_transfers\",\"events\":[{}]}}\n", events.join(",")));
         }
         self.exec(&lines.concat());
@@ -64,15 +64,15 @@ impl Bank {
     }
 
     fn fen(&self, arguments: &[&str]) -> String {
-        let (exit, said, faults) = self.try_fen(arguments);
-        assert_eq!(exit, 0, "{arguments:?}: {faults}");
-        said
+        let (exit, stdout, stderr) = self.try_fen(arguments);
+        assert_eq!(exit, 0, "{arguments:?}: {stderr}");
+        stdout
     }
 
-    fn refused(&self, arguments: &[&str], words: &str) {
-        let (exit, _, faults) = self.try_fen(arguments);
-        assert_eq!(exit, 1, "{arguments:?}: {faults}");
-        assert!(faults.contains(words), "{arguments:?}: {faults}");
+    fn assert_rejected(&self, arguments: &[&str], expected: &str) {
+        let (exit, _, stderr) = self.try_fen(arguments);
+        assert_eq!(exit, 1, "{arguments:?}: {stderr}");
+        assert!(stderr.contains(expected), "{arguments:?}: {stderr}");
     }
 
     fn digest(&self, name: &str) {
@@ -91,44 +91,44 @@ impl Bank {
 }
 
 #[test]
-fn a_transfer_is_proved_to_someone_who_has_no_ledger() {
+fn transfer_proof_verifies_without_the_ledger() {
     let bank = Bank::new(10);
-    bank.refused(&["make", "--data", "@books", "--transfer", "7"], "no digest of these books was signed yet");
+    bank.assert_rejected(&["make", "--data", "@books", "--transfer", "7"], "no digest of these books was signed yet");
     bank.digest("@monday.digest");
     bank.fen(&["make", "--data", "@books", "--transfer", "0x7", "--out", "@7.proof"]);
     bank.post(11, 70_000);
-    bank.refused(
+    bank.assert_rejected(
         &["make", "--data", "@books", "--transfer", "12"],
         "record 11, the digest covers the 10 records",
     );
-    bank.refused(&["make", "--data", "@books", "--transfer", "99999999"], "no transfer 99999999");
+    bank.assert_rejected(&["make", "--data", "@books", "--transfer", "99999999"], "no transfer 99999999");
     bank.digest("@tuesday.digest");
     // Sealed, and young.
     for (id, index) in [("12", 11), ("65536", 65_535), ("70010", 70_009)] {
         bank.fen(&["make", "--data", "@books", "--transfer", id, "--out", "@later.proof"]);
-        let told = bank.fen(&["check", "@later.proof", "--key", "@bank.key.pub", "--json"]);
-        let told: Value = serde_json::from_str(&told).unwrap();
-        assert_eq!((&told["proves"], &told["record"]), (&"inclusion".into(), &index.into()));
-        assert_eq!((&told["transfer"]["id"], &told["digest"]["records"]), (&id.into(), &70_010.into()));
+        let output = bank.fen(&["check", "@later.proof", "--key", "@bank.key.pub", "--json"]);
+        let output: Value = serde_json::from_str(&output).unwrap();
+        assert_eq!((&output["proves"], &output["record"]), (&"inclusion".into(), &index.into()));
+        assert_eq!((&output["transfer"]["id"], &output["digest"]["records"]), (&id.into(), &70_010.into()));
     }
     let growth = ["make", "--data", "@books", "--from", "@monday.digest", "--to", "@tuesday.digest"];
     fs::write(bank.path("growth.proof"), bank.fen(&growth)).unwrap();
     let books = bank.path("books");
     fs::remove_dir_all(books).unwrap();
-    let told = bank.fen(&["check", "@7.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
-    assert!(told.contains("This transfer is record 6") && told.contains("amount 0.07 CNY"), "{told}");
-    let told = bank.fen(&["check", "@growth.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
-    assert!(told.contains("Nothing was changed or removed"), "{told}");
+    let output = bank.fen(&["check", "@7.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
+    assert!(output.contains("This transfer is record 6") && output.contains("amount 0.07 CNY"), "{output}");
+    let output = bank.fen(&["check", "@growth.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
+    assert!(output.contains("Nothing was changed or removed"), "{output}");
     let public = fs::read_to_string(bank.path("bank.key.pub")).unwrap();
     assert!(bank.fen(&["check", "@monday.digest", "--key", public.trim()]).contains("\n10\n"));
-    bank.refused(
+    bank.assert_rejected(
         &["check", "@7.proof", "--key", "@bank.key.pub", "--digest", "@tuesday.digest"],
         "is not about",
     );
 }
 
 #[test]
-fn who_asked_is_proved_with_all_records_since_they_were_named() {
+fn caller_proof_covers_all_records_since_the_caller_entry() {
     let bank = Bank::new(3);
     {
         let ledger = Ledger::open(bank.path("books")).unwrap();
@@ -142,18 +142,18 @@ fn who_asked_is_proved_with_all_records_since_they_were_named() {
             ..Transfer::default()
         };
         ledger.actor("person/anna").unwrap().create_transfers(&[pay(4)]).unwrap();
-        let released = ledger.actor("person/clerk-1, released by person/li").unwrap();
-        released.create_transfers(&[pay(5), pay(6), pay(7)]).unwrap();
+        let approved = ledger.actor("person/clerk-1, released by person/li").unwrap();
+        approved.create_transfers(&[pay(5), pay(6), pay(7)]).unwrap();
         ledger.create_transfers(&[pay(8)]).unwrap();
     }
     bank.digest("@monday.digest");
     bank.fen(&["make", "--data", "@books", "--transfer", "7", "--who", "--out", "@7.excerpt"]);
     let check = ["check", "@7.excerpt", "--key", "@bank.key.pub", "--digest", "@monday.digest"];
-    let told = bank.fen(&check);
-    assert!(told.starts_with("transfer 7\nasked for by person/clerk-1, released by person/li\n"), "{told}");
-    let told: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
+    let output = bank.fen(&check);
+    assert!(output.starts_with("transfer 7\nasked for by person/clerk-1, released by person/li\n"), "{output}");
+    let output: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
     assert_eq!(
-        [&told["proves"], &told["asked_by"], &told["transfers"][0]["amount"]],
+        [&output["proves"], &output["asked_by"], &output["transfers"][0]["amount"]],
         [&Value::from("caller"), &"person/clerk-1, released by person/li".into(), &"7".into()]
     );
 
@@ -166,25 +166,25 @@ fn who_asked_is_proved_with_all_records_since_they_were_named() {
         lines.remove(5);
         lines.join("\n").replacen(&count, &fewer, 1) + "\n"
     });
-    bank.refused(&["check", "@fewer", "--key", "@bank.key.pub"], "");
+    bank.assert_rejected(&["check", "@fewer", "--key", "@bank.key.pub"], "");
     bank.edit("7.excerpt", "other", |text| {
         let mut lines = lines(text);
         lines.swap(4, 5);
         lines.join("\n") + "\n"
     });
-    bank.refused(&["check", "@other", "--key", "@bank.key.pub"], "not in the digest's history");
+    bank.assert_rejected(&["check", "@other", "--key", "@bank.key.pub"], "not in the digest's history");
 
     let make = |id| ["make", "--data", "@books", "--who", "--transfer", id];
-    bank.refused(&make("2"), "history names nobody who asked for transfer 2");
+    bank.assert_rejected(&make("2"), "history names nobody who asked for transfer 2");
     bank.fen(&[&make("8")[..], &["--out", "@8.excerpt"]].concat());
-    let told = bank.fen(&["check", "@8.excerpt", "--key", "@bank.key.pub"]);
-    assert!(told.contains("asked for by nobody named"), "{told}");
+    let output = bank.fen(&["check", "@8.excerpt", "--key", "@bank.key.pub"]);
+    assert!(output.contains("asked for by nobody named"), "{output}");
     let of_loan = ["make", "--data", "@books", "--loan", "17", "--event", "write_off"];
-    bank.refused(&of_loan, "no write_off of loan 17 has posted anything");
+    bank.assert_rejected(&of_loan, "no write_off of loan 17 has posted anything");
 }
 
 #[test]
-fn who_held_a_receivable_is_proved_to_someone_who_has_no_ledger() {
+fn receivable_proof_verifies_without_the_ledger() {
     let bank = Bank::new(3);
     bank.exec(
         r#"{"op": "create_accounts", "events": [{"id": 3, "ledger": 156, "code": 1}]}
@@ -197,27 +197,27 @@ fn who_held_a_receivable_is_proved_to_someone_who_has_no_ledger() {
     for (id, op, amount) in [("8", "confirm_receivable", "100"), ("9", "pass_receivable", "40")] {
         bank.fen(&["make", "--data", "@books", "--order", id, "--out", "@order.proof"]);
         let check = ["check", "@order.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"];
-        let told: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
-        let order = &told["order"];
-        assert_eq!([&told["proves"], &order["op"], &order["amount"]], ["order", op, amount]);
-        assert_eq!((&order["id"], &told["asked_by"]), (&id.into(), &Value::Null));
+        let output: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
+        let order = &output["order"];
+        assert_eq!([&output["proves"], &order["op"], &order["amount"]], ["order", op, amount]);
+        assert_eq!((&order["id"], &output["asked_by"]), (&id.into(), &Value::Null));
         assert!(bank.fen(&check).starts_with(&op.replace('_', " ")));
     }
-    bank.refused(&["make", "--data", "@books", "--order", "10"], "there is no order 10 in these books");
-    bank.refused(
+    bank.assert_rejected(&["make", "--data", "@books", "--order", "10"], "there is no order 10 in these books");
+    bank.assert_rejected(
         &["make", "--data", "@books", "--order", "9", "--who"],
         "history names nobody who asked for order 9",
     );
 }
 
 #[test]
-fn what_is_not_so_is_named() {
+fn invalid_proofs_report_the_cause() {
     let bank = Bank::new(20);
     bank.digest("@one.digest");
     bank.fen(&["make", "--data", "@books", "--transfer", "7", "--out", "@7.proof"]);
     bank.fen(&["key", "--name", "ledger.bank.example/retail", "--out", "@other.key"]);
-    let check = |file, words| bank.refused(&["check", file, "--key", "@bank.key.pub"], words);
-    bank.refused(&["check", "@7.proof", "--key", "@other.key.pub"], "is not signed by the key");
+    let check = |file, expected| bank.assert_rejected(&["check", file, "--key", "@bank.key.pub"], expected);
+    bank.assert_rejected(&["check", "@7.proof", "--key", "@other.key.pub"], "is not signed by the key");
     bank.edit("7.proof", "a", |text| text.replace("index 6", "index 5"));
     check("@a", "the record, its number or the path was changed");
     bank.edit("7.proof", "b", |text| text.replace("extra B", "extra C"));
@@ -227,35 +227,35 @@ fn what_is_not_so_is_named() {
     bank.edit("7.proof", "d", |text| text.replace("\n\n", "\n"));
     check("@d", "a blank line, then a signed digest is expected");
     check("@bank.key", "its first line would say so");
-    let (exit, _, faults) = bank.try_fen(&["check", "@one.digest", "--key", "@bank.key"]);
-    assert!(exit == 2 && faults.contains("it is the private one"), "{faults}");
-    let (exit, _, faults) = bank.try_fen(&["check", "@missing", "--key", "@bank.key.pub"]);
-    assert!(exit == 3 && faults.contains("missing"), "{faults}");
-    let (exit, _, faults) = bank.try_fen(&["key", "--name", "x", "--out", "@bank.key"]);
-    assert!(exit == 3 && faults.contains("bank.key"), "{faults}");
+    let (exit, _, stderr) = bank.try_fen(&["check", "@one.digest", "--key", "@bank.key"]);
+    assert!(exit == 2 && stderr.contains("it is the private one"), "{stderr}");
+    let (exit, _, stderr) = bank.try_fen(&["check", "@missing", "--key", "@bank.key.pub"]);
+    assert!(exit == 3 && stderr.contains("missing"), "{stderr}");
+    let (exit, _, stderr) = bank.try_fen(&["key", "--name", "x", "--out", "@bank.key"]);
+    assert!(exit == 3 && stderr.contains("bank.key"), "{stderr}");
     // A digest of other books.
     let other = Bank::new(21);
     other.digest("@other.digest");
     fs::copy(other.path("other.digest"), bank.path("other.digest")).unwrap();
     let make = ["make", "--data", "@books", "--transfer", "7", "--digest", "@other.digest"];
-    bank.refused(&make, "not the history that was signed");
+    bank.assert_rejected(&make, "not the history that was signed");
 }
 
 #[test]
-fn verify_holds_the_books_against_every_digest() {
+fn verify_checks_the_ledger_against_every_digest() {
     let bank = Bank::new(66_000);
     bank.digest("@one.digest");
     bank.fen(&["digest", "--data", "@books", "--key", "@bank.key", "--books", "--out", "@two.digest"]);
     assert_eq!(bank.verify().0, 0);
-    let kept = fs::read_dir(bank.path("books/digests")).unwrap().next().unwrap().unwrap().path();
-    let text = fs::read_to_string(&kept).unwrap();
+    let stored_digest = fs::read_dir(bank.path("books/digests")).unwrap().next().unwrap().unwrap().path();
+    let text = fs::read_to_string(&stored_digest).unwrap();
     let root = text.lines().nth(2).unwrap();
-    fs::write(&kept, text.replace(root, "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=")).unwrap();
+    fs::write(&stored_digest, text.replace(root, "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=")).unwrap();
     let (exit, finding) = bank.verify();
     assert_eq!(exit, 1);
     assert!(finding["faults"][0].as_str().unwrap().contains("history was changed"), "{finding}");
-    fs::write(&kept, text.replace("\n66000\n", "\n66001\n")).unwrap();
+    fs::write(&stored_digest, text.replace("\n66000\n", "\n66001\n")).unwrap();
     assert!(bank.verify().1["faults"][0].as_str().unwrap().contains("history was cut off"));
-    fs::write(&kept, Path::new("").to_str().unwrap()).unwrap();
+    fs::write(&stored_digest, Path::new("").to_str().unwrap()).unwrap();
     assert_eq!(bank.verify().0, 1);
 }

@@ -1,6 +1,6 @@
 //! Disaster recovery and readiness, with real processes: no command reports a success that it has not verified.
 
-use crate::nodes::{Nodes, until};
+use crate::nodes::{Nodes, wait_until};
 use fen_cluster::local::Layout;
 use serde_json::{Value, json};
 use std::fs;
@@ -41,14 +41,14 @@ struct Sites {
 impl Sites {
     async fn new() -> Self {
         let mut nodes = Nodes::new();
-        let archive = nodes.folder().join("archive");
+        let archive = nodes.directory().join("archive");
         fs::create_dir(&archive).unwrap();
         nodes.write_config(PRIMARY, CLUSTER);
         edit_config(&nodes, PRIMARY, |text| {
             format!("{text}[archive]\ndirectory = \"{}\"\nevery_seconds = 1\n", archive.display())
         });
         nodes.start(PRIMARY);
-        nodes.done(&["cluster", "init", "node-1.toml"]);
+        nodes.run_ok(&["cluster", "init", "node-1.toml"]);
         let sites = Self { nodes };
         let accounts = [1, 2].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
         sites.exec(PRIMARY, &json!({"op": "create_accounts", "events": accounts}));
@@ -112,9 +112,9 @@ impl Sites {
     /// Waits until everything up to now can be restored, and returns the latest such time.
     async fn await_archived(&self) -> String {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
-        let now = fen_cluster::backup::Moment::written(u64::try_from(now).unwrap());
+        let now = fen_cluster::backup::RestorePoint::format_time(u64::try_from(now).unwrap());
         let mut end = String::new();
-        until("the logs are archived", async || {
+        wait_until("the logs are archived", async || {
             let span = self.span("backup");
             span["moments"].as_array().unwrap().last().unwrap()["until"]
                 .as_str()
@@ -127,7 +127,7 @@ impl Sites {
     }
 
     fn copy(&self, from: &str, to: &str) {
-        copy_tree(&self.nodes.folder().join(from), &self.nodes.folder().join(to));
+        copy_tree(&self.nodes.directory().join(from), &self.nodes.directory().join(to));
     }
 
     /// Starts a standby that follows the archive in this directory.
@@ -136,8 +136,8 @@ impl Sites {
         let site = format!(
             "site = \"north\"\nbackup = \"backup\"\narchive = \"{archive}\"\nnodes = [\"node-9.toml\"]\n"
         );
-        fs::write(self.nodes.folder().join("north.toml"), site).unwrap();
-        self.nodes.done(&["cluster", "follow", "north.toml"]);
+        fs::write(self.nodes.directory().join("north.toml"), site).unwrap();
+        self.nodes.run_ok(&["cluster", "follow", "north.toml"]);
         self.nodes.start(STANDBY);
     }
 }
@@ -163,7 +163,7 @@ async fn after_a_split_neither_fence_nor_promote_proceeds_without_accepting_the_
     let mut sites = Sites::new().await;
     sites.follow("archive");
     sites.succeed(PRIMARY, &["cluster", "add-shard", "--nodes", "1"]);
-    until("the primary reports the standby", async || {
+    wait_until("the primary reports the standby", async || {
         sites.status(PRIMARY)["troubles"].to_string().contains("cannot follow")
     })
     .await;
@@ -234,16 +234,16 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
     sites.succeed(PRIMARY, &["cluster", "backup", "abandoned"]);
     let end = sites.await_archived().await;
     sites.nodes.kill(PRIMARY);
-    let folder = sites.nodes.folder().to_owned();
+    let folder = sites.nodes.directory().to_owned();
     fs::remove_dir_all(folder.join("node-1")).unwrap();
     fs::rename(folder.join("image"), folder.join("node-1")).unwrap();
     sites.nodes.start(PRIMARY);
     (11..=50).for_each(|id| sites.pay(id));
-    until("status reports the fork", async || {
+    wait_until("status reports the fork", async || {
         sites.status(PRIMARY)["troubles"].to_string().contains("different history")
     })
     .await;
-    until("the archive is marked", async || {
+    wait_until("the archive is marked", async || {
         sites.span("backup")["diverged"].as_array().unwrap().contains(&json!(1))
     })
     .await;
@@ -255,7 +255,7 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
 
     // The archive still restores the abandoned history.
     sites.nodes.write_config(STANDBY, "beef");
-    sites.nodes.done(&[
+    sites.nodes.run_ok(&[
         "cluster",
         "restore",
         "backup",
@@ -285,7 +285,7 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
         "node-8.toml",
     ]);
     assert!(stderr(&mixed).contains("different history"), "{}", stderr(&mixed));
-    sites.nodes.done(&[
+    sites.nodes.run_ok(&[
         "cluster",
         "restore",
         "backup",
@@ -310,8 +310,8 @@ async fn probed_cluster(size: u64) -> Nodes {
     }
     let configs: Vec<String> = (1..=size).map(|node| format!("node-{node}.toml")).collect();
     let words = ["cluster", "init", "--shards", "3"].into_iter().chain(configs.iter().map(String::as_str));
-    nodes.done(&words.collect::<Vec<_>>());
-    until("all nodes are ready", async || (1..=size).all(|node| is_ready(&nodes, node))).await;
+    nodes.run_ok(&words.collect::<Vec<_>>());
+    wait_until("all nodes are ready", async || (1..=size).all(|node| is_ready(&nodes, node))).await;
     nodes
 }
 
@@ -337,21 +337,21 @@ async fn a_shard_without_a_quorum_leaves_the_remaining_nodes_ready() {
     }
     let left: Vec<u64> = (1..=5).filter(|node| !lost.contains(node)).collect();
     let endpoints = nodes.endpoints(&left).join(",");
-    until("the shard is reported down", async || {
+    wait_until("the shard is reported down", async || {
         String::from_utf8_lossy(&nodes.run(&["cluster", "status", "--endpoint", &endpoints]).stdout)
             .contains("cannot commit")
     })
     .await;
     for node in left {
-        until("the node is ready", async || is_ready(&nodes, node)).await;
+        wait_until("the node is ready", async || is_ready(&nodes, node)).await;
     }
 }
 
 #[tokio::test]
 async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
     let mut nodes = probed_cluster(4).await;
-    nodes.done(&["cluster", "remove-node", "--node", "4", "--endpoint", &nodes.endpoints(&[1])[0]]);
-    until("the removed node is not ready", async || !is_ready(&nodes, 4)).await;
+    nodes.run_ok(&["cluster", "remove-node", "--node", "4", "--endpoint", &nodes.endpoints(&[1])[0]]);
+    wait_until("the removed node is not ready", async || !is_ready(&nodes, 4)).await;
 
     // Node 3 reaches its peers, but listens where they do not look for it.
     nodes.kill(3);
@@ -362,10 +362,10 @@ async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
         format!("{moved}[advertise]\npeer = {peer}\nclient = \"{client}\"\n")
     });
     nodes.start(3);
-    until("node 3 reports that it lags", async || {
+    wait_until("node 3 reports that it lags", async || {
         let probe = nodes.run(&["cluster", "ready", "--config", "node-3.toml"]);
         !probe.status.success() && String::from_utf8_lossy(&probe.stdout).contains("has not caught up")
     })
     .await;
-    until("its peers are ready", async || is_ready(&nodes, 1) && is_ready(&nodes, 2)).await;
+    wait_until("its peers are ready", async || is_ready(&nodes, 1) && is_ready(&nodes, 2)).await;
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 /// Books with two loans of the microloan: one paid in time, one not at all; and one line not drawn.
-fn books(directory: &Path) {
+fn create_ledger(directory: &Path) {
     let product: toml::Table = include_str!("../../examples/products/microloan.toml").parse().unwrap();
     let mut product = serde_json::to_value(product).unwrap();
     product["auto_debit"] = json!(false);
@@ -35,14 +35,14 @@ fn books(directory: &Path) {
     assert!(!out(&output).contains("must") && !out(&output).contains("not_found"), "{}", out(&output));
 }
 
-fn in_json(directory: &Path, command: &[&str]) -> Value {
+fn run_json(directory: &Path, command: &[&str]) -> Value {
     let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(directory), "--json"]).collect();
     let output = run(&arguments, b"");
     assert_eq!(code(&output), 0, "{command:?}: {}{}", out(&output), err(&output));
     serde_json::from_str(&out(&output)).unwrap()
 }
 
-fn in_words(directory: &Path, command: &[&str]) -> String {
+fn run_text(directory: &Path, command: &[&str]) -> String {
     let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(directory)]).collect();
     let output = run(&arguments, b"");
     assert_eq!(code(&output), 0, "{command:?}: {}{}", out(&output), err(&output));
@@ -50,25 +50,25 @@ fn in_words(directory: &Path, command: &[&str]) -> String {
 }
 
 #[test]
-fn the_portfolio_tells_classes_stages_vintages_and_provisions() {
+fn portfolio_reports_classes_stages_vintages_and_provisions() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
-    books(data);
-    let closed = in_json(data, &["day-end", "run", "--through", "2019-01-09"]);
+    create_ledger(data);
+    let closed = run_json(data, &["day-end", "run", "--through", "2019-01-09"]);
     assert_eq!((&closed["status"], &closed["business_date"]), (&json!("created"), &json!("2019-01-10")));
-    let status = in_json(data, &["day-end", "status"]);
+    let status = run_json(data, &["day-end", "status"]);
     assert_eq!(
         (&status["business_date"], &status["last_closed"]),
         (&json!("2019-01-10"), &json!("2019-01-09"))
     );
-    let loans = in_json(data, &["customer", "2"])["loans"].clone();
-    let told = |loan: &Value| (loan["id"].clone(), loan["state"].clone());
+    let loans = run_json(data, &["customer", "2"])["loans"].clone();
+    let id_and_state = |loan: &Value| (loan["id"].clone(), loan["state"].clone());
     assert_eq!(
-        loans.as_array().unwrap().iter().map(told).collect::<Vec<_>>(),
+        loans.as_array().unwrap().iter().map(id_and_state).collect::<Vec<_>>(),
         [(json!("6"), json!("active")), (json!("7"), json!("approved"))],
         "a line that nothing was drawn of is listed"
     );
-    let portfolio = in_json(data, &["portfolio", "--product", "101"]);
+    let portfolio = run_json(data, &["portfolio", "--product", "101"]);
     let product = &portfolio["products"][0];
     assert_eq!(
         (&product["open"]["loans"], &product["borrowers"], &product["approved"]),
@@ -83,9 +83,9 @@ fn the_portfolio_tells_classes_stages_vintages_and_provisions() {
     assert_eq!(product["first_time_drawn"], "1000000");
     assert_eq!(product["vintages"][0]["month"], "2018-09");
     assert_eq!(product["non_performing_parts_per_million"], 555_555);
-    let words = in_words(data, &["portfolio"]);
+    let report = run_text(data, &["portfolio"]);
     for line in ["non-performing ratio", "55.56 %", "first-time borrowers' share", "50.00 %", "2018-09"] {
-        assert!(words.contains(line), "{line} in {words}");
+        assert!(report.contains(line), "{line} in {report}");
     }
 }
 
@@ -93,48 +93,48 @@ fn the_portfolio_tells_classes_stages_vintages_and_provisions() {
 fn loans_accounts_and_the_trial_balance_are_looked_up() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
-    books(data);
-    let loan = in_json(data, &["loan", "5"]);
+    create_ledger(data);
+    let loan = run_json(data, &["loan", "5"]);
     assert_eq!(
         (&loan["state"], &loan["decision"], &loan["score"]),
         (&json!("active"), &json!("77"), &json!(640))
     );
     assert_eq!(loan["instalments"][0]["paid"]["interest"], "15000");
-    let words = in_words(data, &["loan", "0x5"]);
-    assert!(words.contains("8,000.00") && words.contains("2018-11-11"), "{words}");
-    let approved = in_json(data, &["loan", "7"]);
+    let report = run_text(data, &["loan", "0x5"]);
+    assert!(report.contains("8,000.00") && report.contains("2018-11-11"), "{report}");
+    let approved = run_json(data, &["loan", "7"]);
     assert_eq!(
         (&approved["state"], &approved["instalments"][4]["due"]["interest"]),
         (&json!("approved"), &json!("3100"))
     );
-    let account = in_json(data, &["account", "1", "--entries", "2"]);
+    let account = run_json(data, &["account", "1", "--entries", "2"]);
     assert_eq!(account["position"]["account"]["credits_posted"], "1000000");
     assert_eq!(account["entries"].as_array().unwrap().len(), 2);
-    assert!(in_words(data, &["account", "1"]).contains("7,850.00"));
-    let balance = in_json(data, &["trial-balance"]);
+    assert!(run_text(data, &["account", "1"]).contains("7,850.00"));
+    let balance = run_json(data, &["trial-balance"]);
     assert_eq!(balance["balanced"], true);
-    let words = in_words(data, &["trial-balance"]);
-    assert!(words.contains("loans: principal") && words.contains("Debits equal credits."), "{words}");
+    let report = run_text(data, &["trial-balance"]);
+    assert!(report.contains("loans: principal") && report.contains("Debits equal credits."), "{report}");
 }
 
 #[test]
-fn what_cannot_be_is_refused_in_words() {
+fn invalid_requests_are_rejected_with_a_message() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
-    let nothing = run(&["loan", "5", "--data", text(data)], b"");
-    assert_eq!(code(&nothing), 3, "looking makes no books");
-    books(data);
-    let refused = |command: &[&str]| {
+    let without_ledger = run(&["loan", "5", "--data", text(data)], b"");
+    assert_eq!(code(&without_ledger), 3, "looking makes no books");
+    create_ledger(data);
+    let run_failing = |command: &[&str]| {
         let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(data)]).collect();
         let output = run(&arguments, b"");
         (code(&output), err(&output))
     };
-    assert_eq!(refused(&["loan", "99"]).0, 1);
-    assert_eq!(refused(&["account", "99"]).0, 1);
-    assert_eq!(refused(&["account", "x"]).0, 2);
-    assert_eq!(refused(&["portfolio", "--product", "99"]).0, 1);
-    let again = refused(&["day-end", "run", "--through", "2018-10-10"]);
+    assert_eq!(run_failing(&["loan", "99"]).0, 1);
+    assert_eq!(run_failing(&["account", "99"]).0, 1);
+    assert_eq!(run_failing(&["account", "x"]).0, 2);
+    assert_eq!(run_failing(&["portfolio", "--product", "99"]).0, 1);
+    let again = run_failing(&["day-end", "run", "--through", "2018-10-10"]);
     assert!(again.0 == 1 && again.1.contains("day_already_closed"), "{again:?}");
-    let far = refused(&["day-end", "run", "--through", "2108-10-10"]);
+    let far = run_failing(&["day-end", "run", "--through", "2108-10-10"]);
     assert!(far.0 == 1 && far.1.contains("day_must_follow_business_date"), "{far:?}");
 }

@@ -12,73 +12,73 @@ mod requests;
 
 use crate::bank::{Bank, CNY, USD};
 
-use calls::{by_call, waiting_file};
+use calls::{dedicated_call, pending_file};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
-use fen_api::ClientFault;
+use fen_api::ClientError;
 use fen_book::batches::{BatchOrder, BatchStatus};
-use requests::{Asked, Subject, asked};
+use requests::{OperationRequest, Subject, request_for};
 
 const TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
 
 /// What somebody hears who asks for something.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Heard {
+enum Observed {
     /// It was done, or the books say why not.
-    Answered,
+    Allowed,
     /// A second person has to release it.
-    Waits,
+    AwaitsApproval,
     /// It is not theirs to ask for.
-    Refused,
+    Rejected,
     /// What it is about is not there for them.
-    NotThere,
+    NotFound,
 }
 
 /// What the docs say that they hear.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Right {
-    Answered,
-    Waits,
-    Refused,
+enum Expected {
+    Allowed,
+    AwaitsApproval,
+    Rejected,
     /// It is of another currency or product than their roles: refused, or not there.
-    Beyond,
+    OutOfScope,
     /// The same of what is only looked at: nothing of it is told.
     Hidden,
 }
 
-impl Right {
-    fn fits(self, told: Heard) -> bool {
+impl Expected {
+    fn accepts(self, observed: Observed) -> bool {
         match self {
-            Self::Answered => told == Heard::Answered,
-            Self::Waits => told == Heard::Waits,
-            Self::Refused => told == Heard::Refused,
-            Self::Beyond => matches!(told, Heard::Refused | Heard::NotThere),
-            Self::Hidden => matches!(told, Heard::Answered | Heard::NotThere),
+            Self::Allowed => observed == Observed::Allowed,
+            Self::AwaitsApproval => observed == Observed::AwaitsApproval,
+            Self::Rejected => observed == Observed::Rejected,
+            Self::OutOfScope => matches!(observed, Observed::Rejected | Observed::NotFound),
+            Self::Hidden => matches!(observed, Observed::Allowed | Observed::NotFound),
         }
     }
 }
 
 /// What people name, and what may not be there for them.
-const NOT_THERE: [&str; 5] = ["account", "loan", "payment", "customer", "reservation"];
+const OBJECT_KINDS: [&str; 5] = ["account", "loan", "payment", "customer", "reservation"];
 
-fn heard(is_fault: bool, words: &str) -> Heard {
-    let has = |all: &[&str]| all.iter().any(|some| words.contains(some));
+fn classify(is_error: bool, response: &str) -> Observed {
+    let has = |all: &[&str]| all.iter().any(|phrase| response.contains(phrase));
     if has(&["it waits as proposal", "/console/proposals#"]) {
-        Heard::Waits
+        Observed::AwaitsApproval
     } else if has(&["lacks the role", "does not reach", "nobody is named"]) {
-        Heard::Refused
-    } else if NOT_THERE.iter().any(|what| words.contains(&format!("here is no {what}"))) {
-        Heard::NotThere
+        Observed::Rejected
+    } else if OBJECT_KINDS.iter().any(|kind| response.contains(&format!("here is no {kind}"))) {
+        Observed::NotFound
     } else {
-        let is_malformed = is_fault && has(&["must be", "is missing", "unknown field", "not an op"]);
-        assert!(!is_malformed, "the request itself is wrong: {words}");
-        Heard::Answered
+        let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "not an op"]);
+        assert!(!is_malformed, "the request itself is wrong: {response}");
+        Observed::Allowed
     }
 }
 
 /// By which way something is asked for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Way {
+enum Interface {
     /// Any command in its JSON.
     Grpc,
     /// A call of its own.
@@ -91,7 +91,7 @@ enum Way {
     Console,
 }
 
-impl Way {
+impl Interface {
     const ALL: [Self; 7] = [
         Self::Grpc,
         Self::GrpcCall,
@@ -103,36 +103,36 @@ impl Way {
     ];
 }
 
-impl Asked {
+impl OperationRequest {
     /// Whether it can be asked for by this way; of calls, only the call itself says so.
-    fn has(&self, way: Way) -> bool {
-        match way {
-            Way::Grpc | Way::Rest | Way::FenExec => !self.line.is_empty(),
-            Way::GrpcCall => true,
-            Way::RestPage => !self.page.is_empty(),
-            Way::CommandLine => !self.command.is_empty(),
-            Way::Console => self.console.is_some(),
+    fn supports(&self, interface: Interface) -> bool {
+        match interface {
+            Interface::Grpc | Interface::Rest | Interface::FenExec => !self.line.is_empty(),
+            Interface::GrpcCall => true,
+            Interface::RestPage => !self.page.is_empty(),
+            Interface::CommandLine => !self.command.is_empty(),
+            Interface::Console => self.console.is_some(),
         }
     }
 }
 
 /// What was heard by a way, with the words.
-type Reply = (Heard, String);
+type Reply = (Observed, String);
 
-fn reply_of(answered: Result<String, ClientFault>) -> Reply {
-    match answered {
-        Ok(text) => (heard(false, &text), text),
-        Err(ClientFault::Refused(reason)) => (heard(true, &reason), reason),
-        Err(fault) => panic!("{fault}"),
+fn reply_of(result: Result<String, ClientError>) -> Reply {
+    match result {
+        Ok(text) => (classify(false, &text), text),
+        Err(ClientError::Refused(reason)) => (classify(true, &reason), reason),
+        Err(error) => panic!("{error}"),
     }
 }
 
 impl Bank {
     /// Files that wait for their release, one in each currency.
-    async fn enter_files(&self) {
+    async fn register_files(&self) {
         for ledger in [CNY, USD] {
             let subject = Subject { ledger, id: 0, amount: 0 };
-            let BatchOrder::Enter(mut file) = waiting_file(subject) else { panic!("a file") };
+            let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
             // Before grants are in force, nobody puts the caller's name there.
             "payroll".clone_into(&mut file.submitted_by);
             let reply = self.client_of("root").batch(&BatchOrder::Enter(file)).await.unwrap();
@@ -142,55 +142,55 @@ impl Bank {
 
     /// Files that wait, and two people who may do everything of theirs, in every currency.
     async fn with_helpers(&mut self) {
-        self.enter_files().await;
-        self.add("any-teller", &[(Role::Teller, Scope::default())]).await;
-        self.add("any-lender", &[(Role::LoanOfficer, Scope::default())]).await;
+        self.register_files().await;
+        self.add_user("any-teller", &[(Role::Teller, Scope::default())]).await;
+        self.add_user("any-lender", &[(Role::LoanOfficer, Scope::default())]).await;
     }
 
     /// What somebody hears by a way; `None` where the operation cannot be asked for by it.
-    async fn hears(&self, name: &str, (operation, subject): (Operation, Subject), way: Way) -> Option<Reply> {
-        let asked = asked(operation, subject);
-        let client = &self.people[name].client;
+    async fn send_as(&self, name: &str, (operation, subject): (Operation, Subject), interface: Interface) -> Option<Reply> {
+        let request = request_for(operation, subject);
+        let client = &self.users[name].client;
         let rest = |method: &str, path: &str, body: &str| {
             let (status, _, text) = self.rest(name, method, path, body);
-            let told = if status == 404 { Heard::NotThere } else { heard(status == 400, &text) };
-            (told, text)
+            let observed = if status == 404 { Observed::NotFound } else { classify(status == 400, &text) };
+            (observed, text)
         };
-        if !asked.has(way) {
+        if !request.supports(interface) {
             return None;
         }
-        if !asked.before.is_empty() {
-            let who = if operation == Operation::LiftCustomer { "any-lender" } else { "any-teller" };
-            let done = self.people[who].client.execute(&asked.before).await.unwrap();
-            assert!(done.contains("created") || done.contains("exists"), "{done}");
+        if !request.setup.is_empty() {
+            let helper = if operation == Operation::LiftCustomer { "any-lender" } else { "any-teller" };
+            let setup_reply = self.users[helper].client.execute(&request.setup).await.unwrap();
+            assert!(setup_reply.contains("created") || setup_reply.contains("exists"), "{setup_reply}");
         }
-        Some(match way {
-            Way::Grpc => reply_of(client.execute(&asked.line).await),
-            Way::GrpcCall => reply_of(by_call(client, operation, subject).await?),
-            Way::Rest => rest("POST", "/v1/commands", &asked.line),
-            Way::RestPage => rest("GET", &asked.page, ""),
-            Way::FenExec => {
-                let text = self.exec(name, &(asked.line + "\n"));
-                (heard(text.contains("\"error\""), &text), text)
+        Some(match interface {
+            Interface::Grpc => reply_of(client.execute(&request.line).await),
+            Interface::GrpcCall => reply_of(dedicated_call(client, operation, subject).await?),
+            Interface::Rest => rest("POST", "/v1/commands", &request.line),
+            Interface::RestPage => rest("GET", &request.page, ""),
+            Interface::FenExec => {
+                let text = self.exec(name, &(request.line + "\n"));
+                (classify(text.contains("\"error\""), &text), text)
             }
-            Way::CommandLine => {
-                let words: Vec<&str> = asked.command.iter().map(String::as_str).collect();
-                let text = self.fen(name, &words);
-                (heard(false, &text), text)
+            Interface::CommandLine => {
+                let arguments: Vec<&str> = request.command.iter().map(String::as_str).collect();
+                let text = self.fen(name, &arguments);
+                (classify(false, &text), text)
             }
-            Way::Console => self.browses(name, &asked)?,
+            Interface::Console => self.send_via_console(name, &request)?,
         })
     }
 
-    fn browses(&self, name: &str, asked: &Asked) -> Option<Reply> {
-        let page = asked.console.as_ref()?;
-        let form = page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.people[name].form));
+    fn send_via_console(&self, name: &str, request: &OperationRequest) -> Option<Reply> {
+        let page = request.console.as_ref()?;
+        let form = page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.users[name].form_token));
         let method = if form.is_some() { "POST" } else { "GET" };
         loop {
             let (_, _, text) = self.browse(name, method, &page.path, form.as_deref().unwrap_or_default());
             // What takes long is added up meanwhile.
             if !text.contains("data-live=\"soon\"") {
-                return Some((heard(false, &text), text));
+                return Some((classify(false, &text), text));
             }
         }
     }
@@ -224,26 +224,26 @@ impl HeldRole {
     }
 
     fn may(self, operation: Operation) -> bool {
-        let place = Role::ALL.iter().position(|known| *known == self.role).unwrap();
-        cells(operation).0[place] != "."
+        let column = Role::ALL.iter().position(|known| *known == self.role).unwrap();
+        cells(operation).0[column] != "."
     }
 
     /// Whether it reaches what is asked for.
-    fn reaches(self, operation: Operation, subject: Subject) -> bool {
+    fn covers(self, operation: Operation, subject: Subject) -> bool {
         if operation == Operation::BackUp {
             // A copy of all books.
             return self.scope() == Scope::default();
         }
         // A product that is put in force is one that nobody has yet.
         let product = if operation == Operation::PutProduct { 0 } else { subject.product() };
-        let has_product = OF_PRODUCTS.contains(&operation);
+        let has_product = PRODUCT_SCOPED.contains(&operation);
         self.ledger.is_none_or(|ledger| ledger == subject.ledger)
             && (!has_product || self.product.is_none_or(|own| own == product))
     }
 }
 
 /// What is of a product: what is done with loans, and what tells of all that happens in a currency.
-const OF_PRODUCTS: [Operation; 18] = [
+const PRODUCT_SCOPED: [Operation; 18] = [
     Operation::PutProduct,
     Operation::ReadLoans,
     Operation::Export,
@@ -265,7 +265,7 @@ const OF_PRODUCTS: [Operation; 18] = [
 ];
 
 /// Operations that move an amount, or release one.
-const MOVES: [Operation; 14] = [
+const AMOUNT_LIMITED: [Operation; 14] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
     Operation::Disburse,
@@ -283,85 +283,85 @@ const MOVES: [Operation; 14] = [
 ];
 
 /// What the docs say of a request: some role has the operation, reaches so far, and moves so much.
-fn by_the_docs(roles: &[HeldRole], operation: Operation, subject: Subject) -> Right {
+fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject) -> Expected {
     let (cells, scope) = cells(operation);
-    let having: Vec<HeldRole> = roles.iter().copied().filter(|held| held.may(operation)).collect();
-    if having.is_empty() {
+    let granting: Vec<HeldRole> = roles.iter().copied().filter(|held| held.may(operation)).collect();
+    if granting.is_empty() {
         // Who closes days is told which files are left, and nothing of what is in them.
-        let closes =
+        let runs_day_end =
             operation == Operation::ReadFiles && roles.iter().any(|held| held.role == Role::Operator);
-        return if closes { Right::Answered } else { Right::Refused };
+        return if runs_day_end { Expected::Allowed } else { Expected::Rejected };
     }
-    let reaching: Vec<HeldRole> =
-        having.into_iter().filter(|held| scope == "-" || held.reaches(operation, subject)).collect();
-    if reaching.is_empty() {
-        return if scope == "h" { Right::Hidden } else { Right::Beyond };
+    let covering: Vec<HeldRole> =
+        granting.into_iter().filter(|held| scope == "-" || held.covers(operation, subject)).collect();
+    if covering.is_empty() {
+        return if scope == "h" { Expected::Hidden } else { Expected::OutOfScope };
     }
     if cells.contains(&"2") {
-        return Right::Waits;
+        return Expected::AwaitsApproval;
     }
     let amount = if operation == Operation::ReleaseFile { calls::FILE_SUM } else { subject.amount.into() };
-    let amount = if MOVES.contains(&operation) { amount } else { 0 };
-    if reaching.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
-        Right::Answered
+    let amount = if AMOUNT_LIMITED.contains(&operation) { amount } else { 0 };
+    if covering.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
+        Expected::Allowed
     } else if operation == Operation::ReleaseFile {
         // Who releases it is the second person.
-        Right::Refused
+        Expected::Rejected
     } else {
-        Right::Waits
+        Expected::AwaitsApproval
     }
 }
 
 /// The same by one way: people's ways look first at what is named, and a page that looks around finds what its reader may see.
-fn by_this_way(right: Right, operation: Operation, subject: Subject, way: Way) -> Right {
-    let looks_around = || asked(operation, subject).console.is_some_and(|page| page.looks_around);
-    match (right, way) {
-        (Right::Beyond, Way::Console) if looks_around() => Right::Hidden,
-        (Right::Refused, Way::Console | Way::CommandLine) => Right::Beyond,
+fn adjust_for_interface(expected: Expected, operation: Operation, subject: Subject, interface: Interface) -> Expected {
+    let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
+    match (expected, interface) {
+        (Expected::OutOfScope, Interface::Console) if is_search_page() => Expected::Hidden,
+        (Expected::Rejected, Interface::Console | Interface::CommandLine) => Expected::OutOfScope,
         // One shard is asked, and the payment may be on another.
-        (Right::Answered, _) if operation == Operation::Prove => Right::Hidden,
-        (right, _) => right,
+        (Expected::Allowed, _) if operation == Operation::Prove => Expected::Hidden,
+        (expected, _) => expected,
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_way_in_says_the_same_to_every_role() {
+async fn every_interface_enforces_the_same_permissions() {
     let mut bank = Bank::open();
     bank.with_helpers().await;
-    let mut people = Vec::new();
+    let mut users = Vec::new();
     for role in Role::ALL {
         for ledger in [None, Some(USD)] {
             let held = HeldRole { role, ledger, product: None, up_to: None };
             let name = format!("{}{}", role.name(), if ledger.is_some() { "-usd" } else { "" });
-            bank.add(&name, &[(role, held.scope())]).await;
-            people.push((name, held));
+            bank.add_user(&name, &[(role, held.scope())]).await;
+            users.push((name, held));
         }
     }
-    bank.close("security_officer").await;
-    let mut wrong = Vec::new();
-    for (name, held) in &people {
+    bank.enforce_grants("security_officer").await;
+    let mut mismatches = Vec::new();
+    for (name, held) in &users {
         bank.log_in(name).await;
         for operation in Operation::ALL.iter().copied() {
-            let mut ways = 0;
-            for way in Way::ALL {
-                bank.ids += 10;
-                let subject = Subject { ledger: CNY, id: bank.ids, amount: 1 };
+            let mut interfaces_tried = 0;
+            for interface in Interface::ALL {
+                bank.last_id += 10;
+                let subject = Subject { ledger: CNY, id: bank.last_id, amount: 1 };
                 // Starting a program takes its time: one person tries all of them, random requests do so for others.
-                let is_slow = matches!(way, Way::FenExec | Way::CommandLine);
-                if is_slow && !asked(operation, subject).line.is_empty() && name != "teller" {
+                let is_slow = matches!(interface, Interface::FenExec | Interface::CommandLine);
+                if is_slow && !request_for(operation, subject).line.is_empty() && name != "teller" {
                     continue;
                 }
-                let Some((told, words)) = bank.hears(name, (operation, subject), way).await else { continue };
-                let right = by_the_docs(std::slice::from_ref(held), operation, subject);
-                let right = by_this_way(right, operation, subject, way);
-                ways += 1;
-                if !right.fits(told) {
+                let Some((observed, response)) = bank.send_as(name, (operation, subject), interface).await else { continue };
+                let expected = documented_outcome(std::slice::from_ref(held), operation, subject);
+                let expected = adjust_for_interface(expected, operation, subject, interface);
+                interfaces_tried += 1;
+                if !expected.accepts(observed) {
                     let name = operation.name();
-                    wrong.push(format!("{name} as {held:?} by {way:?}: {told:?}, not {right:?}: {words}"));
+                    mismatches.push(format!("{name} as {held:?} by {interface:?}: {observed:?}, not {expected:?}: {response}"));
                 }
             }
-            assert!(ways > 0, "{} can be asked for by some way", operation.name());
+            assert!(interfaces_tried > 0, "{} can be asked for by some way", operation.name());
         }
     }
-    assert!(wrong.is_empty(), "{} cells are wrong:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{} cells are wrong:\n{}", mismatches.len(), mismatches.join("\n"));
 }

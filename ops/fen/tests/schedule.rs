@@ -13,7 +13,7 @@ const TERMS: &str = r#"{"principal": "1200.00", "currency": "CNY", "annual_rate"
     "rounding": {"mode": "half_even", "to": "0.01"}}"#;
 
 #[test]
-fn a_schedule_is_one_object_with_money_as_text() {
+fn schedule_is_one_json_object_with_string_amounts() {
     let output = run(&["schedule"], TERMS.as_bytes());
     assert_eq!(code(&output), 0, "{}", err(&output));
     let schedule: Value = serde_json::from_str(&out(&output)).unwrap();
@@ -36,7 +36,7 @@ fn a_schedule_is_one_object_with_money_as_text() {
 }
 
 #[test]
-fn people_may_have_a_table() {
+fn schedule_can_be_printed_as_a_table() {
     let output = run(&["schedule", "--table"], TERMS.as_bytes());
     assert_eq!(
         out(&output).lines().nth(1),
@@ -46,7 +46,7 @@ fn people_may_have_a_table() {
 }
 
 #[test]
-fn terms_that_cannot_be_kept_name_the_field_and_the_help() {
+fn invalid_terms_report_the_field_and_a_hint() {
     for (from, to, field) in [
         ("1200.00", "0", "principal"),
         ("\"periods\": 3", "\"periods\": 0", "periods"),

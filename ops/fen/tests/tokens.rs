@@ -21,7 +21,7 @@ impl IssuerKey {
         Self(name, Ed25519KeyPair::from_pkcs8(key.as_ref()).unwrap())
     }
 
-    fn published(&self) -> Value {
+    fn jwk(&self) -> Value {
         let x = BASE64URL_NOPAD.encode(self.1.public_key().as_ref());
         json!({"kty": "OKP", "crv": "Ed25519", "kid": self.0, "x": x})
     }
@@ -38,50 +38,50 @@ impl IssuerKey {
 }
 
 /// A node that takes the tokens of an issuer whose keys lie in `keys.json`, and what its clients know of it.
-fn node(nodes: &mut Nodes) -> (String, ClientSecurity) {
+fn start_node(nodes: &mut Nodes) -> (String, ClientSecurity) {
     nodes.write_config(1, "c0ffee");
     let security = "authority = \"authority.pem\"\ncertificate = \"node-1.pem\"\nkey = \"node-1.key\"\n[security.tokens]\n\
                     issuer = \"https://login.bank.example\"\naudience = \"fen\"\nkeys = \"keys.json\"";
     let text = std::fs::read_to_string(nodes.config(1)).unwrap().replace("plaintext = true", security);
     std::fs::write(nodes.config(1), text).unwrap();
-    nodes.done(&["cluster", "issue", "--authority", "authority", "--client", "root", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--client", "root", "node-1.toml"]);
     nodes.start(1);
-    nodes.done(&["cluster", "init", "node-1.toml"]);
-    let authority = std::fs::read_to_string(nodes.folder().join("root/authority.pem")).unwrap();
+    nodes.run_ok(&["cluster", "init", "node-1.toml"]);
+    let authority = std::fs::read_to_string(nodes.directory().join("root/authority.pem")).unwrap();
     let (certificate, key, server_name) = (String::new(), String::new(), fen_net::NODES_NAME.to_owned());
     (nodes.endpoints(&[1]).remove(0), ClientSecurity { authority, certificate, key, server_name })
 }
 
 #[test]
-fn a_token_of_a_new_key_is_taken_at_once_and_who_has_none_hears_how_to_log_in() {
+fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     let mut nodes = Nodes::new();
     let (one, two) = (IssuerKey::new("one"), IssuerKey::new("two"));
-    let publish = |folder: &std::path::Path, keys: &[&IssuerKey]| {
-        let keys: Vec<Value> = keys.iter().map(|key| key.published()).collect();
-        std::fs::write(folder.join("keys.json"), json!({ "keys": keys }).to_string()).unwrap();
+    let publish = |directory: &std::path::Path, keys: &[&IssuerKey]| {
+        let keys: Vec<Value> = keys.iter().map(|key| key.jwk()).collect();
+        std::fs::write(directory.join("keys.json"), json!({ "keys": keys }).to_string()).unwrap();
     };
-    publish(nodes.folder(), &[&one]);
-    let (at, nobody) = node(&mut nodes);
-    let ask = |headers: &str| exchange(over_tls(&at, &nobody), &at, ("GET", "/v1/day-ends"), headers, "");
-    let bearing = |token: &str| ask(&format!("Authorization: bearer {token}\r\n"));
-    for (status, head, _) in [ask(""), bearing("a.b.c"), bearing(&two.token("li"))] {
+    publish(nodes.directory(), &[&one]);
+    let (endpoint, anonymous) = start_node(&mut nodes);
+    let get = |headers: &str| exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/v1/day-ends"), headers, "");
+    let get_with_token = |token: &str| get(&format!("Authorization: bearer {token}\r\n"));
+    for (status, head, _) in [get(""), get_with_token("a.b.c"), get_with_token(&two.token("li"))] {
         assert_eq!(status, 401);
         assert!(head.to_lowercase().contains("www-authenticate: bearer realm=\"fen\""), "{head}");
     }
-    assert_eq!(bearing(&one.token("li")).0, 200);
+    assert_eq!(get_with_token(&one.token("li")).0, 200);
     // The issuer has begun to use another key: nobody waits for the next look at them.
-    publish(nodes.folder(), &[&one, &two]);
-    assert_eq!(bearing(&two.token("li")).0, 200);
+    publish(nodes.directory(), &[&one, &two]);
+    assert_eq!(get_with_token(&two.token("li")).0, 200);
 
-    let (_, head, page) = exchange(over_tls(&at, &nobody), &at, ("GET", "/console/login"), "", "");
+    let (_, head, page) = exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/console/login"), "", "");
     let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()).unwrap();
     let form = page.split("name=\"form\" value=\"").nth(1).unwrap().split('"').next().unwrap();
     let log_in = |token: &str| {
         let headers = format!(
-            "Origin: https://{at}\r\nCookie: {cookie}\r\nContent-Type: application/x-www-form-urlencoded\r\n"
+            "Origin: https://{endpoint}\r\nCookie: {cookie}\r\nContent-Type: application/x-www-form-urlencoded\r\n"
         );
         let body = format!("form={form}&token={token}");
-        exchange(over_tls(&at, &nobody), &at, ("POST", "/console/login"), &headers, &body)
+        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("POST", "/console/login"), &headers, &body)
     };
     let (status, _, page) = log_in(&"a".repeat(5_000));
     assert!(

@@ -10,9 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Books with two accounts and `count` transfers of one.
-fn books(data: &Path, count: u32) {
+fn create_ledger(data: &Path, count: u32) {
     let mut session = Session::start(&["--data", text(data)]);
-    session.ask(
+    session.send(
         r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1},{"id":2,"ledger":156,"code":1}]}"#,
     );
     let event = |id| {
@@ -22,32 +22,32 @@ fn books(data: &Path, count: u32) {
     };
     let events: Vec<String> = (1..=count).map(event).collect();
     for events in events.chunks(100) {
-        session.ask(&format!("{{\"op\":\"create_transfers\",\"events\":[{}]}}", events.join(",")));
+        session.send(&format!("{{\"op\":\"create_transfers\",\"events\":[{}]}}", events.join(",")));
     }
-    assert_eq!(session.end(), 0);
+    assert_eq!(session.finish(), 0);
 }
 
 fn verify(data: &Path) -> (i32, Value, String) {
     let output = run(&["verify", "--json", "--data", text(data)], b"");
-    let finding = serde_json::from_str(&out(&output)).unwrap_or(Value::Null);
-    (code(&output), finding, err(&output))
+    let report = serde_json::from_str(&out(&output)).unwrap_or(Value::Null);
+    (code(&output), report, err(&output))
 }
 
 #[test]
-fn right_books_are_found_right_and_a_second_look_changes_nothing() {
+fn valid_ledger_verifies_with_a_stable_digest() {
     let directory = tempfile::tempdir().unwrap();
-    books(directory.path(), 250);
-    let (exit, finding, _) = verify(directory.path());
-    assert_eq!((exit, &finding["verified"], &finding["transfers"]), (0, &json!(true), &json!(250)));
-    assert_eq!(finding["ledgers"][0]["debits_posted"], json!("250"));
-    assert_eq!(finding["ledgers"][0]["credits_posted"], json!("250"));
-    assert_eq!(verify(directory.path()).1["digest"], finding["digest"]);
+    create_ledger(directory.path(), 250);
+    let (exit, report, _) = verify(directory.path());
+    assert_eq!((exit, &report["verified"], &report["transfers"]), (0, &json!(true), &json!(250)));
+    assert_eq!(report["ledgers"][0]["debits_posted"], json!("250"));
+    assert_eq!(report["ledgers"][0]["credits_posted"], json!("250"));
+    assert_eq!(verify(directory.path()).1["digest"], report["digest"]);
     let output = run(&["verify", "--data", text(directory.path())], b"");
     assert!(out(&output).contains("The books are right"), "{}", out(&output));
 }
 
 #[test]
-fn what_is_no_ledger_is_not_made_one() {
+fn non_ledger_directory_is_not_initialised() {
     let directory = tempfile::tempdir().unwrap();
     let missing = directory.path().join("missing");
     assert_eq!(verify(&missing).0, 3);
@@ -56,52 +56,52 @@ fn what_is_no_ledger_is_not_made_one() {
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
     fs::write(directory.path().join("notes.txt"), "notes").unwrap();
     assert_eq!(verify(directory.path()).0, 3);
-    let asked = run(&["trial-balance", "--data", text(directory.path())], b"");
-    assert_eq!(code(&asked), 3);
+    let output = run(&["trial-balance", "--data", text(directory.path())], b"");
+    assert_eq!(code(&output), 3);
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     // Nor does a command that writes make books in what a node keeps.
     fs::create_dir(directory.path().join("journal")).unwrap();
     let line = br#"{"op":"lookup_accounts","ids":[1]}"#;
-    let asked = run(&["exec", "--data", text(directory.path())], line);
-    assert_eq!(code(&asked), 3);
-    assert!(err(&asked).contains("is a node's own folder"), "{}", err(&asked));
+    let output = run(&["exec", "--data", text(directory.path())], line);
+    assert_eq!(code(&output), 3);
+    assert!(err(&output).contains("is a node's own folder"), "{}", err(&output));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     assert_eq!(code(&run(&["verify"], b"")), 2);
 }
 
 #[test]
-fn books_that_another_process_holds_are_named() {
+fn locked_ledger_reports_the_holding_process() {
     let directory = tempfile::tempdir().unwrap();
     let mut session = Session::start(&["--data", text(directory.path())]);
-    session.ask(r#"{"op":"lookup_accounts","ids":[1]}"#);
-    let (exit, _, said) = verify(directory.path());
-    assert_eq!(exit, 3, "{said}");
-    assert!(said.contains(&session.child.id().to_string()), "{said}");
-    assert_eq!(session.end(), 0);
+    session.send(r#"{"op":"lookup_accounts","ids":[1]}"#);
+    let (exit, _, stderr) = verify(directory.path());
+    assert_eq!(exit, 3, "{stderr}");
+    assert!(stderr.contains(&session.child.id().to_string()), "{stderr}");
+    assert_eq!(session.finish(), 0);
     assert_eq!(verify(directory.path()).0, 0);
 }
 
 #[test]
-fn a_flipped_bit_is_never_taken_for_books() {
+fn flipped_bit_is_detected() {
     let directory = tempfile::tempdir().unwrap();
-    books(directory.path(), 1_000);
+    create_ledger(directory.path(), 1_000);
     let log = largest_file(directory.path());
     let mut bytes = fs::read(&log).unwrap();
-    let place = bytes.iter().position(|byte| *byte != 0).unwrap() + 9_000;
-    bytes[place] ^= 4;
+    let offset = bytes.iter().position(|byte| *byte != 0).unwrap() + 9_000;
+    bytes[offset] ^= 4;
     fs::write(&log, bytes).unwrap();
-    let (exit, finding, said) = verify(directory.path());
-    assert!(exit == 1 || exit == 3, "{exit} {finding} {said}");
+    let (exit, report, stderr) = verify(directory.path());
+    assert!(exit == 1 || exit == 3, "{exit} {report} {stderr}");
     let name = log.file_name().unwrap().to_str().unwrap();
-    assert!(said.contains(name) || finding["faults"].to_string().contains(name), "{said} {finding}");
+    assert!(stderr.contains(name) || report["faults"].to_string().contains(name), "{stderr} {report}");
 }
 
 fn largest_file(directory: &Path) -> PathBuf {
-    let mut open = vec![directory.to_owned()];
+    let mut pending = vec![directory.to_owned()];
     let mut files = Vec::new();
-    while let Some(next) = open.pop() {
+    while let Some(next) = pending.pop() {
         if next.is_dir() {
-            open.extend(fs::read_dir(&next).unwrap().map(|entry| entry.unwrap().path()));
+            pending.extend(fs::read_dir(&next).unwrap().map(|entry| entry.unwrap().path()));
         } else {
             files.push(next);
         }
@@ -110,7 +110,7 @@ fn largest_file(directory: &Path) -> PathBuf {
 }
 
 #[test]
-fn the_tour_loses_nothing_and_leaves_nothing_behind() {
+fn demo_loses_no_transfers_and_cleans_up() {
     let directory = tempfile::tempdir().unwrap();
     let output = fen::fen(&["demo", "--json"]).env("TMPDIR", directory.path()).output().unwrap();
     assert_eq!(code(&output), 0, "{}", err(&output));

@@ -51,7 +51,7 @@ fn lines() -> String {
 }
 
 /// An answer without what depends on the clock: stamps, and the ids that are made of them.
-fn without_stamps(answer: &str) -> serde_json::Value {
+fn without_timestamps(response: &str) -> serde_json::Value {
     fn strip(value: &mut serde_json::Value) {
         match value {
             serde_json::Value::Object(fields) => {
@@ -59,17 +59,17 @@ fn without_stamps(answer: &str) -> serde_json::Value {
                     fields.remove(name);
                 }
                 // What day-end posts bears an id made of its stamp.
-                let is_ours = |id: &mut serde_json::Value| {
+                let is_internal_id = |id: &mut serde_json::Value| {
                     let id = id.as_str().and_then(|id| id.parse::<u128>().ok());
                     id.is_some_and(|id| id >> 64 == u128::from(u64::MAX))
                 };
-                if fields.contains_key("debit_account_id") && fields.get_mut("id").is_some_and(is_ours) {
+                if fields.contains_key("debit_account_id") && fields.get_mut("id").is_some_and(is_internal_id) {
                     fields.remove("id");
                 }
                 // Who gives no name is this program on one machine, and nobody on a cluster.
-                for asker in ["opened_by", "asked_by"] {
-                    if fields.get(asker).is_some_and(|name| name == "local") {
-                        fields[asker] = "".into();
+                for field in ["opened_by", "asked_by"] {
+                    if fields.get(field).is_some_and(|name| name == "local") {
+                        fields[field] = "".into();
                     }
                 }
                 fields.values_mut().for_each(strip);
@@ -81,42 +81,42 @@ fn without_stamps(answer: &str) -> serde_json::Value {
             | serde_json::Value::String(_) => {}
         }
     }
-    let mut value = serde_json::from_str(answer).unwrap();
+    let mut value = serde_json::from_str(response).unwrap();
     strip(&mut value);
     value
 }
 
 #[test]
-fn a_cluster_answers_as_one_ledger_does() {
-    for (members, shards) in [(1_u64, "1"), (3, "2")] {
+fn cluster_responses_match_embedded_ledger() {
+    for (node_count, shards) in [(1_u64, "1"), (3, "2")] {
         let mut nodes = Nodes::new();
-        (1..=members).for_each(|node| nodes.add(node));
-        let configs: Vec<String> = (1..=members).map(|node| format!("node-{node}.toml")).collect();
-        let words: Vec<&str> = ["cluster", "init", "--shards", shards]
+        (1..=node_count).for_each(|node| nodes.add(node));
+        let configs: Vec<String> = (1..=node_count).map(|node| format!("node-{node}.toml")).collect();
+        let arguments: Vec<&str> = ["cluster", "init", "--shards", shards]
             .into_iter()
             .chain(configs.iter().map(String::as_str))
             .collect();
-        nodes.done(&words);
-        let endpoints = nodes.endpoints(&[members]).join(",");
-        let directory = nodes.folder().join("alone");
+        nodes.run_ok(&arguments);
+        let endpoints = nodes.endpoints(&[node_count]).join(",");
+        let directory = nodes.directory().join("alone");
         let data = directory.to_str().unwrap();
-        let alone = Nodes::exec(&["--data", data], &lines());
-        let together = Nodes::exec(&["--endpoint", &endpoints], &lines());
-        assert_eq!(alone.lines().count(), lines().lines().count());
-        for ((line, alone), together) in lines().lines().zip(alone.lines()).zip(together.lines()) {
+        let embedded = Nodes::exec(&["--data", data], &lines());
+        let clustered = Nodes::exec(&["--endpoint", &endpoints], &lines());
+        assert_eq!(embedded.lines().count(), lines().lines().count());
+        for ((line, embedded), clustered) in lines().lines().zip(embedded.lines()).zip(clustered.lines()) {
             if line.contains("\"tick\"") {
-                assert!(together.contains("in-memory ledger only"), "{together}");
+                assert!(clustered.contains("in-memory ledger only"), "{clustered}");
                 continue;
             }
-            assert_eq!(without_stamps(alone), without_stamps(together), "{shards} shards: {line}");
+            assert_eq!(without_timestamps(embedded), without_timestamps(clustered), "{shards} shards: {line}");
         }
-        assert_eq!(alone.lines().count(), together.lines().count());
-        look_ups_are_alike(&nodes, data, &endpoints, shards != "1");
+        assert_eq!(embedded.lines().count(), clustered.lines().count());
+        assert_queries_match(&nodes, data, &endpoints, shards != "1");
     }
 }
 
 /// What is looked up, in an order that closes two more days half-way.
-const LOOK_UPS: [&str; 34] = [
+const QUERIES: [&str; 34] = [
     "account 92233720368547758081",
     "account 92233720368547758081 --entries 2",
     "account 340282366920938463444927863358058659841",
@@ -162,125 +162,125 @@ fn without_roundings(mut json: serde_json::Value) -> serde_json::Value {
     json
 }
 
-fn look_ups_are_alike(nodes: &Nodes, data: &str, endpoints: &str, in_shards: bool) {
-    for asked in LOOK_UPS {
-        let words: Vec<&str> = asked.split(' ').collect();
-        let told = |place: [&str; 2]| {
-            let json = nodes.done(&[&words[..], &place, &["--json"]].concat());
-            without_stamps(&json)
+fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: bool) {
+    for query in QUERIES {
+        let arguments: Vec<&str> = query.split(' ').collect();
+        let run_json = |target: [&str; 2]| {
+            let json = nodes.run_ok(&[&arguments[..], &target, &["--json"]].concat());
+            without_timestamps(&json)
         };
-        let (alone, together) = (told(["--data", data]), told(["--endpoint", endpoints]));
-        if in_shards && words[0] == "trial-balance" {
-            assert_eq!(without_roundings(alone), without_roundings(together), "{asked}");
+        let (embedded, clustered) = (run_json(["--data", data]), run_json(["--endpoint", endpoints]));
+        if is_sharded && arguments[0] == "trial-balance" {
+            assert_eq!(without_roundings(embedded), without_roundings(clustered), "{query}");
         } else {
-            assert_eq!(alone, together, "{asked}");
+            assert_eq!(embedded, clustered, "{query}");
         }
         // What people read is made of the same.
-        if words.get(1) != Some(&"run") {
-            let text = nodes.done(&[&words[..], &["--endpoint", endpoints]].concat());
-            assert!(!text.is_empty(), "{asked}");
+        if arguments.get(1) != Some(&"run") {
+            let text = nodes.run_ok(&[&arguments[..], &["--endpoint", endpoints]].concat());
+            assert!(!text.is_empty(), "{query}");
         }
     }
-    pages_are_alike(nodes, data, endpoints);
-    exports_and_proofs(nodes, data, endpoints);
-    for (asked, said) in [
+    assert_pages_match(nodes, data, endpoints);
+    check_exports_and_proofs(nodes, data, endpoints);
+    for (query, expected) in [
         ("account 9", "there is no account 9"),
         ("loan 52", "there is no loan 52"),
         ("statement --loan 52", "there is no loan 52"),
         ("statement 92233720368547758081 --after 00", "cursor"),
         ("search transfers --after 00", "cursor"),
     ] {
-        let words: Vec<&str> = asked.split(' ').chain(["--endpoint", endpoints]).collect();
-        let output = nodes.run(&words);
+        let arguments: Vec<&str> = query.split(' ').chain(["--endpoint", endpoints]).collect();
+        let output = nodes.run(&arguments);
         let errors = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.code() == Some(1) && errors.contains(said), "{asked}: {errors}");
+        assert!(output.status.code() == Some(1) && errors.contains(expected), "{query}: {errors}");
     }
 }
 
 /// The bank's own account, entry by entry: laid end to end the pages are the whole statement.
-fn pages_are_alike(nodes: &Nodes, data: &str, endpoints: &str) {
+fn assert_pages_match(nodes: &Nodes, data: &str, endpoints: &str) {
     let bank = (u128::from(u64::MAX) << 64 | 1).to_string();
-    for asked in [&[][..], &["--newest"], &["--newest", "--by", "value", "--to", "2026-03-01"]] {
-        let whole = nodes.done(&[&["statement", &bank, "--json", "--data", data], asked].concat());
+    for query in [&[][..], &["--newest"], &["--newest", "--by", "value", "--to", "2026-03-01"]] {
+        let full_statement = nodes.run_ok(&[&["statement", &bank, "--json", "--data", data], query].concat());
         let mut lines = Vec::new();
         let mut after: Option<String> = None;
         loop {
-            let mut words = vec!["statement", &bank, "--json", "--limit", "1", "--endpoint", endpoints];
-            words.extend(asked);
-            words.extend(after.iter().flat_map(|after| ["--after", after]));
-            let page = nodes.done(&words);
+            let mut arguments = vec!["statement", &bank, "--json", "--limit", "1", "--endpoint", endpoints];
+            arguments.extend(query);
+            arguments.extend(after.iter().flat_map(|after| ["--after", after]));
+            let page = nodes.run_ok(&arguments);
             after =
                 serde_json::from_str::<serde_json::Value>(&page).unwrap()["next"].as_str().map(str::to_owned);
-            lines.extend(without_stamps(&page)["lines"].as_array().unwrap().iter().cloned());
+            lines.extend(without_timestamps(&page)["lines"].as_array().unwrap().iter().cloned());
             if after.is_none() {
                 break;
             }
         }
-        assert_eq!(without_stamps(&whole)["lines"], serde_json::Value::Array(lines));
+        assert_eq!(without_timestamps(&full_statement)["lines"], serde_json::Value::Array(lines));
     }
 }
 
 /// What leaves the house: rows, and proofs that are checked without the cluster.
-fn exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
+fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     // Who was paid how much; records without their stamps, numbers and shards.
-    let rows = |place: [&str; 2], words: &[&str]| {
-        let table = nodes.done(&[&["export"], &place[..], words].concat());
-        let head: Vec<&str> = table.lines().next().unwrap().split(',').collect();
-        let kept = |name: &&str| !["number", "timestamp", "shard", "id", "flags"].contains(name);
+    let rows = |target: [&str; 2], arguments: &[&str]| {
+        let table = nodes.run_ok(&[&["export"], &target[..], arguments].concat());
+        let header: Vec<&str> = table.lines().next().unwrap().split(',').collect();
+        let is_compared = |name: &&str| !["number", "timestamp", "shard", "id", "flags"].contains(name);
         let mut rows: Vec<Vec<String>> = table
             .lines()
             .skip(1)
             .map(|row| {
-                let fields = head.iter().zip(row.split(','));
-                fields.filter(|(name, _)| kept(name)).map(|(_, field)| field.to_owned()).collect()
+                let fields = header.iter().zip(row.split(','));
+                fields.filter(|(name, _)| is_compared(name)).map(|(_, field)| field.to_owned()).collect()
             })
             .collect();
         rows.sort_unstable();
         rows
     };
-    let (anna, mine) = ("92233720368547758081", ["--account", "92233720368547758081"]);
-    let alone = rows(["--data", data], &mine);
-    assert!(alone.len() > 3 && alone == rows(["--endpoint", endpoints], &mine), "{alone:?}");
+    let (anna, account_filter) = ("92233720368547758081", ["--account", "92233720368547758081"]);
+    let embedded = rows(["--data", data], &account_filter);
+    assert!(embedded.len() > 3 && embedded == rows(["--endpoint", endpoints], &account_filter), "{embedded:?}");
     let accounts = ["--what", "accounts", "--account", anna];
     assert_eq!(rows(["--data", data], &accounts), rows(["--endpoint", endpoints], &accounts));
 
-    nodes.done(&["proof", "key", "--name", "bank.example/retail", "--out", "retail.key"]);
-    let of_all = ["--endpoint", endpoints, "--digests", "digests"];
-    let sign = |words: &[&str]| {
-        nodes.done(&[&["proof", "digest", "--key", "retail.key"], &of_all[..], words].concat())
+    nodes.run_ok(&["proof", "key", "--name", "bank.example/retail", "--out", "retail.key"]);
+    let cluster_args = ["--endpoint", endpoints, "--digests", "digests"];
+    let sign = |arguments: &[&str]| {
+        nodes.run_ok(&[&["proof", "digest", "--key", "retail.key"], &cluster_args[..], arguments].concat())
     };
     let first = sign(&[]);
     assert!(first.contains("bank.example/retail/shard/1: "), "{first}");
-    nodes.done(&[&["proof", "make", "--transfer", "1", "--out", "1.proof"], &of_all[..]].concat());
-    let checked = nodes.done(&["proof", "check", "1.proof", "--key", "retail.key.pub"]);
+    nodes.run_ok(&[&["proof", "make", "--transfer", "1", "--out", "1.proof"], &cluster_args[..]].concat());
+    let checked = nodes.run_ok(&["proof", "check", "1.proof", "--key", "retail.key.pub"]);
     assert!(checked.contains("amount 1.00 CNY") || checked.contains("transfer 1\n"), "{checked}");
     // Every digest that was given away is checked by the same command.
     for path in first.lines().skip(1).step_by(2) {
-        nodes.done(&["proof", "check", path, "--key", "retail.key.pub"]);
+        nodes.run_ok(&["proof", "check", path, "--key", "retail.key.pub"]);
     }
-    let text = std::fs::read_to_string(nodes.folder().join("1.proof")).unwrap();
-    std::fs::write(nodes.folder().join("2.proof"), text.replace("index ", "index 1")).unwrap();
+    let text = std::fs::read_to_string(nodes.directory().join("1.proof")).unwrap();
+    std::fs::write(nodes.directory().join("2.proof"), text.replace("index ", "index 1")).unwrap();
     assert_eq!(nodes.run(&["proof", "check", "2.proof", "--key", "retail.key.pub"]).status.code(), Some(1));
-    let missing = nodes.run(&[&["proof", "make", "--transfer", "4711"], &of_all[..]].concat());
+    let missing = nodes.run(&[&["proof", "make", "--transfer", "4711"], &cluster_args[..]].concat());
     assert_eq!(missing.status.code(), Some(1), "{}", String::from_utf8_lossy(&missing.stderr));
     // Nothing happened since: the same digest, under the same name.
     assert_eq!(sign(&["--books"]), first);
     // The history is held against every digest that was signed.
-    let verify = [&["verify"], &of_all[..]].concat();
-    nodes.done(&verify);
-    let one = first.lines().nth(1).unwrap();
-    let note = std::fs::read_to_string(nodes.folder().join(one)).unwrap();
+    let verify = [&["verify"], &cluster_args[..]].concat();
+    nodes.run_ok(&verify);
+    let digest_path = first.lines().nth(1).unwrap();
+    let note = std::fs::read_to_string(nodes.directory().join(digest_path)).unwrap();
     let root = note.lines().nth(2).unwrap();
-    let other = nodes.folder().join("digests/shard-1/changed.digest");
+    let other = nodes.directory().join("digests/shard-1/changed.digest");
     std::fs::write(&other, note.replace(root, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=")).unwrap();
     let output = nodes.run(&verify);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.code() == Some(1) && said.contains("history was changed"), "{said}");
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.code() == Some(1) && stdout.contains("history was changed"), "{stdout}");
     std::fs::remove_file(other).unwrap();
-    let grown =
-        ["proof", "make", "--from", one, "--to", one, "--out", "growth.proof", "--endpoint", endpoints];
-    nodes.done(&grown);
-    nodes.done(&["proof", "check", "growth.proof", "--key", "retail.key.pub"]);
-    let moved = nodes.done(&["archive", "--before", "2020-01-01", "--endpoint", endpoints]);
+    let consistency_args =
+        ["proof", "make", "--from", digest_path, "--to", digest_path, "--out", "growth.proof", "--endpoint", endpoints];
+    nodes.run_ok(&consistency_args);
+    nodes.run_ok(&["proof", "check", "growth.proof", "--key", "retail.key.pub"]);
+    let moved = nodes.run_ok(&["archive", "--before", "2020-01-01", "--endpoint", endpoints]);
     assert!(moved.contains("shard 1, node 1: 0 segments moved"), "{moved}");
 }

@@ -1,7 +1,7 @@
 //! Loans, instalments, deposits and customers as rows: the same columns as `fen export` writes, with the types of a database.
 
 use crate::table::{ParquetGroup, ParquetRow};
-use fen_export::ExportFault;
+use fen_export::ExportError;
 use fen_export::holders::{CUSTOMER_COLUMNS, DEPOSIT_COLUMNS};
 use fen_export::lending::{Cell, ColumnKind, INSTALMENT_COLUMNS, LOAN_COLUMNS, kinds};
 
@@ -24,21 +24,21 @@ fn amounts(cells: &[Cell]) -> (String, Vec<u128>) {
 }
 
 /// Puts all columns; what they hold is the same in every row.
-fn put<R>(group: &mut ParquetGroup<'_, R>, cells: impl Fn(&R) -> &[Cell]) -> Result<(), ExportFault> {
-    let of_columns: Vec<ColumnKind> =
+fn write_columns<R>(group: &mut ParquetGroup<'_, R>, cells: impl Fn(&R) -> &[Cell]) -> Result<(), ExportError> {
+    let column_kinds: Vec<ColumnKind> =
         group.first().map(|row| kinds(cells(row)).collect()).unwrap_or_default();
-    for (place, kind) in of_columns.into_iter().enumerate() {
-        let cell = |row: &R| cells(row)[place].clone();
+    for (index, kind) in column_kinds.into_iter().enumerate() {
+        let cell = |row: &R| cells(row)[index].clone();
         match kind {
-            ColumnKind::Text => group.text(|row| cell(row).to_string())?,
+            ColumnKind::Text => group.string_column(|row| cell(row).to_string())?,
             ColumnKind::Amount => {
-                group.amount(|row| if let Cell::Amount(amount) = cell(row) { amount } else { 0 })?;
+                group.amount_column(|row| if let Cell::Amount(amount) = cell(row) { amount } else { 0 })?;
             }
-            ColumnKind::Whole => {
-                group.word(|row| if let Cell::Whole(number) = cell(row) { number } else { 0 })?;
+            ColumnKind::Integer => {
+                group.u32_column(|row| if let Cell::Integer(number) = cell(row) { number } else { 0 })?;
             }
             ColumnKind::Day => {
-                group.day(|row| if let Cell::Day(day) = cell(row) { day.number() } else { 0 })?;
+                group.date_column(|row| if let Cell::Day(day) = cell(row) { day.number() } else { 0 })?;
             }
         }
     }
@@ -88,8 +88,8 @@ impl ParquetRow for LoanRow {
         amounts(&self.0)
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        put(group, |row| &row.0)
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        write_columns(group, |row| &row.0)
     }
 }
 
@@ -120,8 +120,8 @@ impl ParquetRow for InstalmentRow {
         amounts(&self.0)
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        put(group, |row| &row.0)
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        write_columns(group, |row| &row.0)
     }
 }
 
@@ -152,8 +152,8 @@ impl ParquetRow for DepositRow {
         amounts(&self.0)
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        put(group, |row| &row.0)
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        write_columns(group, |row| &row.0)
     }
 }
 
@@ -182,7 +182,7 @@ impl ParquetRow for CustomerRow {
         amounts(&self.0)
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        put(group, |row| &row.0)
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        write_columns(group, |row| &row.0)
     }
 }

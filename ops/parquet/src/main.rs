@@ -9,7 +9,7 @@ mod rows;
 mod table;
 
 use clap::Parser;
-use fen_export::{ExportFault, Selection, What, WrittenRecords};
+use fen_export::{ExportError, Selection, ExportKind, WrittenRecords};
 use fen_ledger::Account;
 use lending::{CustomerRow, DepositRow, InstalmentRow, LoanRow};
 use rows::PostedRow;
@@ -40,8 +40,8 @@ struct Arguments {
     #[command(flatten)]
     selection: Selection,
     /// Transfers (with posts, voids and expiries of reservations), accounts, loans, instalments, deposits, or customers.
-    #[arg(long, value_enum, default_value_t = What::Transfers)]
-    what: What,
+    #[arg(long, value_enum, default_value_t = ExportKind::Transfers)]
+    what: ExportKind,
     /// The file to write.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
@@ -52,48 +52,48 @@ fn main() -> ExitCode {
     match write(&arguments) {
         Ok(written) => {
             println!("{}: {} rows", arguments.out.display(), written.records);
-            ExitCode::from(u8::from(written.damaged > 0))
+            ExitCode::from(u8::from(written.corrupt > 0))
         }
-        Err(fault) => {
-            eprintln!("fen-parquet: {fault}");
-            ExitCode::from(fault.exit_code())
+        Err(error) => {
+            eprintln!("fen-parquet: {error}");
+            ExitCode::from(error.exit_code())
         }
     }
 }
 
-fn write(arguments: &Arguments) -> Result<WrittenRecords, ExportFault> {
+fn write(arguments: &Arguments) -> Result<WrittenRecords, ExportError> {
     match arguments.what {
-        What::Transfers => {
+        ExportKind::Transfers => {
             let mut table = ParquetTable::create(&arguments.out)?;
-            let mut take = |shard, line: &_| table.push(PostedRow { shard, line: *line });
-            let written = arguments.selection.each(&mut take)?;
-            table.end(written)
+            let mut push_row = |shard, line: &_| table.push(PostedRow { shard, line: *line });
+            let written = arguments.selection.for_each_record(&mut push_row)?;
+            table.finish(written)
         }
-        What::Accounts => {
+        ExportKind::Accounts => {
             let mut table = ParquetTable::<Account>::create(&arguments.out)?;
-            let written = arguments.selection.each_account(&mut |_shard, account| table.push(*account))?;
-            table.end(written)
+            let written = arguments.selection.for_each_account(&mut |_shard, account| table.push(*account))?;
+            table.finish(written)
         }
-        What::Loans => {
+        ExportKind::Loans => {
             let mut table = ParquetTable::<LoanRow>::create(&arguments.out)?;
-            let written = arguments.selection.each_loan(&mut |cells| table.push(LoanRow(cells)))?;
-            table.end(written)
+            let written = arguments.selection.for_each_loan(&mut |cells| table.push(LoanRow(cells)))?;
+            table.finish(written)
         }
-        What::Instalments => {
+        ExportKind::Instalments => {
             let mut table = ParquetTable::<InstalmentRow>::create(&arguments.out)?;
             let written =
-                arguments.selection.each_instalment(&mut |cells| table.push(InstalmentRow(cells)))?;
-            table.end(written)
+                arguments.selection.for_each_instalment(&mut |cells| table.push(InstalmentRow(cells)))?;
+            table.finish(written)
         }
-        What::Deposits => {
+        ExportKind::Deposits => {
             let mut table = ParquetTable::<DepositRow>::create(&arguments.out)?;
-            let written = arguments.selection.each_deposit(&mut |cells| table.push(DepositRow(cells)))?;
-            table.end(written)
+            let written = arguments.selection.for_each_deposit(&mut |cells| table.push(DepositRow(cells)))?;
+            table.finish(written)
         }
-        What::Customers => {
+        ExportKind::Customers => {
             let mut table = ParquetTable::<CustomerRow>::create(&arguments.out)?;
-            let written = arguments.selection.each_customer(&mut |cells| table.push(CustomerRow(cells)))?;
-            table.end(written)
+            let written = arguments.selection.for_each_customer(&mut |cells| table.push(CustomerRow(cells)))?;
+            table.finish(written)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Transfers and accounts as rows: the same columns as `fen export` writes, with the types of a database.
 
 use crate::table::{ParquetGroup, ParquetRow};
-use fen_export::{ACCOUNT_COLUMNS, ExportFault, TRANSFER_COLUMNS, day, kind};
+use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, day, kind};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
@@ -38,25 +38,25 @@ impl ParquetRow for PostedRow {
         (format!("transfer {}", self.line.record.id), vec![self.line.record.amount.get()])
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        group.wide(|row| row.line.number.get())?;
-        group.text(|row| row.line.record.id.to_string())?;
-        group.text(|row| kind(&row.line).to_owned())?;
-        group.text(|row| row.line.record.debit_account_id.to_string())?;
-        group.text(|row| row.line.record.credit_account_id.to_string())?;
-        group.amount(|row| row.line.record.amount.get())?;
-        group.word(|row| row.line.record.ledger.get())?;
-        group.word(|row| u32::from(row.line.record.code.get()))?;
-        group.day(|row| day(row.line.booked_on).number())?;
-        group.day(|row| day(row.line.value_on).number())?;
-        group.wide(|row| row.line.record.timestamp.get())?;
-        group.text(|row| row.line.record.pending_id.to_string())?;
-        group.word(|row| row.line.record.timeout.get())?;
-        group.text(|row| row.line.record.user_data_128.to_string())?;
-        group.wide(|row| row.line.record.user_data_64)?;
-        group.word(|row| row.line.record.user_data_32)?;
-        group.word(|row| u32::from(row.line.record.flags.bits()))?;
-        group.word(|row| row.shard)
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        group.u64_column(|row| row.line.number.get())?;
+        group.string_column(|row| row.line.record.id.to_string())?;
+        group.string_column(|row| kind(&row.line).to_owned())?;
+        group.string_column(|row| row.line.record.debit_account_id.to_string())?;
+        group.string_column(|row| row.line.record.credit_account_id.to_string())?;
+        group.amount_column(|row| row.line.record.amount.get())?;
+        group.u32_column(|row| row.line.record.ledger.get())?;
+        group.u32_column(|row| u32::from(row.line.record.code.get()))?;
+        group.date_column(|row| day(row.line.booked_on).number())?;
+        group.date_column(|row| day(row.line.value_on).number())?;
+        group.u64_column(|row| row.line.record.timestamp.get())?;
+        group.string_column(|row| row.line.record.pending_id.to_string())?;
+        group.u32_column(|row| row.line.record.timeout.get())?;
+        group.string_column(|row| row.line.record.user_data_128.to_string())?;
+        group.u64_column(|row| row.line.record.user_data_64)?;
+        group.u32_column(|row| row.line.record.user_data_32)?;
+        group.u32_column(|row| u32::from(row.line.record.flags.bits()))?;
+        group.u32_column(|row| row.shard)
     }
 }
 
@@ -82,18 +82,18 @@ impl ParquetRow for Account {
         (format!("account {}", self.id), amounts.map(fen_ledger::Amount::get).to_vec())
     }
 
-    fn put(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportFault> {
-        group.text(|account| account.id.to_string())?;
-        group.word(|account| account.ledger.get())?;
-        group.word(|account| u32::from(account.code.get()))?;
-        group.amount(|account| account.debits_posted.get())?;
-        group.amount(|account| account.credits_posted.get())?;
-        group.amount(|account| account.debits_pending.get())?;
-        group.amount(|account| account.credits_pending.get())?;
-        group.wide(|account| account.timestamp.get())?;
-        group.text(|account| account.user_data_128.to_string())?;
-        group.wide(|account| account.user_data_64)?;
-        group.word(|account| account.user_data_32)?;
-        group.word(|account| u32::from(account.flags.bits()))
+    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+        group.string_column(|account| account.id.to_string())?;
+        group.u32_column(|account| account.ledger.get())?;
+        group.u32_column(|account| u32::from(account.code.get()))?;
+        group.amount_column(|account| account.debits_posted.get())?;
+        group.amount_column(|account| account.credits_posted.get())?;
+        group.amount_column(|account| account.debits_pending.get())?;
+        group.amount_column(|account| account.credits_pending.get())?;
+        group.u64_column(|account| account.timestamp.get())?;
+        group.string_column(|account| account.user_data_128.to_string())?;
+        group.u64_column(|account| account.user_data_64)?;
+        group.u32_column(|account| account.user_data_32)?;
+        group.u32_column(|account| u32::from(account.flags.bits()))
     }
 }

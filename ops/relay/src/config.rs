@@ -1,12 +1,12 @@
 //! The configuration, as `docs/events.md` describes it. A key that is not known is refused; files are looked for from the configuration's
 //! own folder on.
 
-use crate::failure::RelayFailure;
+use crate::error::RelayError;
 use crate::signature::SigningKeys;
 use fen_book::home::{Home, home};
-use fen_json::id_of;
+use fen_json::parse_id;
 use fen_ledger::AccountId;
-use fen_tabular::AmountForm;
+use fen_tabular::AmountFormat;
 use fen_terms::currency::Currency;
 use hyper::Uri;
 use serde::Deserialize;
@@ -39,7 +39,7 @@ pub(crate) struct RelayConfig {
     pub(crate) webhook: Vec<WebhookConfig>,
     pub(crate) kafka: Option<KafkaConfig>,
     #[serde(default)]
-    pub(crate) mark: Vec<MarkConfig>,
+    pub(crate) mark: Vec<ThresholdConfig>,
 }
 
 fn watch_address() -> SocketAddr {
@@ -57,9 +57,9 @@ pub(crate) struct WebhookConfig {
     /// Certificates of authorities to trust instead of the system's.
     pub(crate) authority: Option<PathBuf>,
     #[serde(default)]
-    pub(crate) events: EventChoice,
+    pub(crate) events: EventFilter,
     /// Where it begins, the first time.
-    #[serde(default = "now")]
+    #[serde(default = "default_from")]
     pub(crate) from: String,
     #[serde(default = "parallel")]
     pub(crate) parallel: usize,
@@ -71,7 +71,7 @@ pub(crate) struct WebhookConfig {
     pub(crate) answer_seconds_max: u64,
 }
 
-fn now() -> String {
+fn default_from() -> String {
     "now".to_owned()
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct KafkaConfig {
     /// The topic with the relay's position, which is this relay's alone.
     pub(crate) positions: String,
     #[serde(default)]
-    pub(crate) events: EventChoice,
+    pub(crate) events: EventFilter,
     /// Where it begins, the first time.
     pub(crate) from: Option<String>,
     /// Settings of librdkafka, by its own names.
@@ -113,7 +113,7 @@ pub(crate) struct KafkaConfig {
 /// Which events a target gets. What is left out is no test.
 #[derive(Clone, Deserialize, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct EventChoice {
+pub(crate) struct EventFilter {
     /// Types, or their beginnings with a star.
     pub(crate) types: Vec<String>,
     pub(crate) accounts: Vec<String>,
@@ -125,7 +125,7 @@ pub(crate) struct EventChoice {
 /// A mark on a balance.
 #[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MarkConfig {
+pub(crate) struct ThresholdConfig {
     pub(crate) name: String,
     pub(crate) account: String,
     /// ISO 4217 letters.
@@ -135,29 +135,29 @@ pub(crate) struct MarkConfig {
     pub(crate) below: Option<String>,
 }
 
-fn is_name(text: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
-    !text.is_empty() && text.len() <= 64 && text.chars().all(is_plain)
+fn is_valid_name(text: &str) -> bool {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '_';
+    !text.is_empty() && text.len() <= 64 && text.chars().all(is_allowed)
 }
 
 impl RelayConfig {
     /// Reads and checks a file.
-    pub(crate) fn read(file: &Path) -> Result<Self, RelayFailure> {
+    pub(crate) fn read(file: &Path) -> Result<Self, RelayError> {
         let text = std::fs::read_to_string(file)
-            .map_err(|error| RelayFailure::usage(format!("{}: {error}", file.display())))?;
-        let folder = file.parent().unwrap_or(Path::new("."));
-        Self::parse(&text, folder)
-            .map_err(|wrong| RelayFailure::usage(format!("{}: {wrong}", file.display())))
+            .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?;
+        let dir = file.parent().unwrap_or(Path::new("."));
+        Self::parse(&text, dir)
+            .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))
     }
 
-    fn parse(text: &str, folder: &Path) -> Result<Self, String> {
+    fn parse(text: &str, dir: &Path) -> Result<Self, String> {
         let mut config: Self = toml::from_str(text).map_err(|error| error.to_string())?;
-        let mut place = |path: &mut PathBuf| *path = folder.join(&*path);
-        config.certificates.iter_mut().chain(&mut config.token).for_each(&mut place);
-        place(&mut config.state);
+        let mut resolve = |path: &mut PathBuf| *path = dir.join(&*path);
+        config.certificates.iter_mut().chain(&mut config.token).for_each(&mut resolve);
+        resolve(&mut config.state);
         for webhook in &mut config.webhook {
-            place(&mut webhook.secret);
-            webhook.authority.iter_mut().for_each(&mut place);
+            resolve(&mut webhook.secret);
+            webhook.authority.iter_mut().for_each(&mut resolve);
         }
         config.check()?;
         Ok(config)
@@ -179,16 +179,16 @@ impl RelayConfig {
         }
         let mut names = BTreeSet::new();
         for webhook in &self.webhook {
-            webhook.check().map_err(|wrong| format!("webhook '{}': {wrong}", webhook.name))?;
+            webhook.check().map_err(|error| format!("webhook '{}': {error}", webhook.name))?;
             if !names.insert(&webhook.name) {
                 return Err(format!("webhook '{}': there are two of this name", webhook.name));
             }
         }
         if let Some(kafka) = &self.kafka {
-            kafka.check().map_err(|wrong| format!("kafka: {wrong}"))?;
+            kafka.check().map_err(|error| format!("kafka: {error}"))?;
         }
         for mark in &self.mark {
-            mark.level().map_err(|wrong| format!("mark '{}': {wrong}", mark.name))?;
+            mark.level().map_err(|error| format!("mark '{}': {error}", mark.name))?;
             if !names.insert(&mark.name) {
                 return Err(format!("mark '{}': something else has this name", mark.name));
             }
@@ -199,15 +199,15 @@ impl RelayConfig {
 
 impl WebhookConfig {
     fn check(&self) -> Result<(), String> {
-        if !is_name(&self.name) {
+        if !is_valid_name(&self.name) {
             return Err("name: use up to 64 letters, digits, - and _".to_owned());
         }
         let url: Uri = self.url.parse().map_err(|error| format!("url: {error}"))?;
         let host = url.host().unwrap_or_default();
-        let is_here = ["localhost", "127.0.0.1", "[::1]"].contains(&host);
+        let is_loopback = ["localhost", "127.0.0.1", "[::1]"].contains(&host);
         match url.scheme_str() {
             Some("https") => {}
-            Some("http") if is_here => {}
+            Some("http") if is_loopback => {}
             Some("http") => return Err("url: beyond this machine events go over https alone".to_owned()),
             _ => return Err("url: write it like https://shop.example/fen".to_owned()),
         }
@@ -220,7 +220,7 @@ impl WebhookConfig {
         if self.pause_seconds_max == 0 || self.answer_seconds_max == 0 {
             return Err("pause_seconds_max and answer_seconds_max: must be 1 at least".to_owned());
         }
-        SigningKeys::read(&self.secret).map_err(|wrong| format!("secret: {wrong}"))?;
+        SigningKeys::read(&self.secret).map_err(|error| format!("secret: {error}"))?;
         self.events.check()
     }
 }
@@ -233,23 +233,23 @@ impl KafkaConfig {
         if self.topic == self.positions {
             return Err("positions: must be another topic than that of the events".to_owned());
         }
-        let own = ["bootstrap.servers", "transactional.id", "isolation.level", "enable.idempotence"];
-        if let Some(taken) = own.into_iter().find(|name| self.client.contains_key(*name)) {
-            return Err(format!("client: {taken} is the relay's own"));
+        let reserved = ["bootstrap.servers", "transactional.id", "isolation.level", "enable.idempotence"];
+        if let Some(setting) = reserved.into_iter().find(|name| self.client.contains_key(*name)) {
+            return Err(format!("client: {setting} is the relay's own"));
         }
         self.events.check()
     }
 }
 
-impl EventChoice {
+impl EventFilter {
     fn check(&self) -> Result<(), String> {
-        for (place, text) in self
+        for (field, text) in self
             .accounts
             .iter()
             .map(|id| ("accounts", id))
             .chain(self.product.iter().map(|id| ("product", id)))
         {
-            id_of(text).map_err(|wrong| format!("events.{place}: {wrong}"))?;
+            parse_id(text).map_err(|error| format!("events.{field}: {error}"))?;
         }
         if let Some(other) = self.types.iter().find(|kind| !kind.starts_with("fen.") && *kind != "*") {
             return Err(format!("events.types: '{other}' is none: types begin with 'fen.'"));
@@ -258,38 +258,38 @@ impl EventChoice {
     }
 
     /// Whether events of a type are wanted.
-    pub(crate) fn wants_type(&self, kind: &str) -> bool {
-        let is_wanted = |wanted: &String| match wanted.strip_suffix('*') {
-            Some(beginning) => kind.starts_with(beginning),
-            None => kind == wanted,
+    pub(crate) fn matches_type(&self, kind: &str) -> bool {
+        let is_match = |pattern: &String| match pattern.strip_suffix('*') {
+            Some(prefix) => kind.starts_with(prefix),
+            None => kind == pattern,
         };
-        self.types.is_empty() || self.types.iter().any(is_wanted)
+        self.types.is_empty() || self.types.iter().any(is_match)
     }
 }
 
 /// Where a mark is: the balance, credits less debits in minor units, and which side of it counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct MarkLevel {
+pub(crate) struct Threshold {
     pub(crate) account: u128,
     pub(crate) ledger: u32,
     pub(crate) minor: i128,
     pub(crate) is_above: bool,
 }
 
-impl MarkLevel {
+impl Threshold {
     /// Whether a balance is on the side that the mark warns of.
-    pub(crate) fn is_passed_by(&self, balance: i128) -> bool {
+    pub(crate) fn is_breached_by(&self, balance: i128) -> bool {
         if self.is_above { balance > self.minor } else { balance < self.minor }
     }
 }
 
-impl MarkConfig {
+impl ThresholdConfig {
     /// What it says.
-    pub(crate) fn level(&self) -> Result<MarkLevel, String> {
-        if !is_name(&self.name) {
+    pub(crate) fn level(&self) -> Result<Threshold, String> {
+        if !is_valid_name(&self.name) {
             return Err("name: use up to 64 letters, digits, - and _".to_owned());
         }
-        let account = id_of(&self.account).map_err(|wrong| format!("account: {wrong}"))?;
+        let account = parse_id(&self.account).map_err(|error| format!("account: {error}"))?;
         if !matches!(home(AccountId::new(account)), Home::Slot(_)) {
             return Err(
                 "account: the accounts that Fen keeps for products have a part on every shard, and no mark"
@@ -303,8 +303,8 @@ impl MarkConfig {
             (None, Some(amount)) => (amount, false),
             _ => return Err("say either above or below, with an amount like \"100.00\"".to_owned()),
         };
-        let minor = AmountForm::of(currency.decimals()).read(amount).map_err(|wrong| wrong.to_string())?;
-        Ok(MarkLevel { account, ledger: currency.number(), minor, is_above })
+        let minor = AmountFormat::of(currency.decimals()).read(amount).map_err(|error| error.to_string())?;
+        Ok(Threshold { account, ledger: currency.number(), minor, is_above })
     }
 }
 
@@ -316,28 +316,28 @@ mod tests {
 
     /// The example with keys that are there, in a folder of its own.
     fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, String> {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n")
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n")
             .unwrap();
         let text = EXAMPLE.to_owned();
         let text =
             if cfg!(feature = "kafka") { text } else { text.split("[kafka]").next().unwrap().to_owned() };
-        RelayConfig::parse(&change(text), folder.path())
+        RelayConfig::parse(&change(text), dir.path())
     }
 
     #[test]
-    fn the_example_is_a_configuration() {
+    fn example_config_is_valid() {
         let config = parse(|text| text).unwrap();
         assert_eq!((config.webhook[0].tries, config.webhook[0].parallel), (12, 8));
-        assert!(config.webhook[0].events.wants_type("fen.transfer.posted"));
-        assert!(!config.webhook[0].events.wants_type("fen.account.opened"));
+        assert!(config.webhook[0].events.matches_type("fen.transfer.posted"));
+        assert!(!config.webhook[0].events.matches_type("fen.account.opened"));
         let mark = config.mark[0].level().unwrap();
-        assert!(mark.is_passed_by(mark.minor - 1) && !mark.is_passed_by(mark.minor));
+        assert!(mark.is_breached_by(mark.minor - 1) && !mark.is_breached_by(mark.minor));
     }
 
     #[test]
-    fn each_mistake_is_named() {
-        for (right, wrong, said) in [
+    fn each_config_error_is_reported() {
+        for (valid, invalid, expected_message) in [
             ("cluster = ", "clusters = ", "clusters"),
             ("https://shop.example", "http://shop.example", "https alone"),
             ("https://shop.example", "shop.example", "url"),
@@ -348,9 +348,9 @@ mod tests {
             ("below = \"1000.00\"", "", "either above or below"),
             ("currency = \"CNY\"", "currency = \"yuan\"", "'yuan' is none"),
         ] {
-            assert!(EXAMPLE.contains(right), "{right}");
-            let refusal = parse(|text| text.replacen(right, wrong, 1)).unwrap_err();
-            assert!(refusal.contains(said), "{wrong}: {refusal}");
+            assert!(EXAMPLE.contains(valid), "{valid}");
+            let rejection = parse(|text| text.replacen(valid, invalid, 1)).unwrap_err();
+            assert!(rejection.contains(expected_message), "{invalid}: {rejection}");
         }
     }
 }

@@ -3,17 +3,17 @@
 //! **Invariants.** The id of an event follows from its place in its shard's history, so a repeat bears the same one, whichever relay sends it.
 //! Personal texts, and the names of those who asked for something, are there only where the target asks for them.
 
-use crate::config::{EventChoice, MarkLevel};
+use crate::config::{EventFilter, Threshold};
 use fen_api::wire;
-use fen_json::reply::JsonAnswer as _;
-use fen_json::{id_of, report, write_text};
+use fen_json::reply::JsonResponse as _;
+use fen_json::{parse_id, report, write_text};
 use fen_ledger::lookup::customer_of;
 use fen_ledger::{Account, AccountId, Change, Transfer, TransferFlags};
 use jiff::Timestamp;
 use std::borrow::Cow;
 
 /// Fields of commands that hold texts which people wrote, or their names; `encoded` has the command's bytes, and so all of them.
-const PERSONAL: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
+const PERSONAL_FIELDS: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
 /// Commands that tell of nothing else.
 const PERSONAL_COMMANDS: [&str; 2] = ["caller", "grants"];
 
@@ -40,28 +40,28 @@ struct EventParts {
 }
 
 /// Who made the change, by its place: `1:5.2.77` of all shards' positions is shard 1's.
-struct EventPlace<'a> {
+struct EventPosition<'a> {
     shard: u32,
     /// The shard's own position, `5.2.77`: records, accounts, stamp.
-    own: &'a str,
+    shard_position: &'a str,
     position: &'a str,
 }
 
-impl<'a> EventPlace<'a> {
+impl<'a> EventPosition<'a> {
     fn of(shard: u32, position: &'a str) -> Self {
-        let marks = position.split(',').filter_map(|mark| mark.split_once(':'));
-        let own =
-            marks.into_iter().find(|(group, _)| group.parse() == Ok(shard)).map_or("0.0.0", |(_, own)| own);
-        Self { shard, own, position }
+        let shard_parts = position.split(',').filter_map(|part| part.split_once(':'));
+        let shard_position =
+            shard_parts.into_iter().find(|(group, _)| group.parse() == Ok(shard)).map_or("0.0.0", |(_, shard_position)| shard_position);
+        Self { shard, shard_position, position }
     }
 
     fn id(&self) -> String {
-        format!("{}-{}", self.shard, self.own.replace('.', "-"))
+        format!("{}-{}", self.shard, self.shard_position.replace('.', "-"))
     }
 
     /// Rises with each change of the shard.
     fn sequence(&self) -> u64 {
-        self.own.split('.').take(2).filter_map(|part| part.parse::<u64>().ok()).sum()
+        self.shard_position.split('.').take(2).filter_map(|part| part.parse::<u64>().ok()).sum()
     }
 }
 
@@ -70,7 +70,7 @@ impl<'a> EventPlace<'a> {
 pub(crate) struct EventWriter {
     /// As a JSON string.
     source: String,
-    choice: EventChoice,
+    event_filter: EventFilter,
     accounts: Vec<u128>,
 }
 
@@ -89,7 +89,7 @@ fn transfer_type(record: &Transfer) -> &'static str {
     }
 }
 
-fn of_account(account: &Account) -> EventParts {
+fn account_parts(account: &Account) -> EventParts {
     let mut data = String::new();
     account.write(&mut data);
     EventParts {
@@ -101,7 +101,7 @@ fn of_account(account: &Account) -> EventParts {
     }
 }
 
-fn of_transfer(kind: &'static str, record: &Transfer) -> EventParts {
+fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
     let mut data = String::new();
     record.write(&mut data);
     EventParts {
@@ -115,49 +115,49 @@ fn of_transfer(kind: &'static str, record: &Transfer) -> EventParts {
 
 impl EventWriter {
     /// For a target that wants these.
-    pub(crate) fn new(source: &str, choice: EventChoice) -> Self {
-        let accounts = choice.accounts.iter().filter_map(|account| id_of(account).ok()).collect();
+    pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
+        let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
         let mut text = String::new();
         write_text(&mut text, source);
-        Self { source: text, choice, accounts }
+        Self { source: text, event_filter, accounts }
     }
 
     /// The event of a change; nothing where the target does not want it.
     pub(crate) fn event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
         let parts = match change {
-            Change::Opened(account) => of_account(account),
-            Change::Transfer(record) => of_transfer(transfer_type(record), record),
-            Change::Expired(record) => of_transfer("fen.transfer.expired", record),
-            Change::Burned(record) => of_transfer("fen.transfer.refused", record),
+            Change::Opened(account) => account_parts(account),
+            Change::Transfer(record) => transfer_parts(transfer_type(record), record),
+            Change::Expired(record) => transfer_parts("fen.transfer.expired", record),
+            Change::Burned(record) => transfer_parts("fen.transfer.refused", record),
             Change::Applied(record) => {
                 let mut data = String::new();
                 report::feed::write_non_money(&mut data, record);
-                self.of_command(record.stamp.get(), &data)?
+                self.command_parts(record.stamp.get(), &data)?
             }
         };
-        let is_of = |account: &u128| self.accounts.contains(account);
-        let is_wanted = self.accounts.is_empty() || parts.accounts.iter().any(is_of);
-        (is_wanted && self.choice.wants_type(&parts.kind)).then(|| {
-            let place = EventPlace::of(shard, position);
-            self.finish(place.id(), &place, &parts)
+        let is_selected = |account: &u128| self.accounts.contains(account);
+        let is_match = self.accounts.is_empty() || parts.accounts.iter().any(is_selected);
+        (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
+            let event_position = EventPosition::of(shard, position);
+            self.finish(event_position.id(), &event_position, &parts)
         })
     }
 
     /// What a command says, without texts that nobody asked for.
-    fn of_command(&self, time: u64, data: &str) -> Option<EventParts> {
+    fn command_parts(&self, time: u64, data: &str) -> Option<EventParts> {
         let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(data).ok()?;
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
-        if !self.choice.personal_texts {
+        if !self.event_filter.personal_texts {
             if PERSONAL_COMMANDS.contains(&op.as_str()) {
                 return None;
             }
-            fields.retain(|name, _| !PERSONAL.contains(&name.as_str()));
+            fields.retain(|name, _| !PERSONAL_FIELDS.contains(&name.as_str()));
         }
-        let named = |name: &str| fields.get(name).and_then(|id| id.as_str()).map(str::to_owned);
+        let string_field = |name: &str| fields.get(name).and_then(|id| id.as_str()).map(str::to_owned);
         let subject =
             [("loan_id", "loans"), ("account_id", "accounts"), ("file", "files"), ("id", "products")];
         let subject =
-            subject.into_iter().find_map(|(name, folder)| Some(format!("{folder}/{}", named(name)?)));
+            subject.into_iter().find_map(|(name, collection)| Some(format!("{collection}/{}", string_field(name)?)));
         let accounts = fields.iter().filter(|(name, _)| name.ends_with("account_id"));
         Some(EventParts {
             accounts: accounts.filter_map(|(_, id)| id.as_str()?.parse().ok()).collect(),
@@ -169,18 +169,18 @@ impl EventWriter {
     }
 
     /// That a transfer has moved a balance over a mark.
-    pub(crate) fn crossing(
+    pub(crate) fn threshold_event(
         &self,
         transfer: (u32, &str, &Transfer),
-        mark: (&str, &MarkLevel),
+        mark: (&str, &Threshold),
         balance: i128,
     ) -> Option<RelayEvent> {
         const TYPE: &str = "fen.balance.crossed";
         let ((shard, position, record), (name, level)) = (transfer, mark);
-        if !self.choice.wants_type(TYPE) {
+        if !self.event_filter.matches_type(TYPE) {
             return None;
         }
-        let place = EventPlace::of(shard, position);
+        let event_position = EventPosition::of(shard, position);
         let parts = EventParts {
             kind: TYPE.into(),
             subject: format!("accounts/{}", level.account),
@@ -196,56 +196,56 @@ impl EventWriter {
                 record.id
             ),
         };
-        Some(self.finish(format!("{}-{name}", place.id()), &place, &parts))
+        Some(self.finish(format!("{}-{name}", event_position.id()), &event_position, &parts))
     }
 
     /// That a piece of history cannot be read.
-    pub(crate) fn gap(&self, gap: &wire::Gap, position: &str) -> RelayEvent {
-        let place = EventPlace::of(gap.shard, position);
+    pub(crate) fn gap_event(&self, gap_event: &wire::Gap, position: &str) -> RelayEvent {
+        let event_position = EventPosition::of(gap_event.shard, position);
         let mut data = format!(
             "{{\"first_record\":{},\"last_record\":{},\"reason\":",
-            gap.first_record, gap.last_record
+            gap_event.first_record, gap_event.last_record
         );
-        write_text(&mut data, &gap.reason);
+        write_text(&mut data, &gap_event.reason);
         data.push('}');
         let parts = EventParts {
             kind: "fen.history.gap".into(),
-            subject: format!("shards/{}", gap.shard),
+            subject: format!("shards/{}", gap_event.shard),
             time: 0,
             accounts: Vec::new(),
             data,
         };
-        self.finish(format!("{}-gap-{}-{}", gap.shard, gap.first_record, gap.last_record), &place, &parts)
+        self.finish(format!("{}-gap-{}-{}", gap_event.shard, gap_event.first_record, gap_event.last_record), &event_position, &parts)
     }
 
-    fn finish(&self, id: String, place: &EventPlace<'_>, parts: &EventParts) -> RelayEvent {
+    fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventParts) -> RelayEvent {
         let EventParts { kind, subject, time, accounts, data } = parts;
-        let written = (*time > 0).then(|| Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
-        let written = written.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
+        let time_field = (*time > 0).then(|| Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
+        let time_field = time_field.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
         let body = format!(
-            "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{written}\
+            "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
              \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{},\
              \"sequence\":\"{:020}\",\"position\":\"{}\",\"data\":{data}}}",
             self.source,
-            place.shard,
-            place.sequence(),
-            place.position
+            event_position.shard,
+            event_position.sequence(),
+            event_position.position
         );
         let customer = accounts.iter().map(|account| customer(*account)).find(|customer| *customer != 0);
-        RelayEvent { id, shard: place.shard, customer: customer.unwrap_or(0), time: *time, body }
+        RelayEvent { id, shard: event_position.shard, customer: customer.unwrap_or(0), time: *time, body }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_ledger::{AccountId, Amount, Stamp, TransferId};
+    use fen_ledger::{AccountId, Amount, Timestamp, TransferId};
     use serde_json::Value;
 
     const POSITION: &str = "1:5.2.1774951200000000001,2:9.9.9";
 
-    fn writer(choice: &str) -> EventWriter {
-        EventWriter::new("/bank", toml::from_str(choice).unwrap())
+    fn writer(event_filter: &str) -> EventWriter {
+        EventWriter::new("/bank", toml::from_str(event_filter).unwrap())
     }
 
     fn payment() -> Transfer {
@@ -254,13 +254,13 @@ mod tests {
             debit_account_id: AccountId::new(7 << 64 | 1),
             credit_account_id: AccountId::new(1002),
             amount: Amount::new(u128::MAX),
-            timestamp: Stamp::new(1_774_951_200_000_000_001),
+            timestamp: Timestamp::new(1_774_951_200_000_000_001),
             ..Transfer::default()
         }
     }
 
     #[test]
-    fn a_payment_is_an_event_that_any_reader_of_cloudevents_takes() {
+    fn payment_is_a_valid_cloudevent() {
         let event = writer("").event(1, POSITION, &Change::Transfer(payment())).unwrap();
         let body: Value = serde_json::from_str(&event.body).unwrap();
         assert_eq!((event.id.as_str(), event.customer), ("1-5-2-1774951200000000001", 7));
@@ -279,23 +279,23 @@ mod tests {
     }
 
     #[test]
-    fn a_target_gets_what_it_chose() {
+    fn filter_selects_events() {
         let payment = Change::Transfer(payment());
-        let chosen = |choice: &str| writer(choice).event(1, POSITION, &payment).is_some();
+        let is_delivered = |event_filter: &str| writer(event_filter).event(1, POSITION, &payment).is_some();
         assert!(
-            chosen("accounts = ['1002']") && chosen("types = ['fen.transfer.*']") && chosen("types = ['*']")
+            is_delivered("accounts = ['1002']") && is_delivered("types = ['fen.transfer.*']") && is_delivered("types = ['*']")
         );
-        assert!(!chosen("accounts = ['1003']") && !chosen("types = ['fen.transfer.reserved']"));
+        assert!(!is_delivered("accounts = ['1003']") && !is_delivered("types = ['fen.transfer.reserved']"));
     }
 
     #[test]
-    fn personal_texts_are_left_out_unless_they_are_asked_for() {
+    fn personal_text_is_omitted_unless_enabled() {
         let command = "{\"op\":\"batch\",\"file\":\"00ff\",\"by\":\"li\",\"name\":\"Li\",\"encoded\":\"00\",\"items\":3}";
-        let silent = writer("").of_command(1, command).unwrap();
-        assert_eq!(silent.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
+        let redacted = writer("").command_parts(1, command).unwrap();
+        assert_eq!(redacted.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
         assert!(
-            writer("personal_texts = true").of_command(1, command).unwrap().data.contains("\"name\":\"Li\"")
+            writer("personal_texts = true").command_parts(1, command).unwrap().data.contains("\"name\":\"Li\"")
         );
-        assert!(writer("").of_command(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none());
+        assert!(writer("").command_parts(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none());
     }
 }

@@ -24,14 +24,14 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 
 /// For one answer of Kafka; what waits longer is asked again.
-const PATIENCE: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Events of a transaction at most, give or take a page.
 const EVENTS_MAX: usize = 8_192;
 /// The position is written at least so often, so that others see who delivers.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// A position that stands still for so long is a dead relay's.
-const DEAD_AFTER: Duration = Duration::from_secs(15);
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What librdkafka has to say by itself.
 struct KafkaLog(Arc<TargetStatus>);
@@ -44,7 +44,7 @@ impl ClientContext for KafkaLog {
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
-        self.0.note_target(Some(format!("{error}: {reason}")));
+        self.0.set_target_error(Some(format!("{error}: {reason}")));
     }
 }
 
@@ -86,18 +86,18 @@ struct EventBatch {
     events: Vec<RelayEvent>,
     position: String,
     /// When the cluster told it, if it was all that there was.
-    had_all_at: Option<SystemTime>,
+    caught_up_at: Option<SystemTime>,
 }
 
 impl EventBatch {
     fn add(&mut self, page: EventPage) {
         self.events.extend(page.events);
         self.position = page.position;
-        self.had_all_at = page.is_end.then_some(page.heard_at);
+        self.caught_up_at = page.is_end.then_some(page.received_at);
     }
 }
 
-fn words(error: &KafkaError) -> String {
+fn error_message(error: &KafkaError) -> String {
     if let KafkaError::Transaction(error) = error {
         format!("{} ({})", error.string(), error.name())
     } else {
@@ -112,70 +112,70 @@ impl KafkaTarget {
 
     fn run(&self) {
         while !self.is_stopped() {
-            if let Err(trouble) = self.attempt() {
-                self.reader.status.note_failure(trouble);
-                std::thread::sleep(PAUSE);
+            if let Err(problem) = self.attempt() {
+                self.reader.status.record_failure(problem);
+                std::thread::sleep(RETRY_DELAY);
             }
         }
     }
 
-    fn client(&self) -> ClientConfig {
-        let mut client = ClientConfig::new();
-        client.set("bootstrap.servers", self.config.brokers.join(",")).set("client.id", "fen-relay");
+    fn client_config(&self) -> ClientConfig {
+        let mut client_config = ClientConfig::new();
+        client_config.set("bootstrap.servers", self.config.brokers.join(",")).set("client.id", "fen-relay");
         for (name, value) in &self.config.client {
-            client.set(name, value);
+            client_config.set(name, value);
         }
-        client
+        client_config
     }
 
     /// One producer's life: it ends when the relay stops, or with what broke.
     fn attempt(&self) -> Result<(), String> {
-        let positions = PositionTopic::open(&self.client(), &self.config.positions)?;
-        let partitions = positions.partitions_of(&self.config.topic)?;
-        if !self.wait_for_turn(&positions)? {
+        let positions = PositionTopic::open(&self.client_config(), &self.config.positions)?;
+        let partitions = positions.partition_count(&self.config.topic)?;
+        if !self.wait_until_active(&positions)? {
             return Ok(());
         }
-        let mut client = self.client();
+        let mut client_config = self.client_config();
         // The same for every relay that writes these positions: Kafka lets only the newest write.
-        client.set("transactional.id", format!("fen-relay.{}", self.config.positions));
+        client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
         let log = KafkaLog(self.reader.status.clone());
-        let producer = KafkaProducer::from_config_and_context(&client, log).map_err(|error| words(&error))?;
-        producer.init_transactions(PATIENCE).map_err(|error| words(&error))?;
+        let producer = KafkaProducer::from_config_and_context(&client_config, log).map_err(|error| error_message(&error))?;
+        producer.init_transactions(REQUEST_TIMEOUT).map_err(|error| error_message(&error))?;
         let position = match positions.last()? {
             Some(last) => last.position,
-            None => self.begin(&positions, partitions)?,
+            None => self.start_position(&positions, partitions)?,
         };
         tracing::info!(to = "kafka", topic = self.config.topic, position, "delivering");
         let mut reader = self.reader.clone();
         reader.request.from.clone_from(&position);
         let mut pages = {
-            let _within = self.runtime.enter();
+            let _runtime_guard = self.runtime.enter();
             reader.start()
         };
         self.deliver(&producer, partitions, position, &mut pages)
     }
 
     /// Waits while another relay delivers; `false` where this one is told to stop.
-    fn wait_for_turn(&self, positions: &PositionTopic) -> Result<bool, String> {
+    fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, String> {
         let is_free = || {
             let last = positions.last()?;
             Ok::<bool, String>(last.is_none_or(|last| last.relay == self.instance || last.has_left))
         };
-        let (mut end, mut moved_at) = (positions.end()?, Instant::now());
+        let (mut end_offset, mut advanced_at) = (positions.high_watermark()?, Instant::now());
         if is_free()? {
             return Ok(true);
         }
         self.reader
             .status
-            .note_target(Some("another relay delivers; this one takes over when that ends".to_owned()));
-        while moved_at.elapsed() < DEAD_AFTER {
+            .set_target_error(Some("another relay delivers; this one takes over when that ends".to_owned()));
+        while advanced_at.elapsed() < FAILOVER_TIMEOUT {
             if self.is_stopped() {
                 return Ok(false);
             }
-            std::thread::sleep(PAUSE);
-            let now = positions.end()?;
-            if now != end {
-                (end, moved_at) = (now, Instant::now());
+            std::thread::sleep(RETRY_DELAY);
+            let current_offset = positions.high_watermark()?;
+            if current_offset != end_offset {
+                (end_offset, advanced_at) = (current_offset, Instant::now());
                 if is_free()? {
                     break;
                 }
@@ -185,7 +185,7 @@ impl KafkaTarget {
     }
 
     /// Where it begins the first time.
-    fn begin(&self, positions: &PositionTopic, partitions: i32) -> Result<String, String> {
+    fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, String> {
         let topic = &self.config.topic;
         if self.config.from.is_none() && !positions.is_empty(topic, partitions)? {
             return Err(format!(
@@ -194,8 +194,8 @@ impl KafkaTarget {
             ));
         }
         let from = self.config.from.as_deref().unwrap_or("beginning");
-        let begin = feed::begin(&self.reader.client, &self.config.events, from);
-        self.runtime.block_on(begin).map_err(|fault| fault.to_string())
+        let start_position = feed::start_position(&self.reader.client, &self.config.events, from);
+        self.runtime.block_on(start_position).map_err(|error| error.to_string())
     }
 
     fn deliver(
@@ -206,27 +206,27 @@ impl KafkaTarget {
         pages: &mut mpsc::Receiver<EventPage>,
     ) -> Result<(), String> {
         let mut written_at: Option<Instant> = None;
-        while let Some(batch) = self.gather(position.clone(), pages) {
+        while let Some(batch) = self.collect_batch(position.clone(), pages) {
             position.clone_from(&batch.position);
-            if !batch.events.is_empty() || written_at.is_none_or(|at| at.elapsed() >= SIGN_OF_LIFE) {
+            if !batch.events.is_empty() || written_at.is_none_or(|at| at.elapsed() >= HEARTBEAT_INTERVAL) {
                 self.transact(producer, partitions, &batch, false)?;
                 written_at = Some(Instant::now());
-                self.reader.status.note_delivered(u64::try_from(batch.events.len()).unwrap_or(u64::MAX));
+                self.reader.status.record_delivered(u64::try_from(batch.events.len()).unwrap_or(u64::MAX));
             }
-            self.reader.status.note_position(&position, batch.had_all_at);
+            self.reader.status.record_position(&position, batch.caught_up_at);
         }
-        let left = EventBatch { events: Vec::new(), position, had_all_at: None };
-        self.transact(producer, partitions, &left, true)
+        let final_batch = EventBatch { events: Vec::new(), position, caught_up_at: None };
+        self.transact(producer, partitions, &final_batch, true)
     }
 
     /// What has come, or after a while nothing; `None` when it is time to stop.
-    fn gather(&self, position: String, pages: &mut mpsc::Receiver<EventPage>) -> Option<EventBatch> {
-        let mut batch = EventBatch { events: Vec::new(), position, had_all_at: None };
+    fn collect_batch(&self, position: String, pages: &mut mpsc::Receiver<EventPage>) -> Option<EventBatch> {
+        let mut batch = EventBatch { events: Vec::new(), position, caught_up_at: None };
         let mut stopped = self.stopped.clone();
         let first = self.runtime.block_on(async {
             tokio::select! {
-                page = tokio::time::timeout(SIGN_OF_LIFE, pages.recv()) => Some(page.ok().flatten()),
-                _told = stopped.wait_for(|is_stopped| *is_stopped) => None,
+                page = tokio::time::timeout(HEARTBEAT_INTERVAL, pages.recv()) => Some(page.ok().flatten()),
+                _stop = stopped.wait_for(|is_stopped| *is_stopped) => None,
             }
         });
         if let Some(page) = first? {
@@ -247,19 +247,19 @@ impl KafkaTarget {
         producer: &KafkaProducer,
         partitions: i32,
         batch: &EventBatch,
-        has_left: bool,
+        is_final: bool,
     ) -> Result<(), String> {
         loop {
-            let error = match self.write(producer, partitions, batch, has_left) {
+            let error = match self.write(producer, partitions, batch, is_final) {
                 Ok(()) => return Ok(()),
                 Err(error) => error,
             };
-            let is_for_again = matches!(&error, KafkaError::Transaction(error) if error.txn_requires_abort());
-            if !is_for_again || self.is_stopped() {
-                return Err(words(&error));
+            let requires_abort = matches!(&error, KafkaError::Transaction(error) if error.txn_requires_abort());
+            if !requires_abort || self.is_stopped() {
+                return Err(error_message(&error));
             }
-            self.reader.status.note_failure(words(&error));
-            self.patiently(|| producer.abort_transaction(PATIENCE)).map_err(|error| words(&error))?;
+            self.reader.status.record_failure(error_message(&error));
+            self.with_retry(|| producer.abort_transaction(REQUEST_TIMEOUT)).map_err(|error| error_message(&error))?;
         }
     }
 
@@ -268,27 +268,27 @@ impl KafkaTarget {
         producer: &KafkaProducer,
         partitions: i32,
         batch: &EventBatch,
-        has_left: bool,
+        is_final: bool,
     ) -> KafkaResult<()> {
         producer.begin_transaction()?;
         for event in &batch.events {
             let partition = i32::try_from(event.shard.saturating_sub(1)).unwrap_or(0) % partitions;
             let key = event.customer.to_string();
-            let kind =
+            let content_type =
                 Header { key: "content-type", value: Some("application/cloudevents+json; charset=UTF-8") };
             let record = BaseRecord::to(&self.config.topic)
                 .partition(partition)
                 .key(&key)
                 .payload(&event.body)
-                .headers(OwnedHeaders::new().insert(kind));
+                .headers(OwnedHeaders::new().insert(content_type));
             self.send(producer, record)?;
         }
         let record =
-            PositionRecord { position: batch.position.clone(), relay: self.instance.clone(), has_left };
-        let text = record.text();
+            PositionRecord { position: batch.position.clone(), relay: self.instance.clone(), has_left: is_final };
+        let text = record.to_json();
         let key = positions::KEY.to_owned();
         self.send(producer, BaseRecord::to(&self.config.positions).partition(0).key(&key).payload(&text))?;
-        self.patiently(|| producer.commit_transaction(PATIENCE))
+        self.with_retry(|| producer.commit_transaction(REQUEST_TIMEOUT))
     }
 
     /// Queues a record; waits while the queue is full.
@@ -296,10 +296,10 @@ impl KafkaTarget {
         loop {
             match producer.send(record) {
                 Ok(()) => return Ok(()),
-                Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), back))
+                Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), returned))
                     if !self.is_stopped() =>
                 {
-                    record = back;
+                    record = returned;
                     std::thread::sleep(Duration::from_millis(5));
                 }
                 Err((error, _)) => return Err(error),
@@ -308,13 +308,13 @@ impl KafkaTarget {
     }
 
     /// Asks again what Kafka has not answered in time.
-    fn patiently(&self, ask: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
+    fn with_retry(&self, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
         loop {
-            match ask() {
+            match call() {
                 Err(KafkaError::Transaction(error)) if error.is_retriable() && !self.is_stopped() => {
-                    self.reader.status.note_failure(words(&KafkaError::Transaction(error)));
+                    self.reader.status.record_failure(error_message(&KafkaError::Transaction(error)));
                 }
-                done => return done,
+                result => return result,
             }
         }
     }

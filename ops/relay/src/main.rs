@@ -16,27 +16,27 @@ mod arguments;
 mod cluster;
 mod config;
 mod event;
-mod failure;
+mod error;
 mod feed;
 #[cfg(feature = "kafka")]
 mod kafka;
-mod marks;
+mod thresholds;
 mod replay;
 mod signature;
 mod state;
 mod status;
-mod watch;
+mod metrics_endpoint;
 mod webhook;
 
 use arguments::{RelayArguments, Task};
 use clap::Parser;
-use config::{EventChoice, RelayConfig, WebhookConfig};
+use config::{EventFilter, RelayConfig, WebhookConfig};
 use event::EventWriter;
-use failure::RelayFailure;
+use error::RelayError;
 use feed::EventReader;
 use fen_api::Client;
-use marks::BalanceMarks;
-use state::{StateFolder, read_position};
+use thresholds::ThresholdTracker;
+use state::{StateDir, read_position};
 use status::{StatusBoard, TargetStatus};
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -48,10 +48,10 @@ use tokio::task::JoinSet;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use webhook::{Endpoint, SetAsideEvents, Webhook};
+use webhook::{Endpoint, DeadLetters, Webhook};
 
 /// How often a relay that waits looks whether the other one has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Carries the events of a cluster out.
 #[derive(Parser, Debug)]
@@ -69,37 +69,37 @@ struct FenRelay {
 
 fn main() -> ExitCode {
     let relay = FenRelay::parse();
-    let lines =
+    let log_layer =
         tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false).with_target(false);
-    let quiet = Targets::new().with_target("fen_relay", LevelFilter::INFO);
-    tracing_subscriber::registry().with(lines).with(quiet).init();
+    let log_filter = Targets::new().with_target("fen_relay", LevelFilter::INFO);
+    tracing_subscriber::registry().with(log_layer).with(log_filter).init();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let done = runtime
-        .map_err(|error| RelayFailure::unreachable(format!("no thread can be started: {error}")))
+    let result = runtime
+        .map_err(|error| RelayError::unreachable(format!("no thread can be started: {error}")))
         .and_then(|runtime| runtime.block_on(run(&relay)));
-    match done {
-        Ok(words) => {
+    match result {
+        Ok(output) => {
             // Who closed the output has read enough.
-            let _read = std::io::stdout().write_all(words.as_bytes());
+            let _ignored = std::io::stdout().write_all(output.as_bytes());
             ExitCode::SUCCESS
         }
         Err(failure) => {
             eprintln!("fen relay: {failure}");
-            failure.exit()
+            failure.exit_code()
         }
     }
 }
 
-async fn run(relay: &FenRelay) -> Result<String, RelayFailure> {
+async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     let mut config = RelayConfig::read(&relay.arguments.config)?;
     config.token = relay.token.clone().or(config.token);
     match &relay.arguments.task {
         None => deliver(config).await.map(|()| String::new()),
         Some(Task::Replay(replay)) => replay::run(&config, replay).await,
         Some(Task::Status(_)) => {
-            let report = watch::ask(config.watch_address).await?;
+            let report = metrics_endpoint::fetch_status(config.watch_address).await?;
             let json = || serde_json::to_string(&report).unwrap_or_default() + "\n";
-            Ok(if relay.json { json() } else { watch::words(&report) })
+            Ok(if relay.json { json() } else { metrics_endpoint::format_report(&report) })
         }
     }
 }
@@ -109,48 +109,48 @@ struct Delivery {
     config: RelayConfig,
     client: Client,
     source: String,
-    folder: StateFolder,
+    dir: StateDir,
     board: Arc<StatusBoard>,
 }
 
 /// Delivers until it is told to stop.
-async fn deliver(config: RelayConfig) -> Result<(), RelayFailure> {
+async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     let (client, source) = cluster::connect(&config).await?;
     for webhook in &config.webhook {
-        feed::check(&client, &webhook.events, &webhook.from).await?;
+        feed::check_access(&client, &webhook.events, &webhook.from).await?;
     }
     if let Some(kafka) = &config.kafka {
-        feed::check(&client, &kafka.events, kafka.from.as_deref().unwrap_or("beginning")).await?;
+        feed::check_access(&client, &kafka.events, kafka.from.as_deref().unwrap_or("beginning")).await?;
     }
-    let folder = StateFolder::open(&config.state)?;
+    let dir = StateDir::open(&config.state)?;
     let board = Arc::new(StatusBoard::default());
-    watch::show(config.watch_address, board.clone()).await?;
+    metrics_endpoint::serve(config.watch_address, board.clone()).await?;
     let (stop, stopped) = told::channel(false);
     let mut signals = [SignalKind::terminate(), SignalKind::interrupt()].map(signal);
     let signalled = async {
         let [Ok(terminated), Ok(interrupted)] = &mut signals else { return std::future::pending().await };
-        tokio::select! { _told = terminated.recv() => {}, _told = interrupted.recv() => {} }
+        tokio::select! { _signal = terminated.recv() => {}, _signal = interrupted.recv() => {} }
     };
     tokio::pin!(signalled);
-    if !folder.take()? {
+    if !dir.try_lock()? {
         tracing::info!("another relay delivers from this folder: this one takes over when that ends");
-        while !folder.take()? {
-            tokio::select! { () = tokio::time::sleep(LOOK_EVERY) => {}, () = &mut signalled => return Ok(()) }
+        while !dir.try_lock()? {
+            tokio::select! { () = tokio::time::sleep(STANDBY_POLL_INTERVAL) => {}, () = &mut signalled => return Ok(()) }
         }
     }
     board.set_active(true);
-    let delivery = Delivery { config, client, source, folder, board };
+    let delivery = Delivery { config, client, source, dir, board };
     let mut targets = JoinSet::new();
     delivery.start(&mut targets, &stopped).await?;
     tracing::info!(targets = targets.len(), "delivering");
     tokio::select! {
         () = &mut signalled => {}
-        Some(_ended) = targets.join_next() => {
-            return Err(RelayFailure::unreachable("a target has stopped by itself; start the relay again"));
+        Some(_result) = targets.join_next() => {
+            return Err(RelayError::unreachable("a target has stopped by itself; start the relay again"));
         }
     }
     // Each keeps how far it is.
-    let _listening = stop.send(true);
+    let _sent = stop.send(true);
     while targets.join_next().await.is_some() {}
     Ok(())
 }
@@ -160,26 +160,26 @@ impl Delivery {
         &self,
         targets: &mut JoinSet<()>,
         stopped: &told::Receiver<bool>,
-    ) -> Result<(), RelayFailure> {
+    ) -> Result<(), RelayError> {
         for webhook in &self.config.webhook {
             self.start_webhook(webhook, targets, stopped.clone()).await?;
         }
         #[cfg(feature = "kafka")]
         if let Some(kafka) = &self.config.kafka {
             let status = self.board.add("kafka");
-            let instance = self.folder.instance()?;
+            let instance = self.dir.instance_id()?;
             let reader = self.reader(&kafka.events, "", status);
             targets.spawn(kafka::run(kafka.clone(), instance, reader, stopped.clone()));
         }
         Ok(())
     }
 
-    fn reader(&self, choice: &EventChoice, position: &str, status: Arc<TargetStatus>) -> EventReader {
+    fn reader(&self, event_filter: &EventFilter, position: &str, status: Arc<TargetStatus>) -> EventReader {
         EventReader {
             client: self.client.clone(),
-            request: feed::request(choice, position, true),
-            writer: EventWriter::new(&self.source, choice.clone()),
-            marks: BalanceMarks::new(self.client.clone(), &self.config.mark),
+            request: feed::request(event_filter, position, true),
+            writer: EventWriter::new(&self.source, event_filter.clone()),
+            marks: ThresholdTracker::new(self.client.clone(), &self.config.mark),
             status,
         }
     }
@@ -189,22 +189,22 @@ impl Delivery {
         config: &WebhookConfig,
         targets: &mut JoinSet<()>,
         stopped: told::Receiver<bool>,
-    ) -> Result<(), RelayFailure> {
-        let folder = self.folder.of_webhook(&config.name)?;
-        let unusable = |error| RelayFailure::unreachable(format!("{}: {error}", folder.display()));
-        let position = if let Some(position) = read_position(&folder)? {
+    ) -> Result<(), RelayError> {
+        let dir = self.dir.webhook_dir(&config.name)?;
+        let io_error = |error| RelayError::unreachable(format!("{}: {error}", dir.display()));
+        let position = if let Some(position) = read_position(&dir)? {
             position
         } else {
-            let position = feed::begin(&self.client, &config.events, &config.from).await?;
+            let position = feed::start_position(&self.client, &config.events, &config.from).await?;
             // So that it begins there, too, where it is stopped before the first event.
-            state::write_position(&folder, &position).map_err(unusable)?;
+            state::write_position(&dir, &position).map_err(io_error)?;
             position
         };
         let status = self.board.add(&config.name);
         let pages = self.reader(&config.events, &position, status.clone()).start();
-        let set_aside = SetAsideEvents::open(&folder).map_err(unusable)?;
+        let dead_letters = DeadLetters::open(&dir).map_err(io_error)?;
         let endpoint = Endpoint::new(config)?;
-        let webhook = Webhook { config: config.clone(), endpoint, folder, set_aside, status };
+        let webhook = Webhook { config: config.clone(), endpoint, dir, dead_letters, status };
         targets.spawn(webhook.run(pages, stopped));
         Ok(())
     }

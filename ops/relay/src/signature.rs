@@ -13,7 +13,7 @@ const PREFIX: &str = "whsec_";
 /// The keys of an endpoint. Debug output does not tell them.
 pub(crate) struct SigningKeys(Vec<hmac::Key>);
 
-fn key(line: &str) -> Result<hmac::Key, String> {
+fn parse_key(line: &str) -> Result<hmac::Key, String> {
     let text = line.strip_prefix(PREFIX).ok_or_else(|| format!("a key begins with '{PREFIX}'"))?;
     let bytes =
         BASE64_STANDARD.decode(text).map_err(|_| format!("behind '{PREFIX}' a key is written in base64"))?;
@@ -27,12 +27,12 @@ impl SigningKeys {
     /// Those in a file, one a line.
     pub(crate) fn read(file: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
-        Self::parse(&text).map_err(|wrong| format!("{}: {wrong}", file.display()))
+        Self::parse(&text).map_err(|error| format!("{}: {error}", file.display()))
     }
 
     fn parse(text: &str) -> Result<Self, String> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-        let keys = lines.map(key).collect::<Result<Vec<_>, _>>()?;
+        let keys = lines.map(parse_key).collect::<Result<Vec<_>, _>>()?;
         if keys.is_empty() { Err("there is no key in it".to_owned()) } else { Ok(Self(keys)) }
     }
 
@@ -50,18 +50,18 @@ mod tests {
 
     /// The example that the specification's own libraries test themselves with.
     #[test]
-    fn it_signs_as_the_specification_does() {
+    fn signature_matches_the_specification() {
         let keys = SigningKeys::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
         let signature = keys.sign("msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, "{\"test\": 2432232314}");
         assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
     }
 
     #[test]
-    fn what_is_no_key_is_named() {
-        for (text, said) in
+    fn invalid_keys_are_reported() {
+        for (text, expected_message) in
             [("", "no key"), ("secret", "begins with"), ("whsec_?", "base64"), ("whsec_AAAA", "24 to 64")]
         {
-            assert!(SigningKeys::parse(text).err().unwrap().contains(said), "{text}");
+            assert!(SigningKeys::parse(text).err().unwrap().contains(expected_message), "{text}");
         }
     }
 }

@@ -3,88 +3,88 @@
 //! **Invariants.** One process at a time holds the folder; others wait, and take over when it ends, however it ends. A position is there whole, the old
 //! or the new one.
 
-use crate::failure::RelayFailure;
+use crate::error::RelayError;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// See the module.
-pub(crate) struct StateFolder {
+pub(crate) struct StateDir {
     path: PathBuf,
     lock: File,
 }
 
 /// Writes a file so that it is there whole and survives a loss of power.
-pub(crate) fn write_whole(path: &Path, text: &str) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("."));
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+pub(crate) fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
+    let dir = path.parent().unwrap_or(Path::new("."));
+    let mut file = tempfile::NamedTempFile::new_in(dir)?;
     file.write_all(text.as_bytes())?;
     file.as_file().sync_all()?;
     file.persist(path)?;
-    File::open(folder)?.sync_all()
+    File::open(dir)?.sync_all()
 }
 
-fn unusable(path: &Path, error: &io::Error) -> RelayFailure {
-    RelayFailure::unreachable(format!("{}: {error}", path.display()))
+fn io_error(path: &Path, error: &io::Error) -> RelayError {
+    RelayError::unreachable(format!("{}: {error}", path.display()))
 }
 
-impl StateFolder {
+impl StateDir {
     /// Opens the folder, and makes it where there is none.
-    pub(crate) fn open(path: &Path) -> Result<Self, RelayFailure> {
+    pub(crate) fn open(path: &Path) -> Result<Self, RelayError> {
         let file = path.join("lock");
         let open = || {
             std::fs::create_dir_all(path)?;
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(&file)
         };
-        let lock = open().map_err(|error| unusable(&file, &error))?;
+        let lock = open().map_err(|error| io_error(&file, &error))?;
         Ok(Self { path: path.to_owned(), lock })
     }
 
     /// Whether this process is the one at work from now on.
-    pub(crate) fn take(&self) -> Result<bool, RelayFailure> {
+    pub(crate) fn try_lock(&self) -> Result<bool, RelayError> {
         match self.lock.try_lock() {
             Ok(()) => Ok(true),
             Err(TryLockError::WouldBlock) => Ok(false),
-            Err(TryLockError::Error(error)) => Err(unusable(&self.path.join("lock"), &error)),
+            Err(TryLockError::Error(error)) => Err(io_error(&self.path.join("lock"), &error)),
         }
     }
 
     /// What tells this relay from others that deliver to the same Kafka.
     #[cfg(feature = "kafka")]
-    pub(crate) fn instance(&self) -> Result<String, RelayFailure> {
+    pub(crate) fn instance_id(&self) -> Result<String, RelayError> {
         let file = self.path.join("instance");
         match std::fs::read_to_string(&file) {
             Ok(name) => Ok(name),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let name = uuid::Uuid::new_v4().to_string();
-                write_whole(&file, &name).map_err(|error| unusable(&file, &error))?;
+                write_atomically(&file, &name).map_err(|error| io_error(&file, &error))?;
                 Ok(name)
             }
-            Err(error) => Err(unusable(&file, &error)),
+            Err(error) => Err(io_error(&file, &error)),
         }
     }
 
     /// The folder of a webhook.
-    pub(crate) fn of_webhook(&self, name: &str) -> Result<PathBuf, RelayFailure> {
-        let folder = self.path.join("webhooks").join(name);
-        std::fs::create_dir_all(&folder).map_err(|error| unusable(&folder, &error))?;
-        Ok(folder)
+    pub(crate) fn webhook_dir(&self, name: &str) -> Result<PathBuf, RelayError> {
+        let dir = self.path.join("webhooks").join(name);
+        std::fs::create_dir_all(&dir).map_err(|error| io_error(&dir, &error))?;
+        Ok(dir)
     }
 }
 
 /// How far a webhook is; nothing before the first time.
-pub(crate) fn read_position(folder: &Path) -> Result<Option<String>, RelayFailure> {
-    let file = folder.join("position");
+pub(crate) fn read_position(dir: &Path) -> Result<Option<String>, RelayError> {
+    let file = dir.join("position");
     match std::fs::read_to_string(&file) {
         Ok(position) => Ok(Some(position.trim().to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(unusable(&file, &error)),
+        Err(error) => Err(io_error(&file, &error)),
     }
 }
 
 /// Keeps how far a webhook is.
-pub(crate) fn write_position(folder: &Path, position: &str) -> io::Result<()> {
-    write_whole(&folder.join("position"), &format!("{position}\n"))
+pub(crate) fn write_position(dir: &Path, position: &str) -> io::Result<()> {
+    write_atomically(&dir.join("position"), &format!("{position}\n"))
 }
 
 #[cfg(test)]
@@ -92,14 +92,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_is_at_work_and_the_next_takes_over() {
-        let folder = tempfile::tempdir().unwrap();
-        let first = StateFolder::open(folder.path()).unwrap();
-        let second = StateFolder::open(folder.path()).unwrap();
-        assert!(first.take().unwrap() && !second.take().unwrap());
+    fn standby_acquires_the_lock_after_the_holder_exits() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = StateDir::open(dir.path()).unwrap();
+        let second = StateDir::open(dir.path()).unwrap();
+        assert!(first.try_lock().unwrap() && !second.try_lock().unwrap());
         drop(first);
-        assert!(second.take().unwrap());
-        let webhook = second.of_webhook("shop").unwrap();
+        assert!(second.try_lock().unwrap());
+        let webhook = second.webhook_dir("shop").unwrap();
         assert_eq!(read_position(&webhook), Ok(None));
         write_position(&webhook, "1:2.3.4").unwrap();
         assert_eq!(read_position(&webhook), Ok(Some("1:2.3.4".to_owned())));

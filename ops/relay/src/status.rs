@@ -27,15 +27,15 @@ pub(crate) struct TargetStatus {
 
 struct TargetState {
     /// Whether it had all since this process began.
-    has_had_all: bool,
-    had_all_at: SystemTime,
+    has_caught_up: bool,
+    caught_up_at: SystemTime,
     delivered: u64,
     failures: u64,
-    set_aside: u64,
+    dead_lettered: u64,
     position: String,
     /// What is wrong with the cluster, and what with the target.
-    cluster: Option<String>,
-    target: Option<String>,
+    cluster_error: Option<String>,
+    target_error: Option<String>,
 }
 
 /// A target as `/status` tells it.
@@ -60,7 +60,7 @@ pub(crate) struct RelayReport {
 }
 
 /// A figure of a target.
-type TargetFigure = fn(&TargetReport) -> u64;
+type TargetMetric = fn(&TargetReport) -> u64;
 
 fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -75,14 +75,14 @@ impl StatusBoard {
     /// A further target.
     pub(crate) fn add(&self, name: &str) -> Arc<TargetStatus> {
         let state = TargetState {
-            has_had_all: false,
-            had_all_at: SystemTime::now(),
+            has_caught_up: false,
+            caught_up_at: SystemTime::now(),
             delivered: 0,
             failures: 0,
-            set_aside: 0,
+            dead_lettered: 0,
             position: String::new(),
-            cluster: None,
-            target: None,
+            cluster_error: None,
+            target_error: None,
         };
         let status = Arc::new(TargetStatus { name: name.to_owned(), state: Mutex::new(state) });
         locked(&self.targets).push(status.clone());
@@ -103,7 +103,7 @@ impl StatusBoard {
              # TYPE fen_relay_active gauge\nfen_relay_active {}\n",
             u8::from(report.active)
         );
-        let figures: [(&str, &str, &str, TargetFigure); 4] = [
+        let definitions: [(&str, &str, &str, TargetMetric); 4] = [
             ("fen_relay_lag_seconds", "gauge", "Since the target had all that had happened.", |target| {
                 target.lag_seconds
             }),
@@ -113,11 +113,11 @@ impl StatusBoard {
                 target.set_aside
             }),
         ];
-        for (name, kind, help, value) in figures {
+        for (name, kind, help, value) in definitions {
             let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
             for target in &report.targets {
-                let told = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
-                debug_assert!(told.is_ok(), "writing to a string cannot fail");
+                let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
+                debug_assert!(result.is_ok(), "writing to a string cannot fail");
             }
             out.push_str(&lines);
         }
@@ -127,75 +127,75 @@ impl StatusBoard {
 
 impl TargetStatus {
     /// The target took events, all up to a position.
-    pub(crate) fn note_position(&self, position: &str, had_all_at: Option<SystemTime>) {
+    pub(crate) fn record_position(&self, position: &str, caught_up_at: Option<SystemTime>) {
         let mut state = locked(&self.state);
         position.clone_into(&mut state.position);
-        if let Some(at) = had_all_at {
-            (state.has_had_all, state.had_all_at) = (true, at);
+        if let Some(at) = caught_up_at {
+            (state.has_caught_up, state.caught_up_at) = (true, at);
         }
     }
 
     /// An event of this time, in nanoseconds since 1970, waits: a relay that begins anew lags as far as the one before it.
-    pub(crate) fn note_waiting(&self, time: u64) {
+    pub(crate) fn record_pending(&self, time: u64) {
         let mut state = locked(&self.state);
-        if !state.has_had_all && time > 0 {
-            state.had_all_at = state.had_all_at.min(UNIX_EPOCH + Duration::from_nanos(time));
+        if !state.has_caught_up && time > 0 {
+            state.caught_up_at = state.caught_up_at.min(UNIX_EPOCH + Duration::from_nanos(time));
         }
     }
 
     /// It took so many events.
-    pub(crate) fn note_delivered(&self, events: u64) {
+    pub(crate) fn record_delivered(&self, events: u64) {
         locked(&self.state).delivered += events;
-        self.note_target(None);
+        self.set_target_error(None);
     }
 
     /// So many events are set aside.
-    pub(crate) fn note_set_aside(&self, events: u64) {
-        locked(&self.state).set_aside = events;
+    pub(crate) fn set_dead_lettered(&self, events: u64) {
+        locked(&self.state).dead_lettered = events;
     }
 
     /// A try failed.
-    pub(crate) fn note_failure(&self, trouble: String) {
+    pub(crate) fn record_failure(&self, error: String) {
         locked(&self.state).failures += 1;
-        self.note_target(Some(trouble));
+        self.set_target_error(Some(error));
     }
 
     /// What is wrong with the target; nothing where it is well.
-    pub(crate) fn note_target(&self, trouble: Option<String>) {
+    pub(crate) fn set_target_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
-        self.log(state.target.as_deref(), trouble.as_deref(), "it takes events again");
-        state.target = trouble;
+        self.log_change(state.target_error.as_deref(), error.as_deref(), "it takes events again");
+        state.target_error = error;
     }
 
     /// What is wrong with the cluster; nothing where it is well.
-    pub(crate) fn note_cluster(&self, trouble: Option<String>) {
+    pub(crate) fn set_cluster_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
-        self.log(state.cluster.as_deref(), trouble.as_deref(), "the cluster is there again");
-        state.cluster = trouble;
+        self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is there again");
+        state.cluster_error = error;
     }
 
     /// Each trouble is logged once.
-    fn log(&self, before: Option<&str>, now: Option<&str>, well: &str) {
-        match now {
-            Some(trouble) if before != now => tracing::warn!(to = self.name, "{trouble}"),
-            None if before.is_some() => tracing::info!(to = self.name, "{well}"),
+    fn log_change(&self, previous: Option<&str>, current: Option<&str>, recovery_message: &str) {
+        match current {
+            Some(error) if previous != current => tracing::warn!(to = self.name, "{error}"),
+            None if previous.is_some() => tracing::info!(to = self.name, "{recovery_message}"),
             _ => {}
         }
     }
 
     fn report(&self) -> TargetReport {
         let state = locked(&self.state);
-        let lag_seconds = state.had_all_at.elapsed().unwrap_or_default().as_secs();
-        let troubles: Vec<&str> = state.cluster.iter().chain(&state.target).map(String::as_str).collect();
+        let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
+        let errors: Vec<&str> = state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();
         TargetReport {
             target: self.name.clone(),
-            up_to_date: state.has_had_all && lag_seconds < LAG_SECONDS,
+            up_to_date: state.has_caught_up && lag_seconds < LAG_SECONDS,
             lag_seconds,
             delivered: state.delivered,
             failures: state.failures,
-            set_aside: state.set_aside,
+            set_aside: state.dead_lettered,
             position: state.position.clone(),
-            trouble: (!troubles.is_empty()).then(|| troubles.join("; ")),
+            trouble: (!errors.is_empty()).then(|| errors.join("; ")),
         }
     }
 }

@@ -7,17 +7,17 @@ use std::path::{Path, PathBuf};
 use tar::{Builder, EntryType, Header};
 
 /// Whose files and folders are, where they are not root's.
-pub(crate) const FEN: u64 = 10_001;
+pub(crate) const FEN_UID: u64 = 10_001;
 
 /// A tar archive that tells nothing of the machine on which it was made.
 pub(crate) struct Archive {
     builder: Builder<Vec<u8>>,
-    folders: BTreeSet<String>,
+    directories: BTreeSet<String>,
 }
 
 impl Archive {
     pub(crate) fn new() -> Self {
-        Self { builder: Builder::new(Vec::new()), folders: BTreeSet::new() }
+        Self { builder: Builder::new(Vec::new()), directories: BTreeSet::new() }
     }
 
     fn append(&mut self, path: &str, header: &mut Header, bytes: &[u8]) -> Result<(), PackageError> {
@@ -27,14 +27,14 @@ impl Archive {
     }
 
     /// A folder, and those above it that are not there yet.
-    pub(crate) fn folder(&mut self, path: &str, mode: u32, owner: u64) -> Result<(), PackageError> {
-        if let Some((above, _)) = path.trim_end_matches('/').rsplit_once('/')
-            && !self.folders.contains(above)
-            && above != "."
+    pub(crate) fn add_directory(&mut self, path: &str, mode: u32, owner: u64) -> Result<(), PackageError> {
+        if let Some((parent, _)) = path.trim_end_matches('/').rsplit_once('/')
+            && !self.directories.contains(parent)
+            && parent != "."
         {
-            self.folder(above, 0o755, 0)?;
+            self.add_directory(parent, 0o755, 0)?;
         }
-        if self.folders.insert(path.to_owned()) {
+        if self.directories.insert(path.to_owned()) {
             let mut header = Header::new_gnu();
             header.set_entry_type(EntryType::Directory);
             header.set_mode(mode);
@@ -46,11 +46,11 @@ impl Archive {
     }
 
     /// A file of root's, and the folders above it.
-    pub(crate) fn file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> Result<(), PackageError> {
-        if let Some((above, _)) = path.rsplit_once('/')
-            && above != "."
+    pub(crate) fn add_file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> Result<(), PackageError> {
+        if let Some((parent, _)) = path.rsplit_once('/')
+            && parent != "."
         {
-            self.folder(above, 0o755, 0)?;
+            self.add_directory(parent, 0o755, 0)?;
         }
         let mut header = Header::new_gnu();
         header.set_mode(mode);
@@ -70,7 +70,7 @@ pub(crate) fn tarball(release: &Release, files: &[PackageFile], out: &Path) -> R
     let mut archive = Archive::new();
     for file in files {
         let path = file.path.strip_prefix("usr/").unwrap_or(&file.path);
-        archive.file(&format!("{name}/{path}"), file.mode, &file.bytes)?;
+        archive.add_file(&format!("{name}/{path}"), file.mode, &file.bytes)?;
     }
     let path = out.join(format!("{name}.tar.gz"));
     std::fs::write(&path, gzip(&archive.finish()?)?)?;

@@ -1,6 +1,6 @@
 //! The files of every package, at the places where a system looks for them.
 
-use crate::{PackageError, Release, ask};
+use crate::{PackageError, Release, run_fen};
 use flate2::{Compression, GzBuilder};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -13,13 +13,13 @@ pub(crate) struct PackageFile {
     pub(crate) bytes: Vec<u8>,
 }
 
-const READABLE: u32 = 0o644;
-const PROGRAM: u32 = 0o755;
+const FILE_MODE: u32 = 0o644;
+const EXECUTABLE_MODE: u32 = 0o755;
 /// Where documents lie.
 const DOC: &str = "usr/share/doc/fen";
 
 /// What is taken from the sources as it is: from there, to here.
-const COPIED: &[(&str, &str)] = &[
+const COPIED_FILES: &[(&str, &str)] = &[
     ("LICENSE", "usr/share/doc/fen/copyright"),
     ("README.md", "usr/share/doc/fen/README.md"),
     ("CHANGELOG.md", "usr/share/doc/fen/CHANGELOG.md"),
@@ -33,7 +33,7 @@ const COPIED: &[(&str, &str)] = &[
 ];
 
 /// Folders whose files are examples or for other tools.
-const FOLDERS: &[(&str, &str)] = &[
+const COPIED_DIRECTORIES: &[(&str, &str)] = &[
     ("ops/examples", "usr/share/doc/fen/examples"),
     ("ops/examples/decisions", "usr/share/doc/fen/examples/decisions"),
     ("ops/examples/decisions/berka", "usr/share/doc/fen/examples/decisions/berka"),
@@ -61,7 +61,7 @@ pub(crate) fn sources() -> PathBuf {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, PackageError> {
-    Ok(std::fs::read(path).map_err(|fault| format!("{}: {fault}", path.display()))?)
+    Ok(std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?)
 }
 
 /// gzip without time and name, so that the same bytes go in and out.
@@ -75,25 +75,25 @@ pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>, PackageError> {
 pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let sources = sources();
     let mut files =
-        vec![PackageFile { path: "usr/bin/fen".into(), mode: PROGRAM, bytes: read(&release.program)? }];
+        vec![PackageFile { path: "usr/bin/fen".into(), mode: EXECUTABLE_MODE, bytes: read(&release.program)? }];
     let backup = read(&sources.join("ops/deploy/package/backup"))?;
-    files.push(PackageFile { path: "usr/lib/fen/backup".into(), mode: PROGRAM, bytes: backup });
-    for (from, to) in COPIED {
-        files.push(PackageFile { path: (*to).into(), mode: READABLE, bytes: read(&sources.join(from))? });
+    files.push(PackageFile { path: "usr/lib/fen/backup".into(), mode: EXECUTABLE_MODE, bytes: backup });
+    for (from, to) in COPIED_FILES {
+        files.push(PackageFile { path: (*to).into(), mode: FILE_MODE, bytes: read(&sources.join(from))? });
     }
-    for (from, to) in FOLDERS {
+    for (from, to) in COPIED_DIRECTORIES {
         let Ok(entries) = std::fs::read_dir(sources.join(from)) else { continue };
         for entry in entries {
             let path = entry?.path();
             let name = path.file_name().and_then(|name| name.to_str()).ok_or("a name that is no text")?;
             if path.is_file() {
-                files.push(PackageFile { path: format!("{to}/{name}"), mode: READABLE, bytes: read(&path)? });
+                files.push(PackageFile { path: format!("{to}/{name}"), mode: FILE_MODE, bytes: read(&path)? });
             }
         }
     }
     for (shell, to) in COMPLETIONS {
-        let bytes = ask(&release.program, &["completions", shell])?;
-        files.push(PackageFile { path: (*to).into(), mode: READABLE, bytes });
+        let bytes = run_fen(&release.program, &["completions", shell])?;
+        files.push(PackageFile { path: (*to).into(), mode: FILE_MODE, bytes });
     }
     files.extend(pages(release)?);
     files.sort_by(|one, other| one.path.cmp(&other.path));
@@ -103,16 +103,16 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
 
 /// The manual: a page for each command, as `fen manual` writes them.
 fn pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
-    let folder = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
-    let path = folder.to_str().ok_or("the folder for temporary files has a name that is no text")?;
-    ask(&release.program, &["manual", path])?;
+    let directory = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
+    let path = directory.to_str().ok_or("the folder for temporary files has a name that is no text")?;
+    run_fen(&release.program, &["manual", path])?;
     let mut pages = Vec::new();
-    for entry in std::fs::read_dir(&folder)? {
+    for entry in std::fs::read_dir(&directory)? {
         let entry = entry?;
         let name = entry.file_name().into_string().map_err(|_| "a page's name is no text")?;
         let bytes = gzip(&read(&entry.path())?)?;
-        pages.push(PackageFile { path: format!("usr/share/man/man1/{name}.gz"), mode: READABLE, bytes });
+        pages.push(PackageFile { path: format!("usr/share/man/man1/{name}.gz"), mode: FILE_MODE, bytes });
     }
-    std::fs::remove_dir_all(&folder)?;
+    std::fs::remove_dir_all(&directory)?;
     Ok(pages)
 }

@@ -52,9 +52,9 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
 }
 
 /// One member of an `ar` archive.
-fn member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
-    let head = format!("{name:<16}{:<12}{:<6}{:<6}{:<8}{:<10}`\n", 0, 0, 0, "100644", bytes.len());
-    archive.extend_from_slice(head.as_bytes());
+fn append_member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
+    let header = format!("{name:<16}{:<12}{:<6}{:<6}{:<8}{:<10}`\n", 0, 0, 0, "100644", bytes.len());
+    archive.extend_from_slice(header.as_bytes());
     archive.extend_from_slice(bytes);
     if bytes.len() % 2 == 1 {
         archive.push(b'\n');
@@ -62,19 +62,19 @@ fn member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
 }
 
 pub(crate) fn package(release: &Release, files: &[PackageFile], out: &Path) -> Result<PathBuf, PackageError> {
-    let mut about = Archive::new();
-    about.file("./control", 0o644, control(release, files)?.as_bytes())?;
+    let mut control_archive = Archive::new();
+    control_archive.add_file("./control", 0o644, control(release, files)?.as_bytes())?;
     for (name, text) in SCRIPTS {
-        about.file(&format!("./{name}"), 0o755, text.as_bytes())?;
+        control_archive.add_file(&format!("./{name}"), 0o755, text.as_bytes())?;
     }
     let mut contents = Archive::new();
     for file in files {
-        contents.file(&format!("./{}", file.path), file.mode, &file.bytes)?;
+        contents.add_file(&format!("./{}", file.path), file.mode, &file.bytes)?;
     }
     let mut package = b"!<arch>\n".to_vec();
-    member(&mut package, "debian-binary", b"2.0\n");
-    member(&mut package, "control.tar.gz", &gzip(&about.finish()?)?);
-    member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
+    append_member(&mut package, "debian-binary", b"2.0\n");
+    append_member(&mut package, "control.tar.gz", &gzip(&control_archive.finish()?)?);
+    append_member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
     let path = out.join(format!("fen_{}_{}.deb", release.version, architecture(release.machine)));
     std::fs::write(&path, package)?;
     Ok(path)

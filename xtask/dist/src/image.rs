@@ -3,7 +3,7 @@
 //! The archive is an OCI image layout (image-spec 1.1) with the `manifest.json` that older engines look for, as `docker save`
 //! writes it: `docker load`, `podman load` and `skopeo` take it.
 
-use crate::archive::{Archive, FEN};
+use crate::archive::{Archive, FEN_UID};
 use crate::contents::{PackageFile, gzip};
 use crate::{PackageError, Release};
 use data_encoding::HEXLOWER;
@@ -20,7 +20,7 @@ fn hash(bytes: &[u8]) -> String {
 
 /// The libraries that a program needs, as the loader of this machine finds them.
 fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
-    let output = Command::new("ldd").arg(program).output().map_err(|fault| format!("ldd: {fault}"))?;
+    let output = Command::new("ldd").arg(program).output().map_err(|error| format!("ldd: {error}"))?;
     let text = String::from_utf8(output.stdout)?;
     // "libc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x...)", and the loader as "/lib64/ld-linux-x86-64.so.2 (0x...)".
     Ok(text.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect())
@@ -28,21 +28,21 @@ fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
 
 fn layer(release: &Release, files: &[PackageFile]) -> Result<Vec<u8>, PackageError> {
     let mut layer = Archive::new();
-    let is_wanted = |file: &&PackageFile| file.path == "usr/bin/fen" || file.path.ends_with("/copyright");
-    for file in files.iter().filter(is_wanted) {
-        layer.file(&file.path, file.mode, &file.bytes)?;
+    let is_included = |file: &&PackageFile| file.path == "usr/bin/fen" || file.path.ends_with("/copyright");
+    for file in files.iter().filter(is_included) {
+        layer.add_file(&file.path, file.mode, &file.bytes)?;
     }
     for library in libraries(&release.program)? {
-        layer.file(library.trim_start_matches('/'), 0o755, &std::fs::read(&library)?)?;
+        layer.add_file(library.trim_start_matches('/'), 0o755, &std::fs::read(&library)?)?;
     }
     let (passwd, group) =
-        (format!("root:x:0:0::/:/\nfen:x:{FEN}:{FEN}::/{DATA}:/\n"), format!("root:x:0:\nfen:x:{FEN}:\n"));
-    layer.file("etc/passwd", 0o644, passwd.as_bytes())?;
-    layer.file("etc/group", 0o644, group.as_bytes())?;
-    layer.file("etc/nsswitch.conf", 0o644, b"hosts: files dns\n")?;
-    layer.folder("etc/fen", 0o755, 0)?;
-    layer.folder("tmp", 0o1777, 0)?;
-    layer.folder(DATA, 0o700, FEN)?;
+        (format!("root:x:0:0::/:/\nfen:x:{FEN_UID}:{FEN_UID}::/{DATA}:/\n"), format!("root:x:0:\nfen:x:{FEN_UID}:\n"));
+    layer.add_file("etc/passwd", 0o644, passwd.as_bytes())?;
+    layer.add_file("etc/group", 0o644, group.as_bytes())?;
+    layer.add_file("etc/nsswitch.conf", 0o644, b"hosts: files dns\n")?;
+    layer.add_directory("etc/fen", 0o755, 0)?;
+    layer.add_directory("tmp", 0o1777, 0)?;
+    layer.add_directory(DATA, 0o700, FEN_UID)?;
     layer.finish()
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn image(release: &Release, files: &[PackageFile], out: &Path) -> Res
         "architecture": architecture,
         "os": "linux",
         "config": {
-            "User": format!("{FEN}:{FEN}"),
+            "User": format!("{FEN_UID}:{FEN_UID}"),
             "Env": ["PATH=/usr/bin"],
             "Cmd": ["fen", "--help"],
             "WorkingDir": format!("/{DATA}"),
@@ -65,7 +65,7 @@ pub(crate) fn image(release: &Release, files: &[PackageFile], out: &Path) -> Res
     let mut archive = Archive::new();
     let mut blob = |bytes: &[u8], kind: &str| -> Result<Value, PackageError> {
         let hash = hash(bytes);
-        archive.file(&format!("blobs/sha256/{hash}"), 0o644, bytes)?;
+        archive.add_file(&format!("blobs/sha256/{hash}"), 0o644, bytes)?;
         Ok(json!({ "mediaType": kind, "digest": format!("sha256:{hash}"), "size": bytes.len() }))
     };
     let config = blob(&serde_json::to_vec(&config)?, "application/vnd.oci.image.config.v1+json")?;
@@ -82,16 +82,16 @@ pub(crate) fn image(release: &Release, files: &[PackageFile], out: &Path) -> Res
         "io.containerd.image.name": "docker.io/library/fen:latest",
         "org.opencontainers.image.ref.name": "latest",
     });
-    let place = |blob: &Value| blob["digest"].as_str().unwrap_or_default().replace(':', "/");
-    let older = json!([{
-        "Config": format!("blobs/{}", place(&config)),
+    let blob_path = |blob: &Value| blob["digest"].as_str().unwrap_or_default().replace(':', "/");
+    let legacy_manifest = json!([{
+        "Config": format!("blobs/{}", blob_path(&config)),
         "RepoTags": ["fen:latest", format!("fen:{}", release.version)],
-        "Layers": [format!("blobs/{}", place(&layer))],
+        "Layers": [format!("blobs/{}", blob_path(&layer))],
     }]);
     let index = json!({ "schemaVersion": 2, "manifests": [manifest_blob] });
-    archive.file("index.json", 0o644, &serde_json::to_vec(&index)?)?;
-    archive.file("manifest.json", 0o644, &serde_json::to_vec(&older)?)?;
-    archive.file("oci-layout", 0o644, b"{\"imageLayoutVersion\":\"1.0.0\"}")?;
+    archive.add_file("index.json", 0o644, &serde_json::to_vec(&index)?)?;
+    archive.add_file("manifest.json", 0o644, &serde_json::to_vec(&legacy_manifest)?)?;
+    archive.add_file("oci-layout", 0o644, b"{\"imageLayoutVersion\":\"1.0.0\"}")?;
     let path = out.join(format!("fen-{}-{}-image.tar.gz", release.version, release.machine));
     std::fs::write(&path, gzip(&archive.finish()?)?)?;
     Ok(path)

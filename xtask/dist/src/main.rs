@@ -8,7 +8,7 @@ mod archive;
 mod contents;
 mod deb;
 mod image;
-mod trial;
+mod smoke_test;
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -28,9 +28,9 @@ struct Release {
 }
 
 /// Runs `fen`, which must succeed, and gives what it printed.
-fn ask(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> {
+fn run_fen(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> {
     let output = Command::new(program).args(arguments).output();
-    let output = output.map_err(|fault| format!("{}: {fault}", program.display()))?;
+    let output = output.map_err(|error| format!("{}: {error}", program.display()))?;
     if !output.status.success() {
         return Err(format!("fen {arguments:?} ended with {}", output.status).into());
     }
@@ -38,8 +38,8 @@ fn ask(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> {
 }
 
 fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
-    let told = String::from_utf8(ask(program, &["--version"])?)?;
-    let version = told.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
+    let version_output = String::from_utf8(run_fen(program, &["--version"])?)?;
+    let version = version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
     let release = Release { program: program.to_owned(), version, machine: std::env::consts::ARCH };
     std::fs::create_dir_all(out)?;
     let files = contents::files(&release)?;
@@ -59,7 +59,7 @@ needs the rights of root, changes nothing outside, and is left out where they ar
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let (program, out, is_trial) = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+    let (program, out, smoke_test_requested) = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [program, out] => (program, out, false),
         [program, out, "--try"] => (program, out, true),
         _ => {
@@ -67,17 +67,17 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let done = pack(Path::new(program), Path::new(out)).and_then(|packages| {
+    let result = pack(Path::new(program), Path::new(out)).and_then(|packages| {
         for package in &packages {
             let size = std::fs::metadata(package)?.len();
             println!("{} ({}.{} MB)", package.display(), size / 1_000_000, size / 100_000 % 10);
         }
-        if is_trial { trial::run(&packages) } else { Ok(()) }
+        if smoke_test_requested { smoke_test::run(&packages) } else { Ok(()) }
     });
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(fault) => {
-            eprintln!("fen-dist: {fault}");
+        Err(error) => {
+            eprintln!("fen-dist: {error}");
             ExitCode::FAILURE
         }
     }

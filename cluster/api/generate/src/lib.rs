@@ -23,7 +23,7 @@ pub fn protocol() -> PathBuf {
 }
 
 /// Where the Rust made from it is kept.
-pub fn kept() -> PathBuf {
+pub fn generated_path() -> PathBuf {
     api().join("src/wire.generated.rs")
 }
 
@@ -34,8 +34,8 @@ fn hash(bytes: &[u8]) -> u64 {
 }
 
 fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
-    let folder = protocol.parent().ok_or("the protocol lies in a folder")?;
-    Ok(protox::compile([protocol], [folder])?)
+    let directory = protocol.parent().ok_or("the protocol lies in a folder")?;
+    Ok(protox::compile([protocol], [directory])?)
 }
 
 /// The protocol as Rust.
@@ -43,15 +43,15 @@ fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
 /// # Errors
 /// Where the protocol is not well-formed, or no temporary folder can be written.
 pub fn rust() -> Result<String, GenerateError> {
-    let folder = std::env::temp_dir().join(format!("fen-api-{}", std::process::id()));
-    std::fs::create_dir_all(&folder)?;
+    let directory = std::env::temp_dir().join(format!("fen-api-{}", std::process::id()));
+    std::fs::create_dir_all(&directory)?;
     let compiled = tonic_prost_build::configure()
         .bytes(".fen.v1.PackedBatch")
         .bytes(".fen.v1.PackedResults")
-        .out_dir(&folder)
+        .out_dir(&directory)
         .compile_fds(compile(&protocol())?);
-    let text = compiled.and_then(|()| std::fs::read_to_string(folder.join("fen.v1.rs")));
-    std::fs::remove_dir_all(&folder)?;
+    let text = compiled.and_then(|()| std::fs::read_to_string(directory.join("fen.v1.rs")));
+    std::fs::remove_dir_all(&directory)?;
     let hash = hash(&std::fs::read(protocol())?);
     Ok(format!(
         "// Made from `proto/fen.proto` by `cargo xtask proto`; change it there.\n\
@@ -62,7 +62,7 @@ pub fn rust() -> Result<String, GenerateError> {
 }
 
 /// Where the protocol as programs read it (a `FileDescriptorSet`) is kept: nodes tell it to programs that ask (gRPC reflection).
-pub fn kept_descriptors() -> PathBuf {
+pub fn descriptors_path() -> PathBuf {
     api().join("src/descriptors.bin")
 }
 
@@ -81,8 +81,8 @@ pub fn descriptors() -> Result<FileDescriptorSet, GenerateError> {
 /// # Errors
 /// As [`rust`], and where a file cannot be written.
 pub fn write() -> Result<(), GenerateError> {
-    std::fs::write(kept_descriptors(), descriptors()?.encode_to_vec())?;
-    Ok(std::fs::write(kept(), rust()?)?)
+    std::fs::write(descriptors_path(), descriptors()?.encode_to_vec())?;
+    Ok(std::fs::write(generated_path(), rust()?)?)
 }
 
 /// Every name that a client may have compiled in, one a line: messages' fields with number and type, values of enums,
@@ -107,7 +107,7 @@ pub fn names_in(protocol: &FileDescriptorSet) -> Vec<String> {
         }
         for service in &file.service {
             for method in &service.method {
-                let stream = |is: bool| if is { "stream " } else { "" };
+                let stream = |is_streaming: bool| if is_streaming { "stream " } else { "" };
                 names.push(format!(
                     "rpc {package}.{}/{} {}{} -> {}{}",
                     service.name(),

@@ -1,7 +1,7 @@
 //! A small bank in memory, with half a year behind it: customers who are paid and pay, loans that are repaid and some that are not.
 
 use fen_connection::Connection;
-use fen_ledger::{Ledger, Stamp};
+use fen_ledger::{Ledger, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -24,15 +24,15 @@ fn execute(books: &dyn Connection, command: &Value) {
     let reply = books.execute_line(&command.to_string()).expect("the ledger is in memory");
     let reply: Value = serde_json::from_str(&reply).expect("answers are JSON");
     let results = reply["results"].as_array().cloned().unwrap_or_default();
-    let refused =
+    let rejected =
         results.iter().find(|result| result["status"] != "created" && result["status"] != "day_closed");
-    assert!(refused.is_none(), "{command}: {refused:?}");
+    assert!(rejected.is_none(), "{command}: {rejected:?}");
 }
 
 /// See the module.
 pub fn small_bank() -> Arc<Ledger> {
     // On 2 March 2026.
-    let ledger = Arc::new(Ledger::in_memory(Stamp::new(1_772_409_600_000_000_000)));
+    let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
     let books: &dyn Connection = &*ledger;
     let all = |event: &dyn Fn(u128) -> Value| (0..CUSTOMERS).map(event).collect::<Vec<_>>();
     execute(

@@ -9,7 +9,7 @@ const MINUTES: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
 /// How a figure is written.
-type Show = fn(u64) -> String;
+type FormatFn = fn(u64) -> String;
 
 /// The minutes that are shown, by their numbers since 1970: an hour up to the latest sample, or since the first one.
 fn minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
@@ -26,28 +26,28 @@ fn label(minute: u64) -> String {
 }
 
 /// What a node did in a minute, by some figure of its samples.
-fn figure(report: &NodeReport, minute: u64, of: &impl Fn(&[Sample]) -> u64) -> u64 {
+fn metric(report: &NodeReport, minute: u64, extract: &impl Fn(&[Sample]) -> u64) -> u64 {
     let first = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS < minute);
     let end = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS <= minute);
-    of(&report.samples[first..end])
+    extract(&report.samples[first..end])
 }
 
 /// So many a second, in tenths.
 pub(super) fn rate(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
     let all: u64 = samples.iter().map(count).sum();
-    let lasts: u64 = samples.iter().map(|sample| sample.lasts_ms).sum();
-    all.saturating_mul(10_000) / lasts.max(1)
+    let duration_ms: u64 = samples.iter().map(|sample| sample.lasts_ms).sum();
+    all.saturating_mul(10_000) / duration_ms.max(1)
 }
 
 /// Tenths as people read them: a small bank has less than one payment a second.
 pub(super) fn tenths(value: u64) -> String {
-    let whole = count(value / 10);
-    if value < 100 && !value.is_multiple_of(10) { format!("{whole}.{}", value % 10) } else { whole }
+    let integer_part = count(value / 10);
+    if value < 100 && !value.is_multiple_of(10) { format!("{integer_part}.{}", value % 10) } else { integer_part }
 }
 
 /// The largest.
-pub(super) fn most(samples: &[Sample], of: impl Fn(&Sample) -> u64) -> u64 {
-    samples.iter().map(of).max().unwrap_or(0)
+pub(super) fn maximum(samples: &[Sample], extract: impl Fn(&Sample) -> u64) -> u64 {
+    samples.iter().map(extract).max().unwrap_or(0)
 }
 
 fn signed(value: u64) -> i128 {
@@ -55,38 +55,38 @@ fn signed(value: u64) -> i128 {
 }
 
 /// One line for all nodes together.
-pub(super) fn together(
-    (title, show): (&str, Show),
+pub(super) fn combined_chart(
+    (title, format_value): (&str, FormatFn),
     reports: &[(u64, NodeReport)],
-    of: impl Fn(&[Sample]) -> u64,
+    extract: impl Fn(&[Sample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
 ) -> Markup {
     let minutes = minutes(reports);
-    let of_all =
-        |minute: &u64| signed(reports.iter().map(|(_, report)| figure(report, *minute, &of)).fold(0, &join));
-    let series = [Series { name: String::new(), values: minutes.iter().map(of_all).collect() }];
-    draw((title, show), &minutes, &series)
+    let combined_value =
+        |minute: &u64| signed(reports.iter().map(|(_, report)| metric(report, *minute, &extract)).fold(0, &join));
+    let series = [Series { name: String::new(), values: minutes.iter().map(combined_value).collect() }];
+    draw((title, format_value), &minutes, &series)
 }
 
 /// A line for each node.
-pub(super) fn of_each(
-    (title, show): (&str, Show),
+pub(super) fn per_node_chart(
+    (title, format_value): (&str, FormatFn),
     node: &str,
     reports: &[(u64, NodeReport)],
-    of: impl Fn(&[Sample]) -> u64,
+    extract: impl Fn(&[Sample]) -> u64,
 ) -> Markup {
     let minutes = minutes(reports);
-    let of_node = |(id, report): &(u64, NodeReport)| Series {
+    let node_series = |(id, report): &(u64, NodeReport)| Series {
         name: format!("{node} {id}"),
-        values: minutes.iter().map(|minute| signed(figure(report, *minute, &of))).collect(),
+        values: minutes.iter().map(|minute| signed(metric(report, *minute, &extract))).collect(),
     };
-    draw((title, show), &minutes, &reports.iter().map(of_node).collect::<Vec<_>>())
+    draw((title, format_value), &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())
 }
 
-fn draw((title, show): (&str, Show), minutes: &[u64], series: &[Series]) -> Markup {
+fn draw((title, format_value): (&str, FormatFn), minutes: &[u64], series: &[Series]) -> Markup {
     let labels: Vec<String> = minutes.iter().copied().map(label).collect();
-    let show = |value: i128| show(u64::try_from(value).unwrap_or(0));
-    line(&Chart { title, labels: &labels, series, show: &show, has_table: false })
+    let format_value = |value: i128| format_value(u64::try_from(value).unwrap_or(0));
+    line(&Chart { title, labels: &labels, series, format_value: &format_value, has_table: false })
 }
 
 #[cfg(test)]
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_and_minutes_follow_from_the_samples() {
+    fn rates_and_minutes_are_derived_from_samples() {
         let sample = |minute| Sample {
             at_ms: minute * MINUTE_MS,
             lasts_ms: 10_000,

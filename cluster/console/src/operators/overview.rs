@@ -1,44 +1,44 @@
 //! One page that tells how the cluster stands: whether money moves, and what to do first where something is wrong.
 
 use super::hour;
-use super::room::DiskGrowth;
-use crate::fault::Fault;
-use crate::layout::{self, Tone, figures, message};
+use super::capacity::DiskGrowth;
+use crate::error::Error;
+use crate::layout::{self, Severity, items, message};
 use crate::session::Session;
-use crate::words::Operators;
-use fen_access::audit::moment;
+use crate::i18n::Operators;
+use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::report::{ClusterReport, NodeReport};
-use fen_api::standing::Standing;
+use fen_api::cluster_status::ClusterStatus;
 use fen_book::BusinessDate;
 use fen_book::batches::{BatchEntry, BatchState};
 use fen_terms::Day;
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
-pub(super) async fn page(session: Session) -> Result<Markup, Fault> {
-    Ok(layout::page(&session, session.words().operators.overview, &overview(&session).await?))
+pub(super) async fn page(session: Session) -> Result<Markup, Error> {
+    Ok(layout::page(&session, session.messages().operators.overview, &overview(&session).await?))
 }
 
 /// The same without its frame, for the start page.
-pub(crate) async fn overview(session: &Session) -> Result<Markup, Fault> {
-    let words = &session.words().operators;
-    match session.host.standing().await {
-        Some(told) => Ok(of_cluster(session, words, &told)),
-        None => of_ledger(session, words).await,
+pub(crate) async fn overview(session: &Session) -> Result<Markup, Error> {
+    let messages = &session.messages().operators;
+    match session.host.cluster_report().await {
+        Some(cluster_report) => Ok(cluster_overview(session, messages, &cluster_report)),
+        None => embedded_overview(session, messages).await,
     }
 }
 
-fn of_cluster(session: &Session, words: &Operators, told: &ClusterReport) -> Markup {
-    let standing = &told.standing;
+fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &ClusterReport) -> Markup {
+    let cluster_status = &cluster_report.standing;
     html! {
         div #now data-live {
-            (first(session, words, standing, disk_soon(told)))
-            (figures(&now(words, told)))
+            (alerts(session, messages, cluster_status, disk_soon(cluster_report)))
+            (items(&current_metrics(messages, cluster_report)))
         }
         div #hour.charts data-live {
-            (hour::together((words.transfers_hour, hour::tenths), &told.reports, transfers, |one, other| one + other))
-            (hour::together((words.p99_hour, count), &told.reports, |of| latency_us(of).div_ceil(1_000), u64::max))
+            (hour::combined_chart((messages.transfers_hour, hour::tenths), &cluster_report.reports, transfers, |left, right| left + right))
+            (hour::combined_chart((messages.p99_hour, count), &cluster_report.reports, |samples| latency_us(samples).div_ceil(1_000), u64::max))
         }
     }
 }
@@ -48,50 +48,50 @@ fn transfers(samples: &[fen_api::report::Sample]) -> u64 {
 }
 
 fn latency_us(samples: &[fen_api::report::Sample]) -> u64 {
-    hour::most(samples, |sample| sample.latency_p99_us)
+    hour::maximum(samples, |sample| sample.latency_p99_us)
 }
 
 /// Days until a disk is full, where that is soon.
-fn disk_soon(told: &ClusterReport) -> Option<u64> {
-    const SOON: u64 = 14;
-    disk_days(told).filter(|days| *days < SOON)
+fn disk_soon(cluster_report: &ClusterReport) -> Option<u64> {
+    const WARNING_DAYS: u64 = 14;
+    disk_days(cluster_report).filter(|days| *days < WARNING_DAYS)
 }
 
 /// Days until the first disk is full, where that is within a year.
-fn disk_days(told: &ClusterReport) -> Option<u64> {
-    told.reports.iter().filter_map(|(_, report)| DiskGrowth::of(report)?.days_left()).min()
+fn disk_days(cluster_report: &ClusterReport) -> Option<u64> {
+    cluster_report.reports.iter().filter_map(|(_, report)| DiskGrowth::of(report)?.days_left()).min()
 }
 
 /// What is wrong, the worst first, each with what to do about it.
-fn first(session: &Session, words: &Operators, standing: &Standing, disk_soon: Option<u64>) -> Markup {
-    let troubles = standing.troubles();
+fn alerts(session: &Session, messages: &Operators, cluster_status: &ClusterStatus, disk_soon: Option<u64>) -> Markup {
+    let problems = cluster_status.troubles();
     html! {
-        @if standing.reply.nodes.is_empty() && troubles.is_empty() {
-            (message(Tone::Careful, &html! { (words.not_founded) }))
-        } @else if troubles.is_empty() && disk_soon.is_none() {
-            (message(Tone::Good, &html! { (words.all_is_well) }))
-        } @else if troubles.is_empty() {
-            (message(Tone::Careful, &html! { (words.disk_is_filling) }))
+        @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
+            (message(Severity::Warning, &html! { (messages.not_bootstrapped) }))
+        } @else if problems.is_empty() && disk_soon.is_none() {
+            (message(Severity::Success, &html! { (messages.healthy) }))
+        } @else if problems.is_empty() {
+            (message(Severity::Warning, &html! { (messages.disk_is_filling) }))
         } @else {
-            h2 { (words.to_look_at) }
-            @for trouble in &troubles {
-                (message(Tone::Bad, &html! { p { strong { (trouble.what) } } p { (trouble.help) } }))
+            h2 { (messages.needs_attention) }
+            @for problem in &problems {
+                (message(Severity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
             }
         }
-        @if !standing.plan.is_empty() {
-            (message(Tone::Careful, &html! { (words.under_way) ":" ul { @for step in &standing.plan { li { (step) } } } }))
+        @if !cluster_status.plan.is_empty() {
+            (message(Severity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
         }
-        @if let Some(versions) = standing.versions() {
+        @if let Some(versions) = cluster_status.versions() {
             div.message.careful {
                 p { (versions) }
                 @if session.may(Permission::RunNodes) {
-                    (layout::form(session, "/console/nodes/upgrade", &html! { button { (words.upgrade) } }))
+                    (layout::form(session, "/console/nodes/upgrade", &html! { button { (messages.upgrade) } }))
                 }
             }
         }
-        @match standing.reply.access.as_str() {
-            "open" => p.quiet { (words.open) },
-            "watched" => p.quiet { (words.watched) },
+        @match cluster_status.reply.access.as_str() {
+            "open" => p.quiet { (messages.access_open) },
+            "watched" => p.quiet { (messages.access_monitored) },
             _other => {},
         }
     }
@@ -102,46 +102,46 @@ fn latest(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::repor
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
 
-fn now<'a>(words: &'a Operators, told: &ClusterReport) -> Vec<(&'a str, Markup)> {
-    let standing = &told.standing;
-    let shards = standing.groups.iter().filter(|group| group.group > 0);
-    let committing = shards.clone().filter(|group| standing.commits(group)).count();
-    let healths = &standing.healths;
-    let a_second: u64 = latest(&told.reports).map(|sample| transfers(&[*sample])).sum();
-    let p99 = latest(&told.reports).map(|sample| sample.latency_p99_us).max().filter(|us| *us > 0);
-    let is_disk_known = told.reports.iter().any(|(_, report)| DiskGrowth::of(report).is_some());
+fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) -> Vec<(&'a str, Markup)> {
+    let cluster_status = &cluster_report.standing;
+    let shards = cluster_status.groups.iter().filter(|group| group.group > 0);
+    let committing = shards.clone().filter(|group| cluster_status.commits(group)).count();
+    let healths = &cluster_status.healths;
+    let transfer_rate: u64 = latest(&cluster_report.reports).map(|sample| transfers(&[*sample])).sum();
+    let p99 = latest(&cluster_report.reports).map(|sample| sample.latency_p99_us).max().filter(|us| *us > 0);
+    let is_disk_known = cluster_report.reports.iter().any(|(_, report)| DiskGrowth::of(report).is_some());
     let certificate = healths.iter().filter_map(|health| health.certificate_days).min();
-    let ahead = || healths.iter().map(|health| health.clock_ahead_ms);
-    let apart = ahead().max().unwrap_or(0) - ahead().min().unwrap_or(0);
+    let clock_offsets = || healths.iter().map(|health| health.clock_ahead_ms);
+    let clock_skew_ms = clock_offsets().max().unwrap_or(0) - clock_offsets().min().unwrap_or(0);
     let backup = healths.iter().filter_map(|health| Some((health.backup_at_ms?, health.backup_is_checked)));
-    let spare = standing.spare_nodes();
+    let spare = cluster_status.spare_nodes();
     vec![
-        (words.can_commit, html! { (committing) " / " (shards.count()) }),
+        (messages.can_commit, html! { (committing) " / " (shards.count()) }),
         (
-            words.spare,
-            html! { @match spare { Some(spare) => (spare), None => span.bad-word { (words.spare_none) } } },
+            messages.failures_tolerated,
+            html! { @match spare { Some(spare) => (spare), None => span.bad-word { (messages.unavailable) } } },
         ),
-        (words.transfers, html! { (hour::tenths(a_second)) }),
-        (words.p99, html! { @match p99 { Some(us) => { (milliseconds(us)) " ms" }, None => "–" } }),
+        (messages.transfers, html! { (hour::tenths(transfer_rate)) }),
+        (messages.p99, html! { @match p99 { Some(us) => { (milliseconds(us)) " ms" }, None => "–" } }),
         (
-            words.disk,
-            html! { @match disk_days(told) {
-                Some(days) if disk_soon(told).is_some() => span.bad-word { (days) },
+            messages.disk,
+            html! { @match disk_days(cluster_report) {
+                Some(days) if disk_soon(cluster_report).is_some() => span.bad-word { (days) },
                 Some(days) => (days),
-                None if is_disk_known => (words.disk_long),
-                None => (words.unknown),
+                None if is_disk_known => (messages.over_a_year),
+                None => (messages.unknown),
             } },
         ),
-        (words.certificates, html! { @match certificate { Some(days) => (days), None => "–" } }),
-        (words.clocks, html! { (apart) " ms" }),
+        (messages.certificates, html! { @match certificate { Some(days) => (days), None => "–" } }),
+        (messages.clocks, html! { (clock_skew_ms) " ms" }),
         (
-            words.backup,
+            messages.backup,
             html! { @match backup.max() {
                 Some((at, is_checked)) => {
-                    (moment(at).get(..16).unwrap_or_default().replace('T', " ")) " "
-                    small { @if is_checked { (words.backup_right) } @else { (words.backup_unchecked) } }
+                    (format_timestamp(at).get(..16).unwrap_or_default().replace('T', " ")) " "
+                    small { @if is_checked { (messages.backup_verified) } @else { (messages.backup_unverified) } }
                 }
-                None => span.bad-word { (words.backup_none) },
+                None => span.bad-word { (messages.backup_none) },
             } },
         ),
     ]
@@ -153,18 +153,18 @@ fn milliseconds(us: u64) -> String {
     format!("{}.{}", count(tenths / 10), tenths % 10)
 }
 
-async fn of_ledger(session: &Session, words: &Operators) -> Result<Markup, Fault> {
-    let asked = session.ask(|books| Ok((books.day_end_status()?, books.batches(None)?)));
-    let (day, files) = asked.await?;
+async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Markup, Error> {
+    let query = session.query(|books| Ok((books.day_end_status()?, books.batches(None)?)));
+    let (day, files) = query.await?;
     let date = |date: Option<BusinessDate>| {
         date.and_then(|date| Day::from_number(date.get()))
             .map_or_else(|| "–".to_owned(), |day| day.to_string())
     };
     let is_open = |entry: &&BatchEntry| !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
-    let shown = [
-        (words.business_date, html! { (date(day.business_date)) }),
-        (words.closed_through, html! { (date(day.last_closed.map(|(day, _)| day))) }),
-        (words.files_open, html! { (files.iter().filter(is_open).count()) }),
+    let metrics = [
+        (messages.business_date, html! { (date(day.business_date)) }),
+        (messages.closed_through, html! { (date(day.last_closed.map(|(day, _)| day))) }),
+        (messages.files_open, html! { (files.iter().filter(is_open).count()) }),
     ];
-    Ok(html! { p.quiet { (words.one_ledger) } (figures(&shown)) })
+    Ok(html! { p.quiet { (messages.local_ledger) } (items(&metrics)) })
 }

@@ -1,28 +1,28 @@
 //! What waits for a second person, and who did what.
 
-use super::entry::PageResult;
-use super::show::{self, PageQuery, part};
-use crate::fault::Fault;
-use crate::layout::{self, TableColumn, Tone, list};
-use crate::posted::{PostedForm, done};
+use super::forms::PageResult;
+use super::show::{self, PageQuery, query_param};
+use crate::error::Error;
+use crate::layout::{self, TableColumn, Severity, list};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{Staff, fill};
+use crate::i18n::{Staff, fill};
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_access::Operation;
-use fen_access::audit::{AuditEntry, AuditQuery, moment};
-use fen_access::request::{AccessReply, ProposalEffect, Request, ShownProposal};
+use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
+use fen_access::request::{AccessReply, ProposalEffect, Request, ProposalView};
 use fen_api::Client;
 use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Lines of the audit trail on a page.
-const LINES: usize = 200;
+const LINES_MAX: usize = 200;
 
-async fn ask(client: &Client, request: &Request) -> Result<AccessReply, Fault> {
-    let garbled = |fault: serde_json::Error| Fault::unreachable(fault.to_string());
-    let reply = client.access(&serde_json::to_string(request).map_err(garbled)?).await?;
-    serde_json::from_str(&reply).map_err(garbled)
+async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Error> {
+    let malformed = |error: serde_json::Error| Error::unreachable(error.to_string());
+    let reply = client.access(&serde_json::to_string(request).map_err(malformed)?).await?;
+    serde_json::from_str(&reply).map_err(malformed)
 }
 
 /// The cluster; a ledger in this process knows neither proposals nor an audit trail.
@@ -30,8 +30,8 @@ fn cluster(session: &Session) -> Option<&Client> {
     session.cluster.as_ref()
 }
 
-fn odd(words: &Staff) -> Fault {
-    Fault::unreachable(words.odd_answer)
+fn unexpected_reply(messages: &Staff) -> Error {
+    Error::unreachable(messages.unexpected_response)
 }
 
 fn now_ms() -> u64 {
@@ -40,60 +40,60 @@ fn now_ms() -> u64 {
 }
 
 /// Gives the reason that stood in a form with what waits for a second person by now, if it does, and goes there.
-pub(super) async fn give_reason(session: &Session, refused: &Fault, reason: &str) -> Option<Response> {
-    let id = fen_access::proposal::waiting_in(refused.what()).filter(|_| !reason.is_empty())?;
+pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
+    let id = fen_access::proposal::proposal_id_in(rejected.message()).filter(|_| !reason.is_empty())?;
     // Without it the proposal stands, too: then the page asks for it.
-    ask(cluster(session)?, &Request::Reason { id, reason: reason.to_owned() }).await.ok()?;
-    let words = session.words();
-    let said = format!("{} {} {id}", words.faults.waits, words.faults.proposal);
-    Some(done(session, &format!("/console/proposals#{id}"), &said))
+    send_request(cluster(session)?, &Request::Reason { id, reason: reason.to_owned() }).await.ok()?;
+    let messages = session.messages();
+    let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
+    Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
 }
 
 pub(super) async fn proposals(session: Session) -> PageResult {
-    let words = &session.words().staff;
+    let messages = &session.messages().staff;
     let Some(client) = cluster(&session) else {
         return Ok(
-            layout::page(&session, words.proposals, &html! { p { (words.no_second) } }).into_response()
+            layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } }).into_response()
         );
     };
-    let AccessReply::Proposals(mut all) = ask(client, &Request::Proposals).await? else {
-        return Err(odd(words));
+    let AccessReply::Proposals(mut all) = send_request(client, &Request::Proposals).await? else {
+        return Err(unexpected_reply(messages));
     };
     all.reverse();
     let now = now_ms();
-    let (waiting, ended): (Vec<&ShownProposal>, Vec<&ShownProposal>) =
-        all.iter().partition(|shown| shown.proposal.standing(now) == "waiting");
+    let (waiting, closed): (Vec<&ProposalView>, Vec<&ProposalView>) =
+        all.iter().partition(|view| view.proposal.status_at(now) == "waiting");
     let body = html! {
-        p.quiet { (words.proposals_how) }
-        @if waiting.is_empty() { p { (words.nothing_waits) } }
-        @for shown in waiting { (to_decide(&session, shown)) }
-        @if !ended.is_empty() { h2 { (words.decided) } (decided(words, &ended, now)) }
+        p.quiet { (messages.proposals_help) }
+        @if waiting.is_empty() { p { (messages.nothing_pending) } }
+        @for view in waiting { (pending_proposal(&session, view)) }
+        @if !closed.is_empty() { h2 { (messages.decided) } (closed_proposals(messages, &closed, now)) }
     };
-    Ok(layout::page(&session, words.proposals, &body).into_response())
+    Ok(layout::page(&session, messages.proposals, &body).into_response())
 }
 
-fn to_decide(session: &Session, shown: &ShownProposal) -> Markup {
-    let (words, proposal) = (&session.words().staff, &shown.proposal);
-    let by = proposal.by.to_string();
-    let action = |what: &str| format!("/console/proposals/{}/{what}", proposal.id);
+fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
+    let (messages, proposal) = (&session.messages().staff, &view.proposal);
+    let principal = proposal.by.to_string();
+    let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
     // What is released is what is shown here, whatever happens in between.
-    let release = html! {
+    let approve_fields = html! {
         input type="hidden" name="hash" value=(proposal.hash());
-        button { (words.approve) }
+        button { (messages.approve) }
     };
     html! {
         section id=(proposal.id) {
             h2 { (proposal.id) ": " (show::with_names(&proposal.text)) }
-            p { (fill(words.asked_at, &[&by, &short(&moment(proposal.made_at)), &short(&moment(proposal.expires_at))])) }
-            @if !proposal.reason.is_empty() { p { (words.reason) ": " (proposal.reason) } }
-            @if !shown.effects.is_empty() { (effects(words, &shown.effects)) }
-            @if by == session.who {
-                p.quiet { (words.own_proposal) }
+            p { (fill(messages.requested_at, &[&principal, &to_minute(&format_timestamp(proposal.made_at)), &to_minute(&format_timestamp(proposal.expires_at))])) }
+            @if !proposal.reason.is_empty() { p { (messages.reason) ": " (proposal.reason) } }
+            @if !view.effects.is_empty() { (effects(messages, &view.effects)) }
+            @if principal == session.principal {
+                p.quiet { (messages.own_proposal) }
                 @if proposal.reason.is_empty() { (reason_form(session, proposal.id)) }
             }
-            @if shown.may_release { (layout::form(session, &action("release"), &release)) }
-            @if shown.may_withdraw {
-                (layout::form(session, &action("withdraw"), &html! { button.plain { (words.withdraw) } }))
+            @if view.may_release { (layout::form(session, &action("release"), &approve_fields)) }
+            @if view.may_withdraw {
+                (layout::form(session, &action("withdraw"), &html! { button.plain { (messages.withdraw) } }))
             }
         }
     }
@@ -101,20 +101,20 @@ fn to_decide(session: &Session, shown: &ShownProposal) -> Markup {
 
 /// Asks who made a proposal why it is to be done.
 pub(crate) fn reason_form(session: &Session, proposal: u64) -> Markup {
-    let words = &session.words().staff;
+    let messages = &session.messages().staff;
     let fields = html! {
-        (layout::field(words.reason, "reason", "text", ""))
-        button.plain { (words.say_why) }
+        (layout::field(messages.reason, "reason", "text", ""))
+        button.plain { (messages.give_reason) }
     };
     layout::form(session, &format!("/console/proposals/{proposal}/reason"), &fields)
 }
 
 /// What it would change, as it stands now.
-fn effects(words: &Staff, effects: &[ProposalEffect]) -> Markup {
+fn effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     let columns = [
-        TableColumn::Text(words.what),
-        TableColumn::Figure(words.as_it_is),
-        TableColumn::Figure(words.as_it_would_be),
+        TableColumn::Text(messages.what),
+        TableColumn::Number(messages.before),
+        TableColumn::Number(messages.after),
     ];
     let row = |effect: &ProposalEffect| {
         vec![html! { (effect.what) }, html! { (effect.before) }, html! { (effect.after) }]
@@ -123,51 +123,51 @@ fn effects(words: &Staff, effects: &[ProposalEffect]) -> Markup {
 }
 
 /// `2026-03-02T09:30:00.123Z` to the minute.
-fn short(moment: &str) -> String {
-    moment.get(..16).unwrap_or(moment).replace('T', " ")
+fn to_minute(timestamp: &str) -> String {
+    timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
 
-fn decided(words: &Staff, proposals: &[&ShownProposal], now: u64) -> Markup {
+fn closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> Markup {
     let columns = [
-        TableColumn::Figure(words.number),
-        TableColumn::Text(words.what),
-        TableColumn::Text(words.asked_for_by),
-        TableColumn::Text(words.decided_by),
-        TableColumn::Text(words.state),
+        TableColumn::Number(messages.number),
+        TableColumn::Text(messages.what),
+        TableColumn::Text(messages.requested_by),
+        TableColumn::Text(messages.decided_by),
+        TableColumn::Text(messages.state),
     ];
-    let row = |shown: &&ShownProposal| {
-        let proposal = &shown.proposal;
-        let why = proposal.refusal().filter(|why| !why.is_empty());
+    let row = |view: &&ProposalView| {
+        let proposal = &view.proposal;
+        let reason = proposal.rejection().filter(|reason| !reason.is_empty());
         vec![
             html! { span id=(proposal.id) { (proposal.id) } },
             html! { (proposal.text) },
             html! { (proposal.by) },
-            html! { @if let Some(by) = proposal.decided_by() { (by.to_string()) } },
-            html! { (proposal.standing(now)) @if let Some(why) = why { ": " (crate::words::refusal(why).1) } },
+            html! { @if let Some(principal) = proposal.decided_by() { (principal.to_string()) } },
+            html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection(reason).1) } },
         ]
     };
     list(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
 }
 
-pub(super) async fn decide(Path((id, what)): Path<(u64, String)>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    let client = cluster(session).ok_or_else(Fault::no_page)?;
-    let request = match what.as_str() {
-        "release" => Request::Release { id, hash: posted.text("hash").to_owned() },
+pub(super) async fn decide(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
+    let (session, messages) = (&form.session, &form.session.messages().staff);
+    let client = cluster(session).ok_or_else(Error::no_page)?;
+    let request = match verb.as_str() {
+        "release" => Request::Release { id, hash: form.text("hash").to_owned() },
         "withdraw" => Request::Withdraw { id },
-        "reason" => Request::Reason { id, reason: posted.text("reason").to_owned() },
-        _ => return Err(Fault::no_page()),
+        "reason" => Request::Reason { id, reason: form.text("reason").to_owned() },
+        _ => return Err(Error::no_page()),
     };
-    let AccessReply::Done { text } = ask(client, &request).await? else { return Err(odd(words)) };
-    Ok(done(session, &format!("/console/proposals#{id}"), &text))
+    let AccessReply::Done { text } = send_request(client, &request).await? else { return Err(unexpected_reply(messages)) };
+    Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &text))
 }
 
-pub(super) async fn audit(session: Session, asked: PageQuery) -> PageResult {
-    let words = &session.words().staff;
+pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
+    let messages = &session.messages().staff;
     let Some(client) = cluster(&session) else {
-        return Ok(layout::page(&session, words.audit, &html! { p { (words.no_audit) } }).into_response());
+        return Ok(layout::page(&session, messages.audit, &html! { p { (messages.no_audit) } }).into_response());
     };
-    let text = |name: &str| part(&asked, name).to_owned();
+    let text = |name: &str| query_param(&params, name).to_owned();
     let who = match text("who") {
         who if who.is_empty() || who.contains('/') => who,
         who => format!("person/{who}"),
@@ -177,58 +177,58 @@ pub(super) async fn audit(session: Session, asked: PageQuery) -> PageResult {
         Err(_) => text("about"),
     };
     // One more than is shown says that there are more.
-    let limit = LINES + 1;
+    let limit = LINES_MAX + 1;
     let (op, from, to) = (text("op"), text("from"), text("to"));
     let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };
-    let asked_for = Request::AuditOfAll(query);
-    let AccessReply::AuditOfAll { mut lines, silent } = ask(client, &asked_for).await? else {
-        return Err(odd(words));
+    let request = Request::AuditOfAll(query);
+    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } = send_request(client, &request).await? else {
+        return Err(unexpected_reply(messages));
     };
     lines.reverse();
-    let has_more = lines.len() > LINES;
-    lines.truncate(LINES);
+    let has_more = lines.len() > LINES_MAX;
+    lines.truncate(LINES_MAX);
     let (changes, reads): (Vec<AuditEntry>, Vec<AuditEntry>) =
         lines.into_iter().partition(AuditEntry::is_change);
-    let mut operations: Vec<(String, String)> = vec![(String::new(), words.every_operation.to_owned())];
-    operations.extend(Operation::ALL.iter().map(|each| (each.name().to_owned(), show::spaced(each.name()))));
+    let mut operations: Vec<(String, String)> = vec![(String::new(), messages.every_operation.to_owned())];
+    operations.extend(Operation::ALL.iter().map(|operation| (operation.name().to_owned(), show::display_term(operation.name()))));
     let body = html! {
         form method="get" action="/console/audit" {
-            (layout::optional(words.who, "who", "text", part(&asked, "who")))
-            (layout::optional(words.about_whom, "about", "text", part(&asked, "about")))
-            (layout::choice(words.operation, "op", &operations, part(&asked, "op")))
-            (layout::optional(words.from_day, "from", "text", part(&asked, "from")))
-            (layout::optional(words.to_day, "to", "text", part(&asked, "to")))
-            button.plain { (words.show) }
+            (layout::optional(messages.user, "who", "text", query_param(&params, "who")))
+            (layout::optional(messages.audit_subject, "about", "text", query_param(&params, "about")))
+            (layout::choice(messages.operation, "op", &operations, query_param(&params, "op")))
+            (layout::optional(messages.from_day, "from", "text", query_param(&params, "from")))
+            (layout::optional(messages.to_day, "to", "text", query_param(&params, "to")))
+            button.plain { (messages.show) }
         }
-        p.quiet { (words.audit_how) }
-        @if !silent.is_empty() {
-            (layout::message(Tone::Careful, &html! {
-                (words.audit_silent)
-                ul { @for (node, reason) in &silent { li { (session.words().operators.node) " " (node) ": " (reason) } } }
+        p.quiet { (messages.audit_help) }
+        @if !unresponsive.is_empty() {
+            (layout::message(Severity::Warning, &html! {
+                (messages.audit_unresponsive)
+                ul { @for (node, reason) in &unresponsive { li { (session.messages().operators.node) " " (node) ": " (reason) } } }
             }))
         }
-        @if has_more { (layout::message(Tone::Careful, &html! { p { (fill(words.audit_more, &[&LINES])) } })) }
-        h2 { (words.audit_changes) }
-        (trail(words, &changes))
+        @if has_more { (layout::message(Severity::Warning, &html! { p { (fill(messages.audit_more, &[&LINES_MAX])) } })) }
+        h2 { (messages.audit_changes) }
+        (audit_table(messages, &changes))
         details open[changes.is_empty()] {
-            summary { (fill(words.audit_reads, &[&reads.len()])) }
-            (trail(words, &reads))
+            summary { (fill(messages.audit_reads, &[&reads.len()])) }
+            (audit_table(messages, &reads))
         }
     };
-    Ok(layout::page(&session, words.audit, &body).into_response())
+    Ok(layout::page(&session, messages.audit, &body).into_response())
 }
 
-fn trail(words: &Staff, lines: &[AuditEntry]) -> Markup {
-    let columns = [words.when, words.who, words.operation, words.about, words.ended, words.why, words.node]
+fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
+    let columns = [messages.when, messages.user, messages.operation, messages.about, messages.outcome, messages.audit_reason, messages.node]
         .map(TableColumn::Text);
     let row = |entry: &AuditEntry| {
         let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
         vec![
             html! { (at) },
             html! { (entry.who) },
-            html! { (show::spaced(&entry.op)) },
+            html! { (show::display_term(&entry.op)) },
             show::with_names(&entry.about),
-            html! { (show::spaced(&entry.ended)) },
+            html! { (show::display_term(&entry.ended)) },
             html! { (entry.why) },
             html! { (entry.node) },
         ]

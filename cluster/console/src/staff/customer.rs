@@ -1,81 +1,81 @@
 //! A customer: accounts, loans, a new account, and a loan to be paid out.
 
-use super::entry::{self, FieldKind, PageResult, PageStop, Typed, Wrong, act, judged, refused, said};
-use super::show::{self, in_path};
+use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::show::{self, path_id};
 use super::{agreements, deposit_products, details, lending, products};
-use crate::fault::Fault;
+use crate::error::Error;
 use crate::layout::{self, TableColumn, list};
-use crate::posted::{PostedForm, done};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{Words, fill};
+use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountId};
-use fen_connection::{BooksFault, Connection};
+use fen_connection::{ConnectionError, Connection};
 use fen_customers::{CustomerDetails, DetailField};
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
-use fen_workflows::figures::{balance, id};
-use fen_workflows::loan::LoanPaper;
-use fen_workflows::order::{OrderOutcome, ask, number_of};
+use fen_workflows::formatting::{balance, id};
+use fen_workflows::loan::LoanResponse;
+use fen_workflows::order::{CommandOutcome, execute, short_number};
 use maud::{Markup, html};
 use serde_json::json;
 
 /// Accounts of one customer, and their loans with their ledgers.
-type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanPaper)>);
+type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanResponse)>);
 
-fn known(books: &dyn Connection, wanted: u64) -> Result<CustomerAccounts, BooksFault> {
-    let accounts = customer::accounts(books, wanted)?;
+fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<CustomerAccounts, ConnectionError> {
+    let accounts = customer::accounts(connection, customer_id)?;
     let mut loans = Vec::new();
     for account in &accounts {
-        let of_account = customer::loans(books, account)?;
-        loans.extend(of_account.into_iter().map(|loan| (account.ledger.get(), loan)));
+        let account_loans = customer::loans(connection, account)?;
+        loans.extend(account_loans.into_iter().map(|loan| (account.ledger.get(), loan)));
     }
     Ok((accounts, loans))
 }
 
-pub(super) async fn page(session: Session, Path(wanted): Path<String>) -> PageResult {
-    let words = &session.words().staff;
-    let wanted = customer::of(in_path(&wanted)?);
-    let (accounts, loans) = session.ask(move |books| known(books, wanted)).await?;
-    let details = session.ask_customers(move |file| file.details(wanted)).await.ok().flatten().flatten();
+pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> PageResult {
+    let strings = &session.messages().staff;
+    let customer_id = customer::of(path_id(&customer_id)?);
+    let (accounts, loans) = session.query(move |connection| load_accounts(connection, customer_id)).await?;
+    let details = session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
     if accounts.is_empty() && details.is_none() {
-        return Err(Fault::not_found(fill(words.no_customer, &[&wanted])));
+        return Err(Error::not_found(fill(strings.no_customer, &[&customer_id])));
     }
-    session.seen.note(&session.who, wanted);
-    let products = if session.may(Permission::Lend) { products::at_hand(&session).await } else { Vec::new() };
-    let opening = open_form(&session, Some(wanted), Typed::default()).await;
-    let accounts_of = lending::account_choices(&accounts);
+    session.recent_customers.record(&session.principal, customer_id);
+    let products = if session.may(Permission::Lend) { products::cached(&session).await } else { Vec::new() };
+    let opening = open_form(&session, Some(customer_id), FormInput::default()).await;
+    let account_choices = lending::account_choices(&accounts);
     let body = html! {
-        (details::told(&session, wanted, details.as_ref()))
-        h2 { (words.accounts) }
-        (account_table(words, &accounts))
-        h2 { (words.loans) }
-        (loan_table(words, &loans))
+        (details::render(&session, customer_id, details.as_ref()))
+        h2 { (strings.accounts) }
+        (account_table(strings, &accounts))
+        h2 { (strings.loans) }
+        (loan_table(strings, &loans))
         @if session.may(Permission::Lend) && !accounts.is_empty() {
-            (lending::form(&session, &format!("/console/customers/{wanted}/loans"), (&accounts_of, &products), Typed::default()))
+            (lending::form(&session, &format!("/console/customers/{customer_id}/loans"), (&account_choices, &products), FormInput::default()))
         }
         (opening)
     };
-    let number = format!("{} {wanted}", words.customer);
+    let number = format!("{} {customer_id}", strings.customer);
     let name = details.as_ref().map_or("", |details| details.get(DetailField::Name));
     let title = if name.is_empty() { number } else { format!("{name} · {number}") };
     Ok(layout::page(&session, &title, &body).into_response())
 }
 
-fn account_table(words: &crate::words::Staff, accounts: &[Account]) -> Markup {
+fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
     let columns = [
-        TableColumn::Text(words.account),
-        TableColumn::Text(words.currency),
-        TableColumn::Figure(words.balance),
-        TableColumn::Figure(words.reserved),
+        TableColumn::Text(strings.account),
+        TableColumn::Text(strings.currency),
+        TableColumn::Number(strings.balance),
+        TableColumn::Number(strings.reserved),
     ];
     let row = |account: &Account| {
         let ledger = account.ledger.get();
         vec![
-            show::own_account(account.id),
+            show::account_link(account.id),
             html! { (currency(ledger)) },
             html! { (balance(account)) },
             html! { (unsigned_money(ledger, account.debits_pending.get())) },
@@ -84,31 +84,31 @@ fn account_table(words: &crate::words::Staff, accounts: &[Account]) -> Markup {
     list(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
 }
 
-fn loan_table(words: &crate::words::Staff, loans: &[(u32, LoanPaper)]) -> Markup {
+fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
     let columns = [
-        TableColumn::Text(words.loan),
-        TableColumn::Text(words.product),
-        TableColumn::Text(words.state),
-        TableColumn::Text(words.rate),
-        TableColumn::Figure(words.drawn),
-        TableColumn::Figure(words.principal_owed),
-        TableColumn::Figure(words.past_due),
-        TableColumn::Figure(words.next_due),
+        TableColumn::Text(strings.loan),
+        TableColumn::Text(strings.product),
+        TableColumn::Text(strings.state),
+        TableColumn::Text(strings.rate),
+        TableColumn::Number(strings.drawn),
+        TableColumn::Number(strings.principal_owed),
+        TableColumn::Number(strings.past_due),
+        TableColumn::Number(strings.next_due),
     ];
-    let row = |(ledger, loan): &(u32, LoanPaper)| {
+    let row = |(ledger, loan): &(u32, LoanResponse)| {
         let money = |minor: i128| html! { (money(*ledger, minor)) };
-        let number = fen_workflows::figures::read_id(&loan.id).unwrap_or_default();
+        let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
         // What it costs with all fees stands on its own page.
         vec![
             show::loan(number),
             show::link(&format!("/console/products/{}", loan.product_id), &loan.product_id),
-            html! { (show::spaced(&loan.state)) },
+            html! { (show::display_term(&loan.state)) },
             show::day(show::price(loan).split([';', '；']).next().unwrap_or_default()),
             money(loan.drawn.0),
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
             html! { @if let Some(row) = super::loan::next_due(loan) {
-                (money(row.outstanding.total().0)) br; small.quiet { (fill(words.on_day, &[&row.due_on])) }
+                (money(row.outstanding.total().0)) br; small.quiet { (fill(strings.on_day, &[&row.due_on])) }
             } },
         ]
     };
@@ -116,27 +116,27 @@ fn loan_table(words: &crate::words::Staff, loans: &[(u32, LoanPaper)]) -> Markup
 }
 
 /// Opens an account: for a customer, or for a new one.
-pub(super) async fn open_form(session: &Session, customer: Option<u64>, typed: Typed<'_>) -> Markup {
-    let (words, people) = (&session.words().staff, &session.words().people);
+pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: FormInput<'_>) -> Markup {
+    let (strings, people) = (&session.messages().staff, &session.messages().people);
     if !session.may(Permission::OpenAccounts) {
         return html! {};
     }
-    let products = deposit_products::at_hand(session).await;
-    let products = deposit_products::choices(&products, None, people.earns_nothing);
+    let products = deposit_products::cached(session).await;
+    let products = deposit_products::choices(&products, None, people.no_interest);
     let customer = customer.map(|customer| customer.to_string());
     let fields = html! {
         @if customer.is_none() && session.customers.is_some() {
-            (details::fields(people, &CustomerDetails::default(), typed))
+            (details::fields(people, &CustomerDetails::default(), input))
         }
-        input type="hidden" name="customer" value=(typed.text("customer", customer.as_deref().unwrap_or_default()));
-        (typed.field(words.currency, "currency", FieldKind::Text, "CNY"))
-        @if !products.is_empty() { (typed.choice(people.earns_by, "product_id", &products, "")) }
+        input type="hidden" name="customer" value=(input.text("customer", customer.as_deref().unwrap_or_default()));
+        (input.field(strings.currency, "currency", FieldKind::Text, "CNY"))
+        @if !products.is_empty() { (input.choice(people.deposit_product, "product_id", &products, "")) }
         // An overdraft is for who may set limits.
-        @if session.may(Permission::Lend) { (typed.optional(words.overdraft, "limit", FieldKind::Sum, "")) }
-        button { (words.open_account) }
+        @if session.may(Permission::Lend) { (input.optional(strings.overdraft, "limit", FieldKind::Sum, "")) }
+        button { (strings.open_account) }
     };
     html! {
-        h2 { (if customer.is_some() { words.open_account } else { words.open_for_new }) }
+        h2 { (if customer.is_some() { strings.open_account } else { strings.open_for_new }) }
         (layout::form(session, "/console/accounts", &fields))
     }
 }
@@ -155,20 +155,20 @@ struct AccountOpeningForm {
 impl AccountOpeningForm {
     /// The first id that is free, or was opened by this very form. A new customer's is a number of its own; further ones are his number
     /// with a count behind it, `1003/2`.
-    fn open(&self, books: &dyn Connection) -> Result<(u128, OrderOutcome), PageStop> {
-        let words = &Words::current().staff;
+    fn open(&self, connection: &dyn Connection) -> Result<(u128, CommandOutcome), ActionError> {
+        let strings = &MessageCatalog::current().staff;
         let currency = Currency::from_code(&self.currency.to_uppercase());
         let currency = currency.filter(|currency| currency.replaced_by().is_none());
-        let ledger = currency.ok_or_else(|| Wrong::of("currency", words.wrong_currency))?.number();
-        if let Some((_, other)) = self.product.as_ref().filter(|(_, other)| *other != ledger) {
-            let told = fill(Words::current().people.earns_elsewhere, &[&self::currency(*other)]);
-            return Err(Wrong::of("product_id", told).into());
+        let ledger = currency.ok_or_else(|| FormError::of("currency", strings.invalid_currency))?.number();
+        if let Some((_, product_ledger)) = self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger) {
+            let message = fill(MessageCatalog::current().people.product_currency_differs, &[&self::currency(*product_ledger)]);
+            return Err(FormError::of("product_id", message).into());
         }
-        let limit = if self.limit.is_empty() { 0 } else { entry::amount(&self.limit, "limit", ledger)? };
+        let limit = if self.limit.is_empty() { 0 } else { forms::amount(&self.limit, "limit", ledger)? };
         let mut number = match self.customer.map(u128::from) {
-            None => number_of(self.form),
+            None => short_number(self.form),
             Some(customer) => {
-                let has_first = books.account(AccountId::new(customer))?.is_some();
+                let has_first = connection.account(AccountId::new(customer))?.is_some();
                 customer << 64 | if has_first { 2 } else { 1 }
             }
         };
@@ -178,11 +178,11 @@ impl AccountOpeningForm {
             if limit > 0 {
                 event["limit"] = json!(limit.to_string());
             }
-            let outcome = ask(books, &json!({"op": "create_accounts", "events": [event]}))?;
+            let outcome = execute(connection, &json!({"op": "create_accounts", "events": [event]}))?;
             if !outcome.status.starts_with("exists_with_different") {
-                let outcome = judged(outcome)?;
+                let outcome = check_outcome(outcome)?;
                 if let Some((product, _)) = &self.product {
-                    agreements::earn(books, number, product)?;
+                    agreements::open_deposit(connection, number, product)?;
                 }
                 return Ok((number, outcome));
             }
@@ -192,9 +192,9 @@ impl AccountOpeningForm {
 }
 
 pub(super) async fn open(posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff);
     let customer = posted.text("customer").parse().ok();
-    let products = deposit_products::at_hand(session).await;
+    let products = deposit_products::cached(session).await;
     let product = products.iter().find(|product| product.product_id == posted.text("product_id"));
     let opening = AccountOpeningForm {
         form: posted.id()?,
@@ -205,26 +205,26 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     };
     // Who may open none hears that, whatever is missing.
     let may_open = session.may(Permission::OpenAccounts);
-    let is_named = customer.is_none() && session.customers.is_some() && may_open;
-    let named = if is_named { details::typed(&posted).map(Some) } else { Ok(None) };
-    let (named, opened) = match named {
-        Ok(named) => (named, act(session, move |books| opening.open(books)).await?),
-        Err(wrong) => (None, Err(wrong)),
+    let needs_details = customer.is_none() && session.customers.is_some() && may_open;
+    let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
+    let (customer_details, opened) = match customer_details {
+        Ok(customer_details) => (customer_details, run_action(session, move |connection| opening.open(connection)).await?),
+        Err(error) => (None, Err(error)),
     };
     match opened {
         Ok((number, outcome)) => {
-            if let Some(details) = named {
+            if let Some(details) = customer_details {
                 // The account is there: a name that is not kept is typed again on its customer's page.
-                details::keep(session, customer::of(number), details).await?;
+                details::save(session, customer::of(number), details).await?;
             }
-            let words = said(&outcome, &fill(words.opened, &[&show::name(number)]));
-            Ok(done(session, &format!("/console/accounts/{}", id(number)), &words))
+            let strings = confirmation_message(&outcome, &fill(strings.opened, &[&show::name(number)]));
+            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", id(number)), &strings))
         }
-        Err(wrong) => {
-            let form = open_form(session, customer, Typed::again(&posted, &wrong)).await;
+        Err(error) => {
+            let form = open_form(session, customer, FormInput::resubmitted(&posted, &error)).await;
             let back = customer
                 .map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
-            Ok(refused(session, words.open_account, &back, &wrong, &form))
+            Ok(rejected(session, strings.open_account, &back, &error, &form))
         }
     }
 }
@@ -232,5 +232,5 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
 /// The page of customers before anybody is searched for.
 pub(super) async fn start(session: Session) -> Markup {
     let body = super::search::start(&session).await;
-    layout::page(&session, session.words().staff.customers, &body)
+    layout::page(&session, session.messages().staff.customers, &body)
 }

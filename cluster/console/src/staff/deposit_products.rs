@@ -1,65 +1,65 @@
 //! Deposit products as people choose among them: by rate and term.
 
 use crate::session::Session;
-use crate::sums::Good;
-use crate::words::{Words, fill};
-use fen_connection::{BooksFault, Connection, question};
-use fen_json::agreement_reply::DepositProductPaper;
+use crate::sum_cache::Freshness;
+use crate::i18n::{MessageCatalog, fill};
+use fen_connection::{ConnectionError, Connection, question};
+use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{currency, decimal};
 use serde_json::Value;
 
 /// Products that one chooses among; of more, one types the id.
 const CHOICES_MAX: usize = 50;
 
-fn all(books: &dyn Connection) -> Result<Vec<DepositProductPaper>, BooksFault> {
-    match books.ask(question::DepositProducts(())) {
+fn all(connection: &dyn Connection) -> Result<Vec<DepositProductResponse>, ConnectionError> {
+    match connection.run_report(question::DepositProducts(())) {
         // Nodes of an earlier release do not know the question.
-        Err(BooksFault::Refused(_)) => Ok(Vec::new()),
+        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),
     }
 }
 
 /// All of them; none as long as they are being looked up.
-pub(super) async fn at_hand(session: &Session) -> Vec<DepositProductPaper> {
-    let found = session.sum("deposit products", Good::UntilChanged, all).await;
-    let found = found.ok().and_then(|found| found.there);
+pub(super) async fn cached(session: &Session) -> Vec<DepositProductResponse> {
+    let found = session.sum("deposit products", Freshness::UntilChanged, all).await;
+    let found = found.ok().and_then(|found| found.value_with_age);
     found.map(|(found, _)| found.to_vec()).unwrap_or_default()
 }
 
 /// `0.35 %`, or the lowest and the highest of several rates.
 fn rates(terms: &Value) -> String {
-    let own = terms["annual_rate"].as_str().map(str::to_owned);
+    let single_rate = terms["annual_rate"].as_str().map(str::to_owned);
     let tiers = terms["tiers"].as_array().into_iter().flatten();
     let tiers: Vec<&str> = tiers.filter_map(|tier| tier["annual_rate"].as_str()).collect();
-    let several = || match &tiers[..] {
+    let rate_range = || match &tiers[..] {
         [first, .., last] => Some(format!("{} – {}", decimal(first), decimal(last))),
         _ => None,
     };
-    own.map(|rate| decimal(&rate)).or_else(several).map_or_else(String::new, |rates| format!("{rates} %"))
+    single_rate.map(|rate| decimal(&rate)).or_else(rate_range).map_or_else(String::new, |rates| format!("{rates} %"))
 }
 
 /// How long money is put away; nothing where it comes and goes.
-pub(super) fn term(product: &DepositProductPaper) -> Option<String> {
-    let (term, words) = (&product.terms["term"], &Words::current().people);
-    let months = term["months"].as_u64().map(|months| fill(words.for_months, &[&months]));
-    months.or_else(|| term["matures_on"].as_str().map(|day| fill(words.until_day, &[&day])))
+pub(super) fn term(product: &DepositProductResponse) -> Option<String> {
+    let (term, strings) = (&product.terms["term"], &MessageCatalog::current().people);
+    let months = term["months"].as_u64().map(|months| fill(strings.for_months, &[&months]));
+    months.or_else(|| term["matures_on"].as_str().map(|day| fill(strings.until_day, &[&day])))
 }
 
 /// The products of a currency, or of all, each an id and its words; nothing where there are none, or too many.
 pub(super) fn choices(
-    products: &[DepositProductPaper],
+    products: &[DepositProductResponse],
     ledger: Option<u32>,
-    none: &str,
+    empty_label: &str,
 ) -> Vec<(String, String)> {
-    let offered: Vec<&DepositProductPaper> =
+    let offered: Vec<&DepositProductResponse> =
         products.iter().filter(|product| ledger.is_none_or(|ledger| product.ledger == ledger)).collect();
     if !(1..=CHOICES_MAX).contains(&offered.len()) {
         return Vec::new();
     }
-    let line = |product: &&DepositProductPaper| {
-        let term = term(product).unwrap_or_else(|| Words::current().people.any_time.to_owned());
+    let line = |product: &&DepositProductResponse| {
+        let term = term(product).unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
         let parts = [currency(product.ledger), rates(&product.terms), term];
         (product.product_id.clone(), format!("{}: {}", product.product_id, parts.join(", ")))
     };
-    std::iter::once((String::new(), none.to_owned())).chain(offered.iter().map(line)).collect()
+    std::iter::once((String::new(), empty_label.to_owned())).chain(offered.iter().map(line)).collect()
 }

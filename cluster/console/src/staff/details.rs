@@ -1,12 +1,12 @@
 //! What the customer file has of somebody: shown, changed, erased.
 
-use super::entry::{FieldKind, PageResult, Typed, Wrong, refused};
-use super::show::in_path;
-use crate::fault::Fault;
+use super::forms::{FieldKind, PageResult, FormInput, FormError, rejected};
+use super::show::path_id;
+use crate::error::Error;
 use crate::layout;
-use crate::posted::{PostedForm, done};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{People, Words, fill};
+use crate::i18n::{People, MessageCatalog, fill};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_customers::{CustomerDetails, DetailField};
@@ -14,132 +14,132 @@ use fen_workflows::customer::{self, Unsettled};
 use maud::{Markup, html};
 
 /// What a field is called.
-pub(super) fn label(words: &People, field: DetailField) -> &'static str {
+pub(super) fn label(strings: &People, field: DetailField) -> &'static str {
     match field {
-        DetailField::Name => words.name,
-        DetailField::OtherName => words.other_name,
-        DetailField::Identity => words.identity,
-        DetailField::Address => words.address,
-        DetailField::Phone => words.phone,
-        DetailField::Email => words.email,
-        DetailField::Notes => words.notes,
+        DetailField::Name => strings.name,
+        DetailField::OtherName => strings.other_name,
+        DetailField::Identity => strings.identity,
+        DetailField::Address => strings.address,
+        DetailField::Phone => strings.phone,
+        DetailField::Email => strings.email,
+        DetailField::Notes => strings.notes,
     }
 }
 
 /// The fields of a form, filled in as it is. A name must be there.
-pub(super) fn fields(words: &People, details: &CustomerDetails, typed: Typed<'_>) -> Markup {
+pub(super) fn fields(strings: &People, details: &CustomerDetails, input: FormInput<'_>) -> Markup {
     html! {
         @for field in DetailField::ALL {
-            @let (label, first) = (label(words, field), details.get(field));
+            @let (label, initial) = (label(strings, field), details.get(field));
             @if field == DetailField::Name {
-                (typed.field(label, field.name(), FieldKind::Text, first))
+                (input.field(label, field.name(), FieldKind::Text, initial))
             } @else {
-                (typed.optional(label, field.name(), FieldKind::Text, first))
+                (input.optional(label, field.name(), FieldKind::Text, initial))
             }
         }
     }
 }
 
 /// What was typed into [`fields`]; an empty one takes its text away.
-pub(super) fn typed(posted: &PostedForm) -> Result<CustomerDetails, Wrong> {
+pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, FormError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
         details = details.with(field, posted.text(field.name()));
     }
-    let missing = || Wrong::of(DetailField::Name.name(), Words::current().people.name_missing);
+    let missing = || FormError::of(DetailField::Name.name(), MessageCatalog::current().people.name_missing);
     if details.get(DetailField::Name).is_empty() { Err(missing()) } else { Ok(details) }
 }
 
 /// Keeps what was typed of a customer; what is to be said of it beside that it is done.
-pub(super) async fn keep(
+pub(super) async fn save(
     session: &Session,
     customer: u64,
     details: CustomerDetails,
-) -> Result<&'static str, Fault> {
-    let missing = session.ask_customers(move |file| file.change(vec![(customer, details)])).await?;
-    let is_everywhere = missing.is_none_or(|missing| missing.is_empty());
-    Ok(if is_everywhere { "" } else { session.words().people.not_everywhere })
+) -> Result<&'static str, Error> {
+    let missing = session.query_customers(move |file| file.change(vec![(customer, details)])).await?;
+    let is_replicated = missing.is_none_or(|missing| missing.is_empty());
+    Ok(if is_replicated { "" } else { session.messages().people.not_yet_replicated })
 }
 
 /// What there is of a customer, and the forms that change it.
-pub(super) fn told(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Markup {
-    let words = &session.words().people;
+pub(super) fn render(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Markup {
+    let strings = &session.messages().people;
     if session.customers.is_none() {
         return html! {};
     }
-    let none = CustomerDetails::default();
-    let shown = DetailField::ALL.into_iter().skip(1).filter_map(|field| {
+    let empty = CustomerDetails::default();
+    let non_empty = DetailField::ALL.into_iter().skip(1).filter_map(|field| {
         let text = details.map_or("", |details| details.get(field));
         (!text.is_empty()).then_some((field, text))
     });
     html! {
-        dl.details { @for (field, text) in shown { div { dt { (label(words, field)) } dd { (text) } } } }
+        dl.details { @for (field, text) in non_empty { div { dt { (label(strings, field)) } dd { (text) } } } }
         @if session.may(Permission::OpenAccounts) {
-            (layout::acts(&html! {
+            (layout::content(&html! {
                 details name="act" {
-                    summary { (words.change) }
-                    (form(session, customer, details.unwrap_or(&none), Typed::default()))
+                    summary { (strings.change) }
+                    (form(session, customer, details.unwrap_or(&empty), FormInput::default()))
                 }
                 @if details.is_some() && session.may(Permission::Lend) {
-                    details name="act" { summary { (words.erase) } (erase_form(session, customer)) }
+                    details name="act" { summary { (strings.erase) } (erase_form(session, customer)) }
                 }
             }))
         }
     }
 }
 
-fn form(session: &Session, customer: u64, details: &CustomerDetails, typed: Typed<'_>) -> Markup {
-    let words = &session.words().people;
-    let body = html! { (fields(words, details, typed)) button { (words.save) } };
+fn form(session: &Session, customer: u64, details: &CustomerDetails, input: FormInput<'_>) -> Markup {
+    let strings = &session.messages().people;
+    let body = html! { (fields(strings, details, input)) button { (strings.save) } };
     layout::form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
 fn erase_form(session: &Session, customer: u64) -> Markup {
-    let words = &session.words().people;
-    let body = html! { p { (words.erase_how) } button.grave { (words.erase_sure) } };
+    let strings = &session.messages().people;
+    let body = html! { p { (strings.erase_help) } button.grave { (strings.erase_confirm) } };
     layout::form(session, &format!("/console/customers/{customer}/erase"), &body)
 }
 
-pub(super) async fn change(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().people);
-    let customer = customer::of(in_path(&wanted)?);
+pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().people);
+    let customer = customer::of(path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
-    if let Some(page) = posted.was_done(&back)? {
+    if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }
-    match typed(&posted) {
+    match parse_details(&posted) {
         Ok(details) => {
-            let more = keep(session, customer, details).await?;
-            posted.note_done();
-            Ok(done(session, &back, format!("{} {more}", fill(words.saved, &[&customer])).trim()))
+            let warning = save(session, customer, details).await?;
+            posted.mark_processed();
+            Ok(redirect_with_flash(session, &back, format!("{} {warning}", fill(strings.saved, &[&customer])).trim()))
         }
-        Err(wrong) => {
-            let form = form(session, customer, &CustomerDetails::default(), Typed::again(&posted, &wrong));
-            Ok(refused(session, words.change, &back, &wrong, &form))
+        Err(error) => {
+            let form = form(session, customer, &CustomerDetails::default(), FormInput::resubmitted(&posted, &error));
+            Ok(rejected(session, strings.change, &back, &error, &form))
         }
     }
 }
 
 /// Erases who has nothing at the bank any more.
-pub(super) async fn erase(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().people);
-    let number = customer::of(in_path(&wanted)?);
+pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().people);
+    let number = customer::of(path_id(&customer_param)?);
     let back = format!("/console/customers/{number}");
-    if let Some(page) = posted.was_done(&back)? {
+    if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }
-    let left =
-        session.ask(move |books| customer::unsettled(books, &customer::accounts(books, number)?)).await?;
-    let why = match left {
+    let unsettled =
+        session.query(move |connection| customer::unsettled(connection, &customer::accounts(connection, number)?)).await?;
+    let reason = match unsettled {
         None => {
-            session.ask_customers(move |file| file.erase(number)).await?;
-            posted.note_done();
-            return Ok(done(session, &back, &fill(words.erased, &[&number])));
+            session.query_customers(move |file| file.erase(number)).await?;
+            posted.mark_processed();
+            return Ok(redirect_with_flash(session, &back, &fill(strings.erased, &[&number])));
         }
         Some(Unsettled::Account(account)) => {
-            fill(words.account_unsettled, &[&super::show::name(account.get())])
+            fill(strings.account_unsettled, &[&super::show::name(account.get())])
         }
-        Some(Unsettled::Loan(loan)) => fill(words.loan_unsettled, &[&loan]),
+        Some(Unsettled::Loan(loan)) => fill(strings.loan_unsettled, &[&loan]),
     };
-    Ok(refused(session, words.erase, &back, &Wrong::of("", why), &html! {}))
+    Ok(rejected(session, strings.erase, &back, &FormError::of("", reason), &html! {}))
 }

@@ -4,38 +4,38 @@
 //! the bank's: `rules.toml` in the folder of files, or one of `rules/*.toml` by its name. Who submits a file chooses among them, and makes
 //! none.
 
-mod found;
+mod check_result;
 mod templates;
 
 pub(super) use templates::template;
 
-use super::entry::{PageResult, Wrong, refused};
+use super::forms::{PageResult, FormError, rejected};
 use super::show;
-use super::works::{At, Works};
-use crate::fault::Fault;
+use super::background_jobs::{JobState, BackgroundJobs};
+use crate::error::Error;
 use crate::host::Host;
-use crate::layout::{self, TableColumn, Tone, figures};
-use crate::posted::{PostedForm, done};
+use crate::layout::{self, TableColumn, Severity, items};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{Staff, Words, fill};
+use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::Extension;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
-use fen_access::{Operation, Refusal};
+use fen_access::{Operation, Rejection};
 use fen_book::AccountId;
 use fen_book::batches::{BatchEntry, BatchOrder, BatchState};
-use fen_connection::BooksFault;
+use fen_connection::ConnectionError;
 use fen_customers::text_key;
 use fen_ledger::StatementLine;
-use fen_payments::behind_payments;
-use fen_payments::figure::currency_code;
-use fen_payments::file_folder::{DeskFault, print_sum};
+use fen_payments::run_at_low_priority;
+use fen_payments::values::currency_code;
+use fen_payments::file_store::{FileStoreError, format_sum};
 use fen_payments::uploads::Uploads;
 use fen_terms::shown::{count, decimal};
-use fen_workflows::figures::{id, ratio};
-use fen_workflows::files::{FileBooks, FilesFault, Form, OnRepeats, Taken, reason};
+use fen_workflows::formatting::{id, ratio};
+use fen_workflows::files::{PaymentFiles, FilesError, ReportFormat, DuplicatePolicy, LoadedRules, reason};
 use fen_workflows::order::new_id;
 use maud::{Markup, html};
 use std::path::PathBuf;
@@ -44,31 +44,31 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 /// How often it is looked whether there are uploads that nobody submits.
-const TIDIED_EVERY: Duration = Duration::from_mins(1);
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Where the files of this console lie.
-pub(super) fn folder(session: &Session) -> Result<PathBuf, Fault> {
-    session.host.files().ok_or_else(|| Fault::not_found(Words::current().staff.no_files_here))
+pub(super) fn directory(session: &Session) -> Result<PathBuf, Error> {
+    session.host.files_directory().ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_files_here))
 }
 
 /// Does something with the bank's files, on a thread that may wait: they can be long, and payments go first.
-pub(super) async fn with_bank<T: Send + 'static>(
+pub(super) async fn with_payment_files<T: Send + 'static>(
     session: &Session,
-    folder: PathBuf,
-    work: impl FnOnce(&FileBooks<'_>) -> Result<T, FilesFault> + Send + 'static,
-) -> Result<Result<T, FilesFault>, Fault> {
-    session.ask(move |books| Ok(behind_payments(|| work(&FileBooks::new(books, folder))))).await
+    directory: PathBuf,
+    work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, FilesError> + Send + 'static,
+) -> Result<Result<T, FilesError>, Error> {
+    session.query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory))))).await
 }
 
 /// Why something was not done with a file, as the page says it.
-fn fault(fault: &FilesFault) -> Fault {
-    match fault {
-        FilesFault::Unknown => Fault::not_found(fault.to_string()),
-        FilesFault::Books(_) | FilesFault::Stopped(_) => Fault::unreachable(fault.to_string()),
-        FilesFault::Desk(_) | FilesFault::Repeats(_) | FilesFault::Written(_) => {
-            Fault::wrong(fault.to_string())
+fn page_error(page_error: &FilesError) -> Error {
+    match page_error {
+        FilesError::Unknown => Error::not_found(page_error.to_string()),
+        FilesError::Books(_) | FilesError::Stopped(_) => Error::unreachable(page_error.to_string()),
+        FilesError::Store(_) | FilesError::Repeats(_) | FilesError::Write(_) => {
+            Error::bad_request(page_error.to_string())
         }
-        FilesFault::NotDone(status) => Fault::wrong(crate::words::refusal(status.name()).1),
+        FilesError::Rejected(status) => Error::bad_request(crate::i18n::rejection(status.name()).1),
     }
 }
 
@@ -77,32 +77,32 @@ pub(super) async fn reasons(
     session: &Session,
     lines: &[StatementLine],
     account: AccountId,
-) -> Result<Vec<Option<String>>, Fault> {
+) -> Result<Vec<Option<String>>, Error> {
     if lines.is_empty() {
         return Ok(Vec::new());
     }
-    let (folder, own_lines) = (folder(session).ok(), lines.to_vec());
-    let of_files = session.ask(move |books| {
-        let Some(folder) = folder else { return Ok(vec![None; own_lines.len()]) };
-        let mut writings = FileBooks::new(books, folder).writings();
-        let told = own_lines
+    let (directory, owned_lines) = (directory(session).ok(), lines.to_vec());
+    let file_purposes = session.query(move |connection| {
+        let Some(directory) = directory else { return Ok(vec![None; owned_lines.len()]) };
+        let mut remittance_texts = PaymentFiles::new(connection, directory).remittance_store();
+        let purposes = owned_lines
             .iter()
-            .map(|line| reason(writings.of(line), line.transfer.credit_account_id == account));
-        Ok(told.collect())
+            .map(|line| reason(remittance_texts.for_line(line), line.transfer.credit_account_id == account));
+        Ok(purposes.collect())
     });
     // Payments by hand have theirs in the customer file; without an answer a statement is shorter, and right otherwise.
     let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
-    let by_hand = session.ask_customers(move |file| file.purposes(&payments));
-    let (of_files, by_hand) = tokio::join!(of_files, by_hand);
-    let (of_files, by_hand) = (of_files?, by_hand.ok().flatten().unwrap_or_default());
-    let by_hand = by_hand.into_iter().chain(std::iter::repeat(None));
-    Ok(of_files.into_iter().zip(by_hand).map(|(of_file, by_hand)| of_file.or(by_hand)).collect())
+    let manual_purposes = session.query_customers(move |file| file.purposes(&payments));
+    let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
+    let (file_purposes, manual_purposes) = (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
+    let manual_purposes = manual_purposes.into_iter().chain(std::iter::repeat(None));
+    Ok(file_purposes.into_iter().zip(manual_purposes).map(|(file_purpose, manual_purposes)| file_purpose.or(manual_purposes)).collect())
 }
 
 /// The names of the bank's rules, beside its usual ones.
-fn rules(folder: &std::path::Path) -> Vec<(String, String)> {
-    let mut names = vec![(String::new(), Words::current().staff.usual_rules.to_owned())];
-    let found = std::fs::read_dir(folder.join("rules")).into_iter().flatten().flatten();
+fn rules(directory: &std::path::Path) -> Vec<(String, String)> {
+    let mut names = vec![(String::new(), MessageCatalog::current().staff.default_rules.to_owned())];
+    let found = std::fs::read_dir(directory.join("rules")).into_iter().flatten().flatten();
     let mut found: Vec<String> =
         found.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".toml")?.to_owned())).collect();
     found.sort();
@@ -111,46 +111,46 @@ fn rules(folder: &std::path::Path) -> Vec<(String, String)> {
 }
 
 /// The rules of a name that the bank has.
-pub(super) fn taken(folder: &std::path::Path, name: &str) -> Result<Taken, Wrong> {
+pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<LoadedRules, FormError> {
     let path = match name {
-        "" => folder.join("rules.toml"),
-        name if rules(folder).iter().any(|(known, _)| known == name) => {
-            folder.join("rules").join(format!("{name}.toml"))
+        "" => directory.join("rules.toml"),
+        name if rules(directory).iter().any(|(rule_name, _)| rule_name == name) => {
+            directory.join("rules").join(format!("{name}.toml"))
         }
-        _ => return Err(Wrong::of("rules", Words::current().staff.no_such_rules)),
+        _ => return Err(FormError::of("rules", MessageCatalog::current().staff.no_such_rules)),
     };
     match std::fs::read(&path) {
         Ok(bytes) => {
-            Taken::under(&bytes).map_err(|what| Wrong::of("rules", format!("{}: {what}", path.display())))
+            LoadedRules::parse(&bytes).map_err(|message| FormError::of("rules", format!("{}: {message}", path.display())))
         }
-        Err(_) if name.is_empty() => Ok(Taken::default()),
-        Err(error) => Err(Wrong::of("rules", format!("{}: {error}", path.display()))),
+        Err(_) if name.is_empty() => Ok(LoadedRules::default()),
+        Err(error) => Err(FormError::of("rules", format!("{}: {error}", path.display()))),
     }
 }
 
 pub(super) async fn page(session: Session) -> PageResult {
-    let words = &session.words().staff;
-    let entries = session.ask(|books| books.batches(None)).await?;
+    let strings = &session.messages().staff;
+    let entries = session.query(|connection| connection.batches(None)).await?;
     let mut entries = entries;
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.submitted_at));
     let body = html! {
-        @if session.may(Permission::SubmitFiles) && session.host.files().is_some() { (drop_form(&session)) }
+        @if session.may(Permission::SubmitFiles) && session.host.files_directory().is_some() { (upload_form(&session)) }
         div #files data-live { (list(&session, &entries)) }
     };
-    Ok(layout::page(&session, words.files, &body).into_response())
+    Ok(layout::page(&session, strings.files, &body).into_response())
 }
 
-pub(super) fn drop_form(session: &Session) -> Markup {
-    let words = &session.words().staff;
-    let rules = session.host.files().map(|folder| rules(&folder)).unwrap_or_default();
+pub(super) fn upload_form(session: &Session) -> Markup {
+    let strings = &session.messages().staff;
+    let rules = session.host.files_directory().map(|directory| rules(&directory)).unwrap_or_default();
     let fields = html! {
-        label { span { (words.file) } input type="file" name="file" required; }
-        @if rules.len() > 1 { (layout::choice(words.rules, "rules", &rules, "")) }
-        (layout::optional(words.message_id_else, "message_id", "text", ""))
-        button { (words.look_at_file) }
+        label { span { (strings.file) } input type="file" name="file" required; }
+        @if rules.len() > 1 { (layout::choice(strings.rules, "rules", &rules, "")) }
+        (layout::optional(strings.message_id_fallback, "message_id", "text", ""))
+        button { (strings.check_file) }
     };
     html! {
-        p.quiet { (words.files_how) }
+        p.quiet { (strings.files_help) }
         (templates::links(session))
         (layout::form_with_files(session, "/console/files/check", &fields))
     }
@@ -158,21 +158,21 @@ pub(super) fn drop_form(session: &Session) -> Markup {
 
 /// Files as a table.
 pub(super) fn list(session: &Session, entries: &[BatchEntry]) -> Markup {
-    let words = &session.words().staff;
+    let strings = &session.messages().staff;
     let columns = [
-        TableColumn::Text(words.file),
-        TableColumn::Text(words.state),
-        TableColumn::Figure(words.items),
-        TableColumn::Figure(words.done),
-        TableColumn::Figure(words.refused),
-        TableColumn::Figure(words.sum),
-        TableColumn::Text(words.submitted_by),
+        TableColumn::Text(strings.file),
+        TableColumn::Text(strings.state),
+        TableColumn::Number(strings.items),
+        TableColumn::Number(strings.done),
+        TableColumn::Number(strings.rejected),
+        TableColumn::Number(strings.sum),
+        TableColumn::Text(strings.submitted_by),
     ];
     let row = |entry: &BatchEntry| {
         let (file, progress) = (&entry.file, &entry.progress);
         vec![
             show::link(&format!("/console/files/{:x}", file.key), &file.message_id),
-            html! { (standing(words, entry)) },
+            html! { (status_text(strings, entry)) },
             html! { (count(file.items)) },
             html! { (count(progress.taken)) },
             html! { (count(progress.refused)) },
@@ -189,56 +189,56 @@ fn sum(entry: &BatchEntry) -> String {
     if ledger == 0 {
         return String::new();
     }
-    format!("{} {}", decimal(&print_sum(file, file.sum)), currency_code(ledger))
+    format!("{} {}", decimal(&format_sum(file, file.sum)), currency_code(ledger))
 }
 
 /// Where a file stands, in words.
-fn standing(words: &Staff, entry: &BatchEntry) -> String {
+fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
     let (position, items) = (count(entry.progress.position), count(entry.file.items));
     match entry.state {
-        BatchState::AwaitsRelease => words.awaits_release.to_owned(),
+        BatchState::AwaitsRelease => strings.awaits_approval.to_owned(),
         BatchState::GoesOn | BatchState::Posts | BatchState::Voids => {
-            fill(words.at_item, &[&position, &items])
+            fill(strings.at_item, &[&position, &items])
         }
-        BatchState::Waits => fill(words.waits_for, &[&show::date(entry.next_on)]),
-        BatchState::Done => words.done.to_owned(),
-        BatchState::Cancelled => fill(words.cancelled_at, &[&position]),
+        BatchState::Waits => fill(strings.scheduled_for, &[&show::date(entry.next_on)]),
+        BatchState::Done => strings.done.to_owned(),
+        BatchState::Cancelled => fill(strings.cancelled_at, &[&position]),
     }
 }
 
 /// Lets go of uploads that nobody submits, for as long as the console is there.
-pub(crate) fn tidy_uploads(host: &Arc<dyn Host>) {
-    let (Some(files), Ok(runtime)) = (host.files(), Handle::try_current()) else { return };
-    let (host, uploads) = (Arc::downgrade(host), Uploads::beside(&files));
+pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
+    let (Some(files), Ok(runtime)) = (host.files_directory(), Handle::try_current()) else { return };
+    let (host, uploads) = (Arc::downgrade(host), Uploads::in_dir(&files));
     runtime.spawn(async move {
         while host.strong_count() > 0 {
-            let here = uploads.clone();
-            drop(tokio::task::spawn_blocking(move || here.tidy()).await);
-            tokio::time::sleep(TIDIED_EVERY).await;
+            let task_uploads = uploads.clone();
+            drop(tokio::task::spawn_blocking(move || task_uploads.remove_expired()).await);
+            tokio::time::sleep(CLEANUP_INTERVAL).await;
         }
     });
 }
 
 pub(super) async fn check(posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    let folder = folder(session)?;
-    let refuse = |wrong: &Wrong| {
-        Ok(refused(session, words.file_refused, "/console/files", wrong, &drop_form(session)))
+    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let directory = directory(session)?;
+    let reject = |error: &FormError| {
+        Ok(rejected(session, strings.file_rejected, "/console/files", error, &upload_form(session)))
     };
-    let Some(upload) = posted.file("file") else { return refuse(&Wrong::of("file", words.no_file)) };
-    let rules = match taken(&folder, posted.text("rules")) {
+    let Some(upload) = posted.file("file") else { return reject(&FormError::of("file", strings.no_file)) };
+    let rules = match load_rules(&directory, posted.text("rules")) {
         Ok(rules) => rules,
-        Err(wrong) => return refuse(&wrong),
+        Err(error) => return reject(&error),
     };
     // A name of its own for each sending: of two at once neither is in the other's way.
     let (name, id) = (new_id(), posted.text("message_id").to_owned());
-    let (bytes, uploads) = (upload.bytes.clone(), Uploads::beside(&folder));
-    let checked = with_bank(session, folder, move |bank| {
-        let disk = |error| FilesFault::Desk(DeskFault::Disk(uploads.path(name), error));
+    let (bytes, uploads) = (upload.bytes.clone(), Uploads::in_dir(&directory));
+    let checked = with_payment_files(session, directory, move |payment_files| {
+        let disk = |error| FilesError::Store(FileStoreError::Io(uploads.path(name), error));
         let checked = uploads
-            .keep(name, &bytes)
+            .store(name, &bytes)
             .map_err(disk)
-            .and_then(|kept| bank.check(&kept, &rules, Some(id.as_str()).filter(|id| !id.is_empty())));
+            .and_then(|stored| payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty())));
         if checked.is_err() {
             // What is left is removed later.
             drop(uploads.remove(name));
@@ -247,75 +247,75 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     });
     match checked.await? {
         Ok(check) => {
-            let submitted = found::Submitted {
+            let submitted = check_result::SubmitParameters {
                 upload: format!("{name:x}"),
                 rules: posted.text("rules"),
                 message_id: posted.text("message_id"),
             };
-            let body = found::page(session, &check, &submitted);
-            Ok(layout::page(session, &fill(words.file_of, &[&upload.name]), &body).into_response())
+            let body = check_result::page(session, &check, &submitted);
+            Ok(layout::page(session, &fill(strings.file_of, &[&upload.name]), &body).into_response())
         }
-        Err(why) => refuse(&Wrong::of("file", why.to_string())),
+        Err(cause) => reject(&FormError::of("file", cause.to_string())),
     }
 }
 
 /// Who does something with a file: who is logged in, or on a ledger in this process who says so.
-pub(super) fn person(posted: &PostedForm) -> String {
-    if posted.session.who.is_empty() { posted.text("by").to_owned() } else { posted.session.who.clone() }
+pub(super) fn acting_user(posted: &PostedForm) -> String {
+    if posted.session.principal.is_empty() { posted.text("by").to_owned() } else { posted.session.principal.clone() }
 }
 
 /// Asks for a name where nobody is logged in by one.
-pub(super) fn person_field(session: &Session) -> Markup {
+pub(super) fn user_field(session: &Session) -> Markup {
     html! {
-        @if session.who.is_empty() { (layout::field(session.words().staff.your_name, "by", "text", "")) }
+        @if session.principal.is_empty() { (layout::field(session.messages().staff.your_name, "by", "text", "")) }
     }
 }
 
-pub(super) async fn submit(Extension(works): Extension<Works>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
+pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
-    let folder = folder(session)?;
-    let refuse = |what: String| {
-        Ok(refused(
+    let directory = directory(session)?;
+    let reject = |message: String| {
+        Ok(rejected(
             session,
-            words.file_refused,
+            strings.file_rejected,
             "/console/files",
-            &Wrong::of("file", what),
-            &drop_form(session),
+            &FormError::of("file", message),
+            &upload_form(session),
         ))
     };
-    let gone = |_| Fault::wrong(words.upload_gone);
-    let upload = u128::from_str_radix(posted.text("upload"), 16).map_err(gone)?;
-    let rules = match taken(&folder, posted.text("rules")) {
+    let upload_expired = |_| Error::bad_request(strings.upload_gone);
+    let upload = u128::from_str_radix(posted.text("upload"), 16).map_err(upload_expired)?;
+    let rules = match load_rules(&directory, posted.text("rules")) {
         Ok(rules) => rules,
-        Err(wrong) => return refuse(wrong.what),
+        Err(error) => return reject(error.message),
     };
-    let (by, id) = (person(&posted), posted.text("message_id").to_owned());
+    let (by, id) = (acting_user(&posted), posted.text("message_id").to_owned());
     let on_repeats = match posted.text("repeats") {
-        "pay" => OnRepeats::PayAgain,
-        "new" => OnRepeats::PayOnlyNew,
-        _ => OnRepeats::Hold,
+        "pay" => DuplicatePolicy::PayAgain,
+        "new" => DuplicatePolicy::PayOnlyNew,
+        _ => DuplicatePolicy::Hold,
     };
-    let drafts = works.clone();
-    let uploads = Uploads::beside(&folder);
-    let submitted = with_bank(session, folder.clone(), move |bank| {
-        let mut submitted = drafts.submit();
+    let drafts = jobs.clone();
+    let uploads = Uploads::in_dir(&directory);
+    let submitted = with_payment_files(session, directory.clone(), move |payment_files| {
+        let mut submitted = drafts.lock_submissions();
         if let Some(entry) = submitted.get(upload) {
-            return bank.again(entry).map(Some);
+            return payment_files.reload(entry).map(Some);
         }
         let path = uploads.path(upload);
         if !path.exists() {
             return Ok(None);
         }
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
-        let entered = bank.enter(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
+        let entered = payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
         match &entered {
             // Asked again, they may take it.
-            Err(FilesFault::Books(_) | FilesFault::Stopped(_) | FilesFault::Desk(DeskFault::Disk(..))) => {
+            Err(FilesError::Books(_) | FilesError::Stopped(_) | FilesError::Store(FileStoreError::Io(..))) => {
                 return entered.map(Some);
             }
-            Err(_refused) => {}
-            Ok(entry) => submitted.note(upload, entry.clone()),
+            Err(_rejected) => {}
+            Ok(entry) => submitted.insert(upload, entry.clone()),
         }
         // What is left is removed later.
         drop(uploads.remove(upload));
@@ -323,173 +323,173 @@ pub(super) async fn submit(Extension(works): Extension<Works>, posted: PostedFor
     });
     let entry = match submitted.await? {
         Ok(Some(entry)) => entry,
-        Ok(None) => return Err(Fault::wrong(words.upload_gone)),
-        Err(FilesFault::NotDone(status)) => return refuse(crate::words::refusal(status.name()).1),
-        Err(why) => return refuse(why.to_string()),
+        Ok(None) => return Err(Error::bad_request(strings.upload_gone)),
+        Err(FilesError::Rejected(status)) => return reject(crate::i18n::rejection(status.name()).1),
+        Err(cause) => return reject(cause.to_string()),
     };
-    share(session, folder.clone(), entry.clone());
-    let (key, is_to_go) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
-    let said = fill(words.submitted, &[&entry.file.message_id]);
-    if is_to_go && !session.may(Permission::ReportFiles) {
-        let said = format!("{said} {}", words.waits_for_releaser);
-        return Ok(done(session, &format!("/console/files/{key:x}"), &said));
+    share(session, directory.clone(), entry.clone());
+    let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
+    let notice = fill(strings.submitted, &[&entry.file.message_id]);
+    if is_ready && !session.may(Permission::ReportFiles) {
+        let notice = format!("{notice} {}", strings.awaits_approver);
+        return Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice));
     }
-    if is_to_go {
-        works.carry_out(session, folder, entry);
+    if is_ready {
+        jobs.execute_file(session, directory, entry);
     }
-    Ok(done(session, &format!("/console/files/{key:x}"), &said))
+    Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice))
 }
 
 /// Gives what payers wrote to all nodes, so that statements tell it wherever they are asked for. Nobody waits for it.
-fn share(session: &Session, folder: PathBuf, entry: BatchEntry) {
-    let books = session.books.clone();
+fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
+    let connection = session.books.clone();
     tokio::task::spawn_blocking(move || {
-        let missing = match FileBooks::new(&*books, folder).share(&entry) {
+        let missing = match PaymentFiles::new(&*connection, directory).replicate_texts(&entry) {
             Ok(missing) if missing.is_empty() => return,
             Ok(missing) => missing.join("; "),
-            Err(fault) => fault.to_string(),
+            Err(error) => error.to_string(),
         };
         tracing::warn!(missing, file = entry.file.message_id, "not all nodes have what payers wrote");
     });
 }
 
-fn key(text: &str) -> Result<u128, Fault> {
-    u128::from_str_radix(text, 16).map_err(|_| Fault::not_found(Words::current().staff.no_file_of_id))
+fn key(text: &str) -> Result<u128, Error> {
+    u128::from_str_radix(text, 16).map_err(|_| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
 }
 
-async fn entry_of(session: &Session, wanted: &str) -> Result<BatchEntry, Fault> {
-    let key = key(wanted)?;
-    let found = session.ask(move |books| -> Result<_, BooksFault> {
-        Ok(books.batches(None)?.into_iter().find(|entry| entry.file.key == key))
+async fn entry_of(session: &Session, file_param: &str) -> Result<BatchEntry, Error> {
+    let key = key(file_param)?;
+    let found = session.query(move |connection| -> Result<_, ConnectionError> {
+        Ok(connection.batches(None)?.into_iter().find(|entry| entry.file.key == key))
     });
-    found.await?.ok_or_else(|| Fault::not_found(Words::current().staff.no_file_of_id))
+    found.await?.ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
 }
 
-pub(super) async fn one(
+pub(super) async fn file_page(
     session: Session,
-    Extension(works): Extension<Works>,
-    Path(wanted): Path<String>,
+    Extension(jobs): Extension<BackgroundJobs>,
+    Path(file_param): Path<String>,
 ) -> PageResult {
-    let words = &session.words().staff;
+    let strings = &session.messages().staff;
     // Before the books are asked: what is said to be at an end is at its end in the figures, too.
-    let at = works.of_file(key(&wanted)?);
-    let entry = entry_of(&session, &wanted).await?;
+    let job_state = jobs.file_state(key(&file_param)?);
+    let entry = entry_of(&session, &file_param).await?;
     let (file, progress) = (&entry.file, &entry.progress);
-    let told = [
-        (words.state, html! { (standing(words, &entry)) }),
-        (words.items, html! { (count(file.items)) }),
+    let metrics = [
+        (strings.state, html! { (status_text(strings, &entry)) }),
+        (strings.items, html! { (count(file.items)) }),
         (
-            words.done,
+            strings.done,
             html! { (count(progress.taken)) " " small { (ratio(progress.taken.into(), file.items.into())) } },
         ),
-        (words.refused, html! { (count(progress.refused)) }),
-        (words.sum, html! { (sum(&entry)) }),
-        (words.moved, html! { (decimal(&print_sum(file, progress.taken_sum))) }),
+        (strings.rejected, html! { (count(progress.refused)) }),
+        (strings.sum, html! { (sum(&entry)) }),
+        (strings.moved, html! { (decimal(&format_sum(file, progress.taken_sum))) }),
     ];
     let body = html! {
         div #file data-live {
-            (figures(&told))
-            @match &at {
-                Some(At::Stopped(why)) => (layout::message(Tone::Bad, &html! { p { (words.was_stopped) " " (why) } })),
-                Some(At::Work) => p.quiet { (words.under_way) },
+            (items(&metrics))
+            @match &job_state {
+                Some(JobState::Stopped(cause)) => (layout::message(Severity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
+                Some(JobState::Running) => p.quiet { (strings.in_progress) },
                 None => {},
             }
         }
         p.quiet {
-            (file.format) ", " (words.submitted_by) " " (name_or_none(words, &file.submitted_by))
-            @if !entry.released_by.is_empty() { ", " (words.released_by) " " (entry.released_by) }
-            @if !entry.cancelled_by.is_empty() { ", " (words.cancelled_by) " " (entry.cancelled_by) }
-            ", " (super::account::moment(entry.submitted_at.get()))
+            (file.format) ", " (strings.submitted_by) " " (name_or_none(strings, &file.submitted_by))
+            @if !entry.released_by.is_empty() { ", " (strings.approved_by) " " (entry.released_by) }
+            @if !entry.cancelled_by.is_empty() { ", " (strings.cancelled_by) " " (entry.cancelled_by) }
+            ", " (super::account::format_timestamp(entry.submitted_at.get()))
         }
-        div #decisions data-live { (decisions(&session, &entry, &wanted, at.as_ref())) }
+        div #decisions data-live { (decisions(&session, &entry, &file_param, job_state.as_ref())) }
         @if session.may(Permission::ReadFiles) {
-            h2 { (words.answers) }
+            h2 { (strings.item_results) }
             ul {
-                li { (show::link(&format!("/console/files/{wanted}/answer.csv"), words.answer_csv)) }
-                li { (show::link(&format!("/console/files/{wanted}/answer.xml"), words.answer_xml)) }
-                li { (show::link(&format!("/console/files/{wanted}/answer.ndjson"), words.answer_ndjson)) }
+                li { (show::link(&format!("/console/files/{file_param}/answer.csv"), strings.results_csv)) }
+                li { (show::link(&format!("/console/files/{file_param}/answer.xml"), strings.results_xml)) }
+                li { (show::link(&format!("/console/files/{file_param}/answer.ndjson"), strings.results_ndjson)) }
             }
         }
     };
     Ok(layout::page(&session, &file.message_id, &body).into_response())
 }
 
-fn name_or_none<'a>(words: &'a Staff, name: &'a str) -> &'a str {
-    if name.is_empty() { words.nobody } else { name }
+fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {
+    if name.is_empty() { strings.system_user } else { name }
 }
 
-fn decisions(session: &Session, entry: &BatchEntry, wanted: &str, at: Option<&At>) -> Markup {
-    let words = &session.words().staff;
-    let action = |what: &str| format!("/console/files/{wanted}/{what}");
-    let is_own = !session.who.is_empty() && session.who == entry.file.submitted_by;
-    let awaits = entry.state == BatchState::AwaitsRelease;
+fn decisions(session: &Session, entry: &BatchEntry, file_param: &str, job_state: Option<&JobState>) -> Markup {
+    let strings = &session.messages().staff;
+    let action = |operation: &str| format!("/console/files/{file_param}/{operation}");
+    let is_own = !session.principal.is_empty() && session.principal == entry.file.submitted_by;
+    let awaits_approval = entry.state == BatchState::AwaitsRelease;
     let is_open = !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
     html! {
-        @if awaits && session.may(Permission::ReleaseFiles) {
-            @if is_own { p { (words.second_person) } }
-            @else { (layout::form(session, &action("release"), &html! { (person_field(session)) button { (words.release_file) } })) }
+        @if awaits_approval && session.may(Permission::ReleaseFiles) {
+            @if is_own { p { (strings.own_file) } }
+            @else { (layout::form(session, &action("release"), &html! { (user_field(session)) button { (strings.approve_file) } })) }
         }
-        @if is_open && !awaits && at != Some(&At::Work) && session.may(Permission::ReportFiles) {
-            (layout::form(session, &action("go-on"), &html! { button.plain { (words.go_on) } }))
+        @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.may(Permission::ReportFiles) {
+            (layout::form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
         }
         @if is_open && session.may(Permission::SubmitFiles) {
-            (layout::sure(words.cancel_rest, &layout::form(session, &action("cancel"),
-                &html! { (person_field(session)) button.grave { (words.cancel_rest) } })))
+            (layout::confirmation(strings.cancel_rest, &layout::form(session, &action("cancel"),
+                &html! { (user_field(session)) button.grave { (strings.cancel_rest) } })))
         }
     }
 }
 
 pub(super) async fn decide(
-    Extension(works): Extension<Works>,
-    Path((wanted, what)): Path<(String, String)>,
+    Extension(jobs): Extension<BackgroundJobs>,
+    Path((file_param, operation)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    let (key, by, folder) = (key(&wanted)?, person(&posted), folder(session)?);
-    let (order, said) = match what.as_str() {
-        "release" => (Some(BatchOrder::Release { key, by }), words.file_released),
-        "cancel" => (Some(BatchOrder::Cancel { key, by }), words.file_cancelled),
-        "go-on" => (None, words.file_goes_on),
-        _ => return Err(Fault::no_page()),
+    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (key, by, directory) = (key(&file_param)?, acting_user(&posted), directory(session)?);
+    let (order, notice) = match operation.as_str() {
+        "release" => (Some(BatchOrder::Release { key, by }), strings.file_approved),
+        "cancel" => (Some(BatchOrder::Cancel { key, by }), strings.file_cancelled),
+        "go-on" => (None, strings.file_resumed),
+        _ => return Err(Error::no_page()),
     };
-    let decided = with_bank(session, folder.clone(), move |bank| {
+    let decided = with_payment_files(session, directory.clone(), move |payment_files| {
         let entry = match &order {
-            Some(order) => bank.decide(order)?,
-            None => bank.find(key)?,
+            Some(order) => payment_files.send_command(order)?,
+            None => payment_files.find(key)?,
         };
-        let is_here = bank.lies_here(&entry);
-        Ok((entry, is_here))
+        let is_local = payment_files.is_stored_locally(&entry);
+        Ok((entry, is_local))
     });
-    let (entry, is_here) = decided.await?.map_err(|why| fault(&why))?;
+    let (entry, is_local) = decided.await?.map_err(|cause| page_error(&cause))?;
     let message_id = entry.file.message_id.clone();
-    if is_here {
-        works.carry_out(session, folder, entry);
+    if is_local {
+        jobs.execute_file(session, directory, entry);
     }
-    let said = if is_here {
-        fill(said, &[&message_id])
+    let notice = if is_local {
+        fill(notice, &[&message_id])
     } else {
-        format!("{} {}", fill(said, &[&message_id]), words.lies_elsewhere)
+        format!("{} {}", fill(notice, &[&message_id]), strings.stored_elsewhere)
     };
-    Ok(done(session, &format!("/console/files/{wanted}"), &said))
+    Ok(redirect_with_flash(session, &format!("/console/files/{file_param}"), &notice))
 }
 
-pub(super) async fn answer(session: Session, Path((wanted, name)): Path<(String, String)>) -> PageResult {
+pub(super) async fn status_report(session: Session, Path((file_param, name)): Path<(String, String)>) -> PageResult {
     // The file lies here, so the books are not asked who may read it.
     if !session.may(Permission::ReadFiles)
-        && let Ok(who) = session.who.parse()
+        && let Ok(principal) = session.principal.parse()
     {
-        return Err(Fault::forbidden(Refusal::Missing { who, operation: Operation::ReadFiles }.to_string()));
+        return Err(Error::forbidden(Rejection::MissingRole { principal, operation: Operation::ReadFiles }.to_string()));
     }
-    let entry = entry_of(&session, &wanted).await?;
+    let entry = entry_of(&session, &file_param).await?;
     let (form, kind) = match name.as_str() {
-        "answer.csv" => (Form::Csv, "text/csv; charset=utf-8"),
-        "answer.ndjson" => (Form::Ndjson, "application/x-ndjson"),
-        "answer.xml" => (Form::StatusReport, "application/xml"),
-        _ => return Err(Fault::no_page()),
+        "answer.csv" => (ReportFormat::Csv, "text/csv; charset=utf-8"),
+        "answer.ndjson" => (ReportFormat::Ndjson, "application/x-ndjson"),
+        "answer.xml" => (ReportFormat::StatusReport, "application/xml"),
+        _ => return Err(Error::no_page()),
     };
     let file = id(entry.file.key);
-    let written = with_bank(&session, folder(&session)?, move |bank| bank.answer(&entry, form)).await?;
-    let bytes = written.map_err(|why| fault(&why))?;
+    let written = with_payment_files(&session, directory(&session)?, move |payment_files| payment_files.report(&entry, form)).await?;
+    let bytes = written.map_err(|cause| page_error(&cause))?;
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{file}-{name}\"")),

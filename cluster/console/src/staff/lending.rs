@@ -1,21 +1,21 @@
 //! A loan is paid out, from the page of its borrower.
 
-use super::entry::{self, FieldKind, PageResult, PageStop, Typed, Wrong, act, judged, refused, said};
+use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use super::products::{self, Product};
-use super::show::{self, in_path};
+use super::show::{self, path_id};
 use crate::layout;
-use crate::posted::{PostedForm, done};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{Words, fill};
+use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_payments::rules::Rules;
 use fen_terms::Day;
 use fen_terms::shown::currency;
-use fen_workflows::figures::{balance, id, read_id};
-use fen_workflows::loan::LoanPaper;
-use fen_workflows::order::{ask, loan_of, number_of};
+use fen_workflows::formatting::{balance, id, parse_id};
+use fen_workflows::loan::LoanResponse;
+use fen_workflows::order::{execute, loan_number_for, short_number};
 use fen_workflows::{customer, files, first_day};
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -40,19 +40,19 @@ pub(super) fn form(
     session: &Session,
     action: &str,
     (accounts, products): Choices<'_>,
-    typed: Typed<'_>,
+    input: FormInput<'_>,
 ) -> Markup {
-    let words = &session.words().staff;
-    let first = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
-    let chosen = typed.text("product", first);
-    let is_there = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
-    let by = [("year".to_owned(), words.a_year.to_owned()), ("day".to_owned(), words.a_day.to_owned())];
+    let strings = &session.messages().staff;
+    let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
+    let chosen = input.text("product", initial);
+    let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
+    let rate_bases = [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
     let fields = html! {
-        (typed.choice(words.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
-        label { span { (words.product) }
-            @if is_there && (1..=CHOICES_MAX).contains(&products.len()) {
+        (input.choice(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
+        label { span { (strings.product) }
+            @if is_listed && (1..=CHOICES_MAX).contains(&products.len()) {
                 select name="product" required {
-                    @if chosen.is_empty() { option value="" { (words.choose) } }
+                    @if chosen.is_empty() { option value="" { (strings.choose) } }
                     @for product in products {
                         option value=(product.id) selected[product.id == chosen] { (product.id) ": " (product.terms) }
                     }
@@ -64,22 +64,22 @@ pub(super) fn form(
                 }
             }
         }
-        (typed.field(words.amount, "amount", FieldKind::Sum, ""))
-        (typed.optional(words.rate_percent, "rate", FieldKind::Decimal, ""))
-        (typed.choice(words.rate_per, "rate_per", &by, "year"))
-        (typed.optional(words.periods, "periods", FieldKind::Count, ""))
-        (typed.optional(words.counts_from, "on", FieldKind::Date, ""))
-        button { (words.pay_out) }
+        (input.field(strings.amount, "amount", FieldKind::Sum, ""))
+        (input.optional(strings.rate_percent, "rate", FieldKind::Decimal, ""))
+        (input.choice(strings.rate_per, "rate_per", &rate_bases, "year"))
+        (input.optional(strings.periods, "periods", FieldKind::Count, ""))
+        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        button { (strings.disburse) }
     };
     html! {
-        h2 { (words.pay_out_loan) }
-        p.quiet { (words.pay_out_how) }
+        h2 { (strings.disburse_loan) }
+        p.quiet { (strings.disburse_help) }
         (layout::form(session, action, &fields))
     }
 }
 
 /// A loan as it was typed.
-struct Ordered {
+struct DisbursementRequest {
     event: u128,
     account: u128,
     product: u128,
@@ -88,93 +88,93 @@ struct Ordered {
     on: Option<Day>,
 }
 
-impl Ordered {
-    fn typed(posted: &PostedForm) -> Result<Self, Wrong> {
-        let words = &Words::current().staff;
-        let stated = |field: &str| Some(posted.text(field).to_owned()).filter(|text| !text.is_empty());
-        let periods = stated("periods").map(|periods| periods.parse::<u16>()).transpose();
-        let periods = periods.map_err(|_| Wrong::of("periods", words.wrong_count))?;
-        let on = entry::day(posted.text("on"), "on")?;
+impl DisbursementRequest {
+    fn parse(posted: &PostedForm) -> Result<Self, FormError> {
+        let strings = &MessageCatalog::current().staff;
+        let optional = |field: &str| Some(posted.text(field).to_owned()).filter(|text| !text.is_empty());
+        let periods = optional("periods").map(|periods| periods.parse::<u16>()).transpose();
+        let periods = periods.map_err(|_| FormError::of("periods", strings.invalid_count))?;
+        let on = forms::day(posted.text("on"), "on")?;
         let rate = if posted.text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
         Ok(Self {
             event: posted.id().unwrap_or_default(),
-            account: entry::id(posted, "account")?,
-            product: entry::id(posted, "product")?,
+            account: forms::id(posted, "account")?,
+            product: forms::id(posted, "product")?,
             amount: posted.text("amount").to_owned(),
             on,
-            terms: json!({rate: stated("rate"), "periods": periods, "effective_on": on.map(|day| day.to_string())}),
+            terms: json!({rate: optional("rate"), "periods": periods, "effective_on": on.map(|day| day.to_string())}),
         })
     }
 
     /// Pays it out; its number, and what was done.
-    fn send(&self, books: &dyn Connection) -> Result<(u128, String), PageStop> {
-        let words = &Words::current().staff;
-        if books.day_end_status()?.business_date.is_none() {
-            let first = self.on.ok_or_else(|| Wrong::of("on", words.no_day_yet))?;
+    fn send(&self, connection: &dyn Connection) -> Result<(u128, String), ActionError> {
+        let strings = &MessageCatalog::current().staff;
+        if connection.day_end_status()?.business_date.is_none() {
+            let first_date = self.on.ok_or_else(|| FormError::of("on", strings.no_day_yet))?;
             // The first loan's day becomes the business date, and stays.
-            if let Some(doubt) = first_day::doubt(first, files::now(&Rules::default()).0) {
-                return Err(Wrong::of("on", doubt).into());
+            if let Some(warning) = first_day::implausibility(first_date, files::now(&Rules::default()).0) {
+                return Err(FormError::of("on", warning).into());
             }
         }
-        let account = books.account(AccountId::new(self.account))?;
+        let account = connection.account(AccountId::new(self.account))?;
         let account =
-            account.ok_or_else(|| Wrong::of("account", fill(words.no_account, &[&id(self.account)])))?;
+            account.ok_or_else(|| FormError::of("account", fill(strings.no_account, &[&id(self.account)])))?;
         let ledger = account.ledger.get();
-        let minor = entry::amount(&self.amount, "amount", ledger)?;
-        let mut order = json!({"op": "disburse", "id": self.event.to_string(),
+        let minor = forms::amount(&self.amount, "amount", ledger)?;
+        let mut command = json!({"op": "disburse", "id": self.event.to_string(),
             "product_id": self.product.to_string(), "account_id": self.account.to_string(),
             "amount": minor.to_string()});
-        if let (Some(order), Some(terms)) = (order.as_object_mut(), self.terms.as_object()) {
-            order.extend(terms.clone());
+        if let (Some(command), Some(terms)) = (command.as_object_mut(), self.terms.as_object()) {
+            command.extend(terms.clone());
         }
-        let free = loan_of(books, self.event)?;
-        let mut pay_out = |loan: u128| {
-            order["loan_id"] = json!(loan.to_string());
-            ask(books, &order)
+        let free_id = loan_number_for(connection, self.event)?;
+        let mut disburse = |loan: u128| {
+            command["loan_id"] = json!(loan.to_string());
+            execute(connection, &command)
         };
-        let (mut loan, mut outcome) = (free, pay_out(free)?);
+        let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // Of a form that was sent before, the loan is there: it has one of the numbers that are passed by.
-        let mut others = number_of(self.event)..free;
+        let mut skipped_ids = short_number(self.event)..free_id;
         while outcome.status == "exists_with_different_loan_id"
-            && let Some(other) = others.next()
+            && let Some(other) = skipped_ids.next()
         {
-            (loan, outcome) = (other, pay_out(other)?);
+            (loan, outcome) = (other, disburse(other)?);
         }
-        let outcome = judged(outcome)?;
-        let price = books.loan(loan)?.map(|loan| show::price(&loan));
+        let outcome = check_outcome(outcome)?;
+        let price = connection.loan(loan)?.map(|loan| show::price(&loan));
         let sum = show::money(ledger, minor);
-        let told = fill(words.paid_out, &[&sum, &show::name(self.account), &price.unwrap_or_default()]);
-        Ok((loan, said(&outcome, &told)))
+        let message = fill(strings.disbursed, &[&sum, &show::name(self.account), &price.unwrap_or_default()]);
+        Ok((loan, confirmation_message(&outcome, &message)))
     }
 }
 
-pub(super) async fn pay_out(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
+pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
-    let customer = customer::of(in_path(&wanted)?);
-    let sent = match Ordered::typed(&posted) {
-        Ok(ordered) => act(session, move |books| ordered.send(books)).await?,
-        Err(wrong) => Err(wrong),
+    let customer = customer::of(path_id(&customer_param)?);
+    let result = match DisbursementRequest::parse(&posted) {
+        Ok(request) => run_action(session, move |connection| request.send(connection)).await?,
+        Err(error) => Err(error),
     };
-    match sent {
-        Ok((loan, told)) => Ok(done(session, &format!("/console/loans/{}", id(loan)), &told)),
-        Err(mut wrong) => {
+    match result {
+        Ok((loan, message)) => Ok(redirect_with_flash(session, &format!("/console/loans/{}", id(loan)), &message)),
+        Err(mut error) => {
             // The form has one field for either rate.
-            if ["annual_rate", "daily_rate"].contains(&wrong.field.as_str()) {
-                "rate".clone_into(&mut wrong.field);
+            if ["annual_rate", "daily_rate"].contains(&error.field.as_str()) {
+                "rate".clone_into(&mut error.field);
             }
-            let accounts = session.ask(move |books| customer::accounts(books, customer)).await?;
+            let accounts = session.query(move |connection| customer::accounts(connection, customer)).await?;
             let accounts = account_choices(&accounts);
-            let products = products::at_hand(session).await;
+            let products = products::cached(session).await;
             let action = format!("/console/customers/{customer}/loans");
-            let typed = Typed::again(&posted, &wrong);
-            let form = form(session, &action, (&accounts, &products), typed);
-            Ok(refused(session, words.pay_out_loan, &format!("/console/customers/{customer}"), &wrong, &form))
+            let input = FormInput::resubmitted(&posted, &error);
+            let form = form(session, &action, (&accounts, &products), input);
+            Ok(rejected(session, strings.disburse_loan, &format!("/console/customers/{customer}"), &error, &form))
         }
     }
 }
 
 /// The number of a loan as its own document has it.
-pub(super) fn number(loan: &LoanPaper) -> u128 {
-    read_id(&loan.id).unwrap_or_default()
+pub(super) fn loan_id(loan: &LoanResponse) -> u128 {
+    parse_id(&loan.id).unwrap_or_default()
 }

@@ -1,13 +1,13 @@
 //! Whom somebody means to pay, and what of a payment is unusual enough to be asked about first.
 
-use super::entry::Wrong;
+use super::forms::FormError;
 use super::show;
-use crate::fault::Fault;
+use crate::error::Error;
 use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::words::{Words, fill};
+use crate::i18n::{MessageCatalog, fill};
 use fen_book::{Account, AccountFlags, AccountId};
-use fen_connection::{BooksFault, Connection};
+use fen_connection::{ConnectionError, Connection};
 use fen_customers::{CustomerRequest, text_key};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::shown::currency;
@@ -15,13 +15,13 @@ use fen_workflows::customer;
 use maud::{Markup, html};
 
 /// Customers of a name whose accounts are looked at.
-const NAMESAKES_MAX: usize = 20;
+const NAME_MATCHES_MAX: usize = 20;
 
 /// The accounts of some customers that can be paid in a currency.
-fn payable(books: &dyn Connection, customers: &[u64], ledger: u32) -> Result<Vec<Account>, BooksFault> {
+fn payable(connection: &dyn Connection, customers: &[u64], ledger: u32) -> Result<Vec<Account>, ConnectionError> {
     let mut found = Vec::new();
     for number in customers {
-        let accounts = customer::accounts(books, *number)?.into_iter();
+        let accounts = customer::accounts(connection, *number)?.into_iter();
         found.extend(accounts.filter(|account| {
             account.ledger.get() == ledger && !account.flags.contains(AccountFlags::CLOSED)
         }));
@@ -30,41 +30,41 @@ fn payable(books: &dyn Connection, customers: &[u64], ledger: u32) -> Result<Vec
 }
 
 /// The account that the field `to` of a form names: by its number, its customer's number, or a name.
-pub(super) async fn named(posted: &PostedForm) -> Result<Result<u128, Wrong>, Fault> {
-    let (session, typed) = (&posted.session, posted.text("to"));
+pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormError>, Error> {
+    let (session, entered) = (&posted.session, posted.text("to"));
     let ledger = posted.number("ledger").unwrap_or(0);
-    let number = show::read(typed).ok();
+    let number = show::read(entered).ok();
     let customers = if let Some(number) = number {
-        let is_account = session.ask(move |books| books.account(AccountId::new(number))).await?.is_some();
+        let is_account = session.query(move |connection| connection.account(AccountId::new(number))).await?.is_some();
         if is_account || number >> 64 != 0 {
             return Ok(Ok(number));
         }
         vec![customer::of(number)]
     } else {
-        let text = typed.to_owned();
-        let found = session.ask_customers(move |file| file.find(&text, NAMESAKES_MAX)).await?;
+        let text = entered.to_owned();
+        let found = session.query_customers(move |file| file.find(&text, NAME_MATCHES_MAX)).await?;
         found.unwrap_or_default().into_iter().map(|found| found.customer).collect()
     };
-    let accounts = session.ask(move |books| payable(books, &customers, ledger)).await?;
-    let words = session.words();
+    let accounts = session.query(move |connection| payable(connection, &customers, ledger)).await?;
+    let strings = session.messages();
     Ok(match (&accounts[..], number) {
         ([only], _) => Ok(only.id.get()),
         ([], Some(number)) => Ok(number),
-        ([], None) if session.customers.is_none() => Err(Wrong::of("to", words.staff.wrong_id)),
-        ([], None) => Err(Wrong::of("to", fill(words.people.nobody_of_name, &[&currency(ledger)]))),
+        ([], None) if session.customers.is_none() => Err(FormError::of("to", strings.staff.invalid_id)),
+        ([], None) => Err(FormError::of("to", fill(strings.people.no_matching_payee, &[&currency(ledger)]))),
         (several, _) => {
             let names: Vec<String> = several.iter().map(|account| show::name(account.id.get())).collect();
-            Err(Wrong::of("to", fill(words.people.several_payees, &[&names.join(", ")])))
+            Err(FormError::of("to", fill(strings.people.several_payees, &[&names.join(", ")])))
         }
     })
 }
 
 /// What of a payment is unusual: a payee whom this account has never paid before. The bank's own accounts, and the customer's, are no strangers.
-pub(super) async fn doubts(session: &Session, from: u128, to: u128) -> Result<Vec<Markup>, Fault> {
-    let is_new = session.ask(move |books| {
-        let Some(payee) = books.account(AccountId::new(to))? else { return Ok(false) };
-        let is_customers = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        if customer::of(from) == customer::of(to) || !is_customers {
+pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<Vec<Markup>, Error> {
+    let is_new = session.query(move |connection| {
+        let Some(payee) = connection.account(AccountId::new(to))? else { return Ok(false) };
+        let is_customer_account = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        if customer::of(from) == customer::of(to) || !is_customer_account {
             return Ok(false);
         }
         let search = TransferSearch {
@@ -73,19 +73,19 @@ pub(super) async fn doubts(session: &Session, from: u128, to: u128) -> Result<Ve
             limit: 1,
             ..TransferSearch::default()
         };
-        Ok(books.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
+        Ok(connection.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
     });
-    let words = &Words::current().people;
-    let told = html! { (words.never_paid) " " (show::account(AccountId::new(to))) };
-    Ok(if is_new.await? { vec![told] } else { Vec::new() })
+    let strings = &MessageCatalog::current().people;
+    let warning = html! { (strings.new_payee) " " (show::account(AccountId::new(to))) };
+    Ok(if is_new.await? { vec![warning] } else { Vec::new() })
 }
 
 /// Keeps what a payment is for, where somebody said so.
-pub(super) async fn explain(posted: &PostedForm, from: u128, payment: u128) -> Result<(), Fault> {
+pub(super) async fn save_purpose(posted: &PostedForm, from: u128, payment: u128) -> Result<(), Error> {
     let text = posted.text("purpose").to_owned();
     if text.is_empty() {
         return Ok(());
     }
     let request = CustomerRequest::Explain { payment: text_key(payment), payer: customer::of(from), text };
-    posted.session.ask_customers(move |file| file.ask(request)).await.map(|_| ())
+    posted.session.query_customers(move |file| file.execute(request)).await.map(|_| ())
 }

@@ -1,14 +1,14 @@
 //! Closes a month or a quarter: from then on no entry counts from a day in it.
 
-use super::entry::{self, FieldKind, PageResult, Typed, Wrong, act, judged, refused, said};
+use super::forms::{self, FieldKind, PageResult, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use crate::layout;
-use crate::posted::{PostedForm, done};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::fill;
+use crate::i18n::fill;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
 use fen_terms::Day;
-use fen_workflows::order::ask;
+use fen_workflows::order::execute;
 use maud::{Markup, html};
 use serde_json::json;
 
@@ -19,41 +19,41 @@ fn last_month(today: Option<BusinessDate>) -> Option<Day> {
 }
 
 /// Offers the month that is over.
-pub(super) fn form(session: &Session, today: Option<BusinessDate>, typed: Typed<'_>) -> Markup {
-    let words = &session.words().people;
+pub(super) fn form(session: &Session, today: Option<BusinessDate>, input: FormInput<'_>) -> Markup {
+    let strings = &session.messages().people;
     if !session.may(Permission::RunNodes) {
         return html! {};
     }
-    let first = last_month(today).map_or_else(String::new, |day| day.to_string());
+    let initial = last_month(today).map_or_else(String::new, |day| day.to_string());
     let fields = html! {
-        p { (words.close_month_how) }
-        (typed.field(words.close_month_through, "through", FieldKind::Date, &first))
-        button { (words.close_month) }
+        p { (strings.close_month_help) }
+        (input.field(strings.close_month_through, "through", FieldKind::Date, &initial))
+        button { (strings.close_month) }
     };
-    html! { h2 { (words.close_month) } (layout::form(session, "/console/periods", &fields)) }
+    html! { h2 { (strings.close_month) } (layout::form(session, "/console/periods", &fields)) }
 }
 
 pub(super) async fn close(posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().people);
-    let wrong_day = || Wrong::of("through", session.words().staff.wrong_day);
-    let through = entry::day(posted.text("through"), "through").and_then(|day| day.ok_or_else(wrong_day));
+    let (session, strings) = (&posted.session, &posted.session.messages().people);
+    let invalid_date = || FormError::of("through", session.messages().staff.invalid_date);
+    let through = forms::day(posted.text("through"), "through").and_then(|day| day.ok_or_else(invalid_date));
     let closed = match through {
         Ok(day) => {
-            act(session, move |books| {
-                Ok(judged(ask(books, &json!({"op": "close_period", "through": day.to_string()}))?)?)
+            run_action(session, move |connection| {
+                Ok(check_outcome(execute(connection, &json!({"op": "close_period", "through": day.to_string()}))?)?)
             })
             .await?
         }
-        Err(wrong) => Err(wrong),
+        Err(error) => Err(error),
     };
     match closed {
         Ok(outcome) => {
-            let told = fill(words.month_closed, &[&posted.text("through")]);
-            Ok(done(session, "/console/?as=accounts", &said(&outcome, &told)))
+            let message = fill(strings.month_closed, &[&posted.text("through")]);
+            Ok(redirect_with_flash(session, "/console/?as=accounts", &confirmation_message(&outcome, &message)))
         }
-        Err(wrong) => {
-            let form = form(session, None, Typed::again(&posted, &wrong));
-            Ok(refused(session, words.close_month, "/console/", &wrong, &form))
+        Err(error) => {
+            let form = form(session, None, FormInput::resubmitted(&posted, &error));
+            Ok(rejected(session, strings.close_month, "/console/", &error, &form))
         }
     }
 }

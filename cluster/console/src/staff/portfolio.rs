@@ -1,40 +1,40 @@
 //! The loan book: ageing, classes and provisions, vintages, as charts with their tables; of a product, or of all in a currency.
 
-use super::entry::PageResult;
-use super::show::{self, PageQuery, part};
+use super::forms::PageResult;
+use super::show::{self, PageQuery, query_param};
 use crate::charts::{self, Chart, Series};
-use crate::fault::Fault;
-use crate::layout::{self, TableColumn, figures, table};
+use crate::error::Error;
+use crate::layout::{self, TableColumn, items, table};
 use crate::session::Session;
-use crate::sums::Good;
-use crate::words::Staff;
+use crate::sum_cache::Freshness;
+use crate::i18n::Staff;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::Transfer;
-use fen_book::loan::bank_days::stated_value_day;
+use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_ledger::reports::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
-use fen_workflows::figures::ratio;
+use fen_workflows::formatting::ratio;
 use futures_util::future::try_join;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 /// Loans that were paid out last, and are named.
-const LATELY: u32 = 10;
+const RECENT_DISBURSEMENTS: u32 = 10;
 
 /// Months in the picture of vintages, at most.
-const MONTHS: usize = 24;
+const CHART_MONTHS_MAX: usize = 24;
 
 /// The loans of some products in one currency.
 #[derive(Default)]
-struct Book {
+struct CurrencyTotals {
     ledger: u32,
     borrowers: u64,
     open: Slice,
-    given_up: Slice,
+    written_off: Slice,
     recovered: Money,
     drawn: Money,
     non_performing: Money,
@@ -49,12 +49,12 @@ fn add(sum: &mut Slice, other: &Slice) {
     sum.provision += other.provision;
 }
 
-impl Book {
-    fn take(&mut self, product: &ProductPortfolio) {
+impl CurrencyTotals {
+    fn add_product(&mut self, product: &ProductPortfolio) {
         self.ledger = product.ledger.get();
         self.borrowers += product.borrowers;
         add(&mut self.open, &product.open);
-        add(&mut self.given_up, &product.given_up);
+        add(&mut self.written_off, &product.given_up);
         self.recovered += product.recovered;
         self.drawn += product.drawn;
         self.non_performing += product.non_performing();
@@ -77,67 +77,67 @@ fn is_used(product: &ProductPortfolio) -> bool {
     product.approved + product.drawn_loans > 0
 }
 
-pub(super) async fn page(session: Session, asked: PageQuery) -> PageResult {
-    let words = &session.words().staff;
-    let wanted = part(&asked, "product").to_owned();
-    let product = if wanted.is_empty() { None } else { Some(show::in_path(&wanted)?) };
-    let tells_loans = session.may(Permission::ReadCustomers) && product.is_none();
-    let portfolio = session.sum("portfolio", Good::UntilChanged, |books| books.portfolio());
-    let lately = async {
-        if !tells_loans {
+pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+    let strings = &session.messages().staff;
+    let selected = query_param(&query, "product").to_owned();
+    let product = if selected.is_empty() { None } else { Some(show::path_id(&selected)?) };
+    let shows_loans = session.may(Permission::ReadCustomers) && product.is_none();
+    let portfolio = session.sum("portfolio", Freshness::UntilChanged, |connection| connection.portfolio());
+    let recent = async {
+        if !shows_loans {
             return Ok(None);
         }
         let found =
-            session.sum("lately", Good::UntilChanged, |books| customer::paid_out_lately(books, LATELY));
+            session.sum("lately", Freshness::UntilChanged, |connection| customer::recent_disbursements(connection, RECENT_DISBURSEMENTS));
         found.await.map(Some)
     };
-    let (portfolio, lately) = try_join(portfolio, lately).await?;
+    let (portfolio, recent) = try_join(portfolio, recent).await?;
     let body = html! {
-        @if !wanted.is_empty() {
-            p.quiet { (words.product) " " (wanted) " · " (show::link("/console/portfolio", words.all_products)) }
+        @if !selected.is_empty() {
+            p.quiet { (strings.product) " " (selected) " · " (show::link("/console/portfolio", strings.all_products)) }
         }
-        (show::added_up("sums", &portfolio, |portfolio| all(words, portfolio, product)))
-        @if let Some(lately) = &lately {
-            (show::added_up("lately", lately, |lately| html! {
-                @if !lately.is_empty() { h2 { (words.paid_out_lately) } (paid_out(words, lately)) }
+        (show::cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
+        @if let Some(recent) = &recent {
+            (show::cached_aggregate("lately", recent, |recent| html! {
+                @if !recent.is_empty() { h2 { (strings.recent_disbursements) } (disbursements_table(strings, recent)) }
             }))
         }
     };
-    Ok(layout::page(&session, words.portfolio, &body).into_response())
+    Ok(layout::page(&session, strings.portfolio, &body).into_response())
 }
 
 /// How many loans are late, and for how long.
-pub(super) async fn late(session: &Session) -> Result<Markup, Fault> {
-    let words = &session.words().staff;
-    let sum = session.sum("portfolio", Good::UntilChanged, |books| books.portfolio()).await?;
+pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
+    let strings = &session.messages().staff;
+    let sum = session.sum("portfolio", Freshness::UntilChanged, |by_currency| by_currency.portfolio()).await?;
     let columns = [
-        TableColumn::Text(words.currency),
-        TableColumn::Text(words.how_late),
-        TableColumn::Figure(words.open_loans),
-        TableColumn::Figure(words.principal),
+        TableColumn::Text(strings.currency),
+        TableColumn::Text(strings.days_past_due_column),
+        TableColumn::Number(strings.open_loans),
+        TableColumn::Number(strings.principal),
     ];
-    Ok(show::added_up("late", &sum, |portfolio| {
-        let mut books: BTreeMap<u32, Book> = BTreeMap::new();
+    Ok(show::cached_aggregate("late", &sum, |portfolio| {
+        let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
         for product in &portfolio.products {
-            books.entry(product.ledger.get()).or_default().take(product);
+            by_currency.entry(product.ledger.get()).or_default().add_product(product);
         }
-        let ages = |book: &Book| {
-            let late = AGEING.iter().zip(&book.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
-            let ledger = book.ledger;
+        let ages = |totals: &CurrencyTotals| {
+            let late = AGEING.iter().zip(&totals.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
+            let ledger = totals.ledger;
             let row = |((name, _), slice): (&(&str, u32), &Slice)| {
                 let principal = money(ledger, slice.principal.get());
                 vec![
                     html! { (currency(ledger)) },
-                    html! { (show::spaced(name)) },
+                    html! { (show::display_term(name)) },
                     html! { (count(slice.loans)) },
                     html! { (principal) },
                 ]
             };
             late.map(row).collect::<Vec<_>>()
         };
-        let rows: Vec<Vec<Markup>> = books.values().flat_map(ages).collect();
+        let rows: Vec<Vec<Markup>> = by_currency.values().flat_map(ages).collect();
         if rows.is_empty() {
-            html! { p { (session.words().people.none_overdue) } }
+            html! { p { (session.messages().people.none_overdue) } }
         } else {
             table(&columns, &rows)
         }
@@ -145,32 +145,32 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Fault> {
 }
 
 /// The loan book: of one product, or of all.
-fn all(words: &Staff, portfolio: &Portfolio, wanted: Option<u128>) -> Markup {
-    let mut books: BTreeMap<u32, Book> = BTreeMap::new();
-    let is_wanted = |product: &&ProductPortfolio| wanted.is_none_or(|wanted| product.product_id == wanted);
-    for product in portfolio.products.iter().filter(is_wanted).filter(|product| is_used(product)) {
-        books.entry(product.ledger.get()).or_default().take(product);
+fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
+    let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
+    let is_selected = |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
+    for product in portfolio.products.iter().filter(is_selected).filter(|product| is_used(product)) {
+        by_currency.entry(product.ledger.get()).or_default().add_product(product);
     }
     html! {
-        p.quiet { (words.as_of) " " (portfolio.as_of.map(show::date).unwrap_or_default()) }
-        @if books.is_empty() { p { (words.no_loans) } }
-        @for book in books.values() { (told(words, book)) }
-        @if wanted.is_none() && !portfolio.products.is_empty() {
-            h2 { (words.products) }
-            (products(words, &portfolio.products))
+        p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::date).unwrap_or_default()) }
+        @if by_currency.is_empty() { p { (strings.no_loans) } }
+        @for totals in by_currency.values() { (render_totals(strings, totals)) }
+        @if selected.is_none() && !portfolio.products.is_empty() {
+            h2 { (strings.products) }
+            (products(strings, &portfolio.products))
         }
     }
 }
 
-fn paid_out(words: &Staff, transfers: &[Transfer]) -> Markup {
+fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
     let columns = [
-        TableColumn::Text(words.day),
-        TableColumn::Text(words.loan),
-        TableColumn::Text(words.account),
-        TableColumn::Figure(words.amount),
+        TableColumn::Text(strings.day),
+        TableColumn::Text(strings.loan),
+        TableColumn::Text(strings.account),
+        TableColumn::Number(strings.amount),
     ];
     let row = |transfer: &Transfer| {
-        let day = stated_value_day(transfer).map_or_else(String::new, |day| day.to_string());
+        let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
         vec![
             show::day(day),
             show::loan(transfer.user_data_128),
@@ -181,38 +181,38 @@ fn paid_out(words: &Staff, transfers: &[Transfer]) -> Markup {
     table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
 }
 
-fn told(words: &Staff, book: &Book) -> Markup {
-    let ledger = book.ledger;
+fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
+    let ledger = totals.ledger;
     let money = |sum: Money| html! { (money(ledger, sum.get())) };
-    let facts = [
-        (words.principal_outstanding, money(book.open.principal)),
-        (words.open_loans, html! { (count(book.open.loans)) }),
-        (words.borrowers, html! { (count(book.borrowers)) }),
+    let metrics = [
+        (strings.principal_outstanding, money(totals.open.principal)),
+        (strings.open_loans, html! { (count(totals.open.loans)) }),
+        (strings.borrowers, html! { (count(totals.borrowers)) }),
         (
-            words.non_performing,
+            strings.non_performing,
             html! {
-                (ratio(book.non_performing.get(), book.open.principal.get())) " " small { (money(book.non_performing)) }
+                (ratio(totals.non_performing.get(), totals.open.principal.get())) " " small { (money(totals.non_performing)) }
             },
         ),
-        (words.provisions, money(book.open.provision)),
-        (words.given_up, money(book.given_up.principal)),
-        (words.recovered, money(book.recovered)),
-        (words.drawn, money(book.drawn)),
+        (strings.provisions, money(totals.open.provision)),
+        (strings.written_off_total, money(totals.written_off.principal)),
+        (strings.recovered, money(totals.recovered)),
+        (strings.drawn, money(totals.drawn)),
     ];
-    let ageing: Vec<String> = AGEING.iter().map(|(name, _)| show::spaced(name)).collect();
-    let classes: Vec<String> = Class::ALL.iter().map(|class| show::spaced(class.name())).collect();
+    let ageing: Vec<String> = AGEING.iter().map(|(name, _)| show::display_term(name)).collect();
+    let classes: Vec<String> = Class::ALL.iter().map(|class| show::display_term(class.name())).collect();
     html! {
         h2 { (currency(ledger)) }
-        (figures(&facts))
-        (slices(words, ledger, (words.ageing, words.how_late), &ageing, &book.ageing))
-        (slices(words, ledger, (words.classes, words.class), &classes, &book.classes))
-        (vintages(words, book))
+        (items(&metrics))
+        (slices(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
+        (slices(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
+        (vintages(strings, totals))
     }
 }
 
 /// Loans by age or class: the principal and what is provided for it as bars, all else in the table.
 fn slices(
-    words: &Staff,
+    strings: &Staff,
     ledger: u32,
     (title, head): (&str, &str),
     labels: &[String],
@@ -223,42 +223,42 @@ fn slices(
         values: slices.iter().map(|slice| of(slice).get()).collect(),
     };
     let series =
-        [series(words.principal, |slice| slice.principal), series(words.provisions, |slice| slice.provision)];
+        [series(strings.principal, |slice| slice.principal), series(strings.provisions, |slice| slice.provision)];
     let columns = [
         TableColumn::Text(head),
-        TableColumn::Figure(words.open_loans),
-        TableColumn::Figure(words.principal),
-        TableColumn::More(words.share),
-        TableColumn::Figure(words.provisions),
+        TableColumn::Number(strings.open_loans),
+        TableColumn::Number(strings.principal),
+        TableColumn::OptionalNumber(strings.share),
+        TableColumn::Number(strings.provisions),
     ];
-    let all: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
+    let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = labels.iter().zip(slices).map(|(name, slice)| {
         vec![
             html! { (name) },
             html! { (count(slice.loans)) },
             html! { (money(ledger, slice.principal.get())) },
-            html! { (ratio(slice.principal.get(), all)) },
+            html! { (ratio(slice.principal.get(), total)) },
             html! { (money(ledger, slice.provision.get())) },
         ]
     });
     let show = |value: i128| money(ledger, value);
     html! {
         div.pair {
-            (charts::bars(&Chart { title, labels, series: &series, show: &show, has_table: true }))
+            (charts::bars(&Chart { title, labels, series: &series, format_value: &show, has_table: true }))
             (table(&columns, &rows.collect::<Vec<_>>()))
         }
     }
 }
 
 /// Loans by the month of their first draw: how much of what was drawn is late by now.
-fn vintages(words: &Staff, book: &Book) -> Markup {
-    if book.vintages.is_empty() {
+fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
+    if totals.vintages.is_empty() {
         return html! {};
     }
-    let ledger = book.ledger;
+    let ledger = totals.ledger;
     let money = |sum: Money| html! { (money(ledger, sum.get())) };
-    let skipped = book.vintages.len().saturating_sub(MONTHS);
-    let latest: Vec<_> = book.vintages.iter().skip(skipped).collect();
+    let skipped = totals.vintages.len().saturating_sub(CHART_MONTHS_MAX);
+    let latest: Vec<_> = totals.vintages.iter().skip(skipped).collect();
     let labels: Vec<String> = latest.iter().map(|((year, month), _)| format!("{year}-{month:02}")).collect();
     // In hundredths of a per cent, so that a few late loans are seen.
     let share =
@@ -268,19 +268,19 @@ fn vintages(words: &Staff, book: &Book) -> Markup {
         values: latest.iter().map(|(_, vintage)| share(of(vintage), vintage)).collect(),
     };
     let series = [
-        series(words.late_30, |vintage| vintage.principal_past_due_30),
-        series(words.late_90, |vintage| vintage.principal_past_due_90),
-        series(words.written_off, |vintage| vintage.written_off),
+        series(strings.late_30, |vintage| vintage.principal_past_due_30),
+        series(strings.late_90, |vintage| vintage.principal_past_due_90),
+        series(strings.written_off, |vintage| vintage.written_off),
     ];
     let show = |value: i128| format!("{}.{:02} %", value / 100, value % 100);
     let columns = [
-        TableColumn::Text(words.month),
-        TableColumn::More(words.loans),
-        TableColumn::Figure(words.drawn),
-        TableColumn::More(words.outstanding),
-        TableColumn::Figure(words.late_30),
-        TableColumn::More(words.late_90),
-        TableColumn::More(words.written_off),
+        TableColumn::Text(strings.month),
+        TableColumn::OptionalNumber(strings.loans),
+        TableColumn::Number(strings.drawn),
+        TableColumn::OptionalNumber(strings.outstanding),
+        TableColumn::Number(strings.late_30),
+        TableColumn::OptionalNumber(strings.late_90),
+        TableColumn::OptionalNumber(strings.written_off),
     ];
     let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
         let sums = [
@@ -294,18 +294,18 @@ fn vintages(words: &Staff, book: &Book) -> Markup {
         head.into_iter().chain(sums.map(money)).collect()
     });
     html! {
-        (charts::line(&Chart { title: words.vintages, labels: &labels, series: &series, show: &show, has_table: true }))
+        (charts::line(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
         (table(&columns, &rows.collect::<Vec<_>>()))
     }
 }
 
-fn products(words: &Staff, products: &[ProductPortfolio]) -> Markup {
+fn products(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
     let columns = [
-        TableColumn::Text(words.product),
-        TableColumn::More(words.open_loans),
-        TableColumn::Figure(words.principal_outstanding),
-        TableColumn::Figure(words.non_performing),
-        TableColumn::More(words.provisions),
+        TableColumn::Text(strings.product),
+        TableColumn::OptionalNumber(strings.open_loans),
+        TableColumn::Number(strings.principal_outstanding),
+        TableColumn::Number(strings.non_performing),
+        TableColumn::OptionalNumber(strings.provisions),
     ];
     let row = |product: &ProductPortfolio| {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());

@@ -1,32 +1,32 @@
 //! Loan products with their terms, and a calculator of schedules.
 
-use super::entry::PageResult;
-use super::show::{self, PageQuery, in_path, part};
+use super::forms::PageResult;
+use super::show::{self, PageQuery, path_id, query_param};
 use crate::charts::{self, Chart, Series};
-use crate::fault::Fault;
-use crate::layout::{self, TableColumn, Tone, figures, table};
+use crate::error::Error;
+use crate::layout::{self, TableColumn, Severity, items, table};
 use crate::session::Session;
-use crate::sums::{CachedSum, Good};
-use crate::words::{Staff, Words, fill};
+use crate::sum_cache::{CachedSum, Freshness};
+use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_connection::{BooksFault, Connection};
-use fen_json::Wrong;
+use fen_connection::{ConnectionError, Connection};
+use fen_json::FieldError;
 use fen_terms::shown::{currency, decimal, money, unsigned_money};
 use fen_terms::{
     Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
 };
-use fen_workflows::figures::{id, typed};
+use fen_workflows::formatting::{id, format_input};
 use fen_workflows::loan::annual_cost;
 use maud::{Markup, html};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 /// How long the list of choices is taken from memory: to list products, the books look at every loan.
-const KEPT_FOR: Duration = Duration::from_mins(5);
+const CACHE_TTL: Duration = Duration::from_mins(5);
 
 /// Products that are asked for at once.
-const ASKED: usize = 256;
+const LOOKUP_BATCH: usize = 256;
 
 /// A product, as it stands in a list of choices.
 #[derive(Clone, Debug)]
@@ -37,31 +37,31 @@ pub(super) struct Product {
 }
 
 /// The products that a loan can be of, as far as they are at hand: no page waits for them, and the next one has them.
-pub(super) async fn at_hand(session: &Session) -> Vec<Product> {
-    let Ok(CachedSum { there: Some((found, _)), .. }) =
-        session.sum("products", Good::For(KEPT_FOR), all).await
+pub(super) async fn cached(session: &Session) -> Vec<Product> {
+    let Ok(CachedSum { value_with_age: Some((found, _)), .. }) =
+        session.sum("products", Freshness::For(CACHE_TTL), all).await
     else {
         return Vec::new();
     };
     let open = found.iter().filter(|product| product["stopped"] != json!(true));
-    open.map(|product| in_a_line(&session.words().staff, product)).collect()
+    open.map(|product| summary(&session.messages().staff, product)).collect()
 }
 
 /// All products, as `lookup_products` writes them.
-fn all(books: &dyn Connection) -> Result<Vec<Value>, BooksFault> {
-    let ids: Vec<u128> = books.portfolio()?.products.iter().map(|product| product.product_id).collect();
+fn all(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
+    let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
-    for part in ids.chunks(ASKED) {
-        found.extend(some(books, part)?);
+    for part in ids.chunks(LOOKUP_BATCH) {
+        found.extend(lookup(connection, part)?);
     }
     Ok(found)
 }
 
-fn some(books: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, BooksFault> {
+fn lookup(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
     let ids: Vec<String> = ids.iter().map(u128::to_string).collect();
-    let reply = books.execute_line(&json!({"op": "lookup_products", "ids": ids}).to_string())?;
+    let reply = connection.execute_line(&json!({"op": "lookup_products", "ids": ids}).to_string())?;
     let reply: Value =
-        serde_json::from_str(&reply).map_err(|fault| BooksFault::Unreachable(fault.to_string()))?;
+        serde_json::from_str(&reply).map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
     let results = reply["results"].as_array().cloned().unwrap_or_default();
     Ok(results.into_iter().filter(|product| !product.is_null()).collect())
 }
@@ -75,98 +75,98 @@ fn ledger(product: &Value) -> u32 {
 }
 
 /// `3 to 36`, or the one end that there is.
-fn range(words: &Staff, [low, high]: [String; 2]) -> String {
+fn range(strings: &Staff, [low, high]: [String; 2]) -> String {
     match (low.is_empty(), high.is_empty()) {
         (true, true) => String::new(),
-        (false, true) => fill(words.from_on, &[&low]),
-        (true, false) => fill(words.up_to, &[&high]),
+        (false, true) => fill(strings.from_on, &[&low]),
+        (true, false) => fill(strings.up_to, &[&high]),
         (false, false) if low == high => low,
-        (false, false) => fill(words.from_to, &[&low, &high]),
+        (false, false) => fill(strings.from_to, &[&low, &high]),
     }
 }
 
-fn amounts(words: &Staff, product: &Value) -> String {
+fn amounts(strings: &Staff, product: &Value) -> String {
     let ledger = ledger(product);
     let minor = |name: &str| {
         text(product, name).parse().map_or_else(|_| String::new(), |minor| unsigned_money(ledger, minor))
     };
-    range(words, [minor("amount_min"), minor("amount_max")])
+    range(strings, [minor("amount_min"), minor("amount_max")])
 }
 
-fn rates(words: &Staff, product: &Value) -> String {
-    let own = [("annual_rate", words.a_year), ("daily_rate", words.a_day)];
-    if let Some((name, per)) = own.into_iter().find(|(name, _)| !text(product, name).is_empty()) {
+fn rates(strings: &Staff, product: &Value) -> String {
+    let rate_fields = [("annual_rate", strings.a_year), ("daily_rate", strings.a_day)];
+    if let Some((name, per)) = rate_fields.into_iter().find(|(name, _)| !text(product, name).is_empty()) {
         return format!("{} % {per}", text(product, name));
     }
     let per = match text(product, "rate_per") {
-        "day" => words.a_day,
-        "year" => words.a_year,
+        "day" => strings.a_day,
+        "year" => strings.a_year,
         _ => "",
     };
-    let range = range(words, ["rate_min", "rate_max"].map(|name| text(product, name).to_owned()));
+    let range = range(strings, ["rate_min", "rate_max"].map(|name| text(product, name).to_owned()));
     if range.is_empty() { range } else { format!("{range} % {per}") }
 }
 
-fn periods(words: &Staff, product: &Value) -> String {
+fn periods(strings: &Staff, product: &Value) -> String {
     let count = |name: &str| product[name].as_u64().map_or_else(String::new, |count| count.to_string());
-    let own = count("periods");
-    if own.is_empty() { range(words, ["periods_min", "periods_max"].map(count)) } else { own }
+    let fixed = count("periods");
+    if fixed.is_empty() { range(strings, ["periods_min", "periods_max"].map(count)) } else { fixed }
 }
 
-fn in_a_line(words: &Staff, product: &Value) -> Product {
-    let periods = periods(words, product);
-    let periods = if periods.is_empty() { periods } else { format!("{periods} {}", words.instalments_of) };
-    let parts = [amounts(words, product), currency(ledger(product)), rates(words, product), periods];
+fn summary(strings: &Staff, product: &Value) -> Product {
+    let periods = periods(strings, product);
+    let periods = if periods.is_empty() { periods } else { format!("{periods} {}", strings.instalments_of) };
+    let parts = [amounts(strings, product), currency(ledger(product)), rates(strings, product), periods];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     Product { id: text(product, "id").to_owned(), terms: parts.join(", ") }
 }
 
 pub(super) async fn list(session: Session) -> PageResult {
-    let words = &session.words().staff;
-    let products = session.sum("products", Good::UntilChanged, all).await?;
+    let strings = &session.messages().staff;
+    let products = session.sum("products", Freshness::UntilChanged, all).await?;
     let columns = [
-        TableColumn::Text(words.product),
-        TableColumn::Text(words.currency),
-        TableColumn::Text(words.amounts),
-        TableColumn::Text(words.rate),
-        TableColumn::Text(words.periods),
-        TableColumn::Text(words.amortisation),
-        TableColumn::Text(words.state),
+        TableColumn::Text(strings.product),
+        TableColumn::Text(strings.currency),
+        TableColumn::Text(strings.amounts),
+        TableColumn::Text(strings.rate),
+        TableColumn::Text(strings.periods),
+        TableColumn::Text(strings.amortisation),
+        TableColumn::Text(strings.state),
     ];
     let row = |product: &Value| {
         let id = text(product, "id");
         vec![
             show::link(&format!("/console/products/{id}"), id),
             html! { (currency(ledger(product))) },
-            html! { (amounts(words, product)) },
-            html! { (rates(words, product)) },
-            html! { (periods(words, product)) },
-            html! { (show::spaced(text(product, "amortisation"))) },
-            html! { @if product["stopped"] == json!(true) { span.bad-word { (words.stopped) } } },
+            html! { (amounts(strings, product)) },
+            html! { (rates(strings, product)) },
+            html! { (periods(strings, product)) },
+            html! { (show::display_term(text(product, "amortisation"))) },
+            html! { @if product["stopped"] == json!(true) { span.bad-word { (strings.stopped) } } },
         ]
     };
     let body = html! {
-        (show::added_up("products", &products, |products| {
+        (show::cached_aggregate("products", &products, |products| {
             layout::list(&columns, &products.iter().map(row).collect::<Vec<_>>())
         }))
-        p { (show::link("/console/schedule", words.calculator)) }
+        p { (show::link("/console/schedule", strings.calculator)) }
     };
-    Ok(layout::page(&session, words.products, &body).into_response())
+    Ok(layout::page(&session, strings.products, &body).into_response())
 }
 
-async fn one(session: &Session, wanted: &str) -> Result<Value, Fault> {
-    let number = in_path(wanted)?;
-    let found = session.ask(move |books| some(books, &[number])).await?.pop();
-    found.ok_or_else(|| Fault::not_found(fill(session.words().staff.no_product, &[&id(number)])))
+async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
+    let number = path_id(product_param)?;
+    let found = session.query(move |connection| lookup(connection, &[number])).await?.pop();
+    found.ok_or_else(|| Error::not_found(fill(session.messages().staff.no_product, &[&id(number)])))
 }
 
-pub(super) async fn page(session: Session, Path(wanted): Path<String>) -> PageResult {
-    let words = &session.words().staff;
-    let product = one(&session, &wanted).await?;
-    let named = |list: &str| -> Vec<&str> {
+pub(super) async fn page(session: Session, Path(product_param): Path<String>) -> PageResult {
+    let strings = &session.messages().staff;
+    let product = load_product(&session, &product_param).await?;
+    let names_in = |list: &str| -> Vec<&str> {
         product[list].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
     };
-    let (defaults, open) = (named("defaults"), named("left_to_loans"));
+    let (defaults, open) = (names_in("defaults"), names_in("left_to_loans"));
     let is_term = |name: &str| {
         !["id", "ledger", "product_version", "defaults", "left_to_loans"].contains(&name)
             && !open.contains(&name)
@@ -174,29 +174,29 @@ pub(super) async fn page(session: Session, Path(wanted): Path<String>) -> PageRe
     let terms: Vec<(&String, &Value)> =
         product.as_object().into_iter().flatten().filter(|(name, _)| is_term(name)).collect();
     let ledger = ledger(&product);
-    let columns = [TableColumn::Text(words.term), TableColumn::Text(words.setting)];
+    let columns = [TableColumn::Text(strings.term), TableColumn::Text(strings.setting)];
     let row = |(name, value): &(&String, &Value)| {
-        vec![html! { (show::spaced(name)) }, html! { (told(ledger, name, value)) }]
+        vec![html! { (show::display_term(name)) }, html! { (format_term(ledger, name, value)) }]
     };
-    let (by_default, stated): (Vec<_>, Vec<_>) =
+    let (by_default, specified): (Vec<_>, Vec<_>) =
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
-    let open: Vec<String> = open.iter().map(|name| show::spaced(name)).collect();
+    let open: Vec<String> = open.iter().map(|name| show::display_term(name)).collect();
     let body = html! {
-        p { (in_a_line(words, &product).terms) ". " (words.version) " " (product["product_version"]) }
+        p { (summary(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
         p {
-            (show::link(&format!("/console/schedule?product={wanted}"), words.calculator)) " · "
-            (show::link(&format!("/console/portfolio?product={wanted}"), words.portfolio))
+            (show::link(&format!("/console/schedule?product={product_param}"), strings.calculator)) " · "
+            (show::link(&format!("/console/portfolio?product={product_param}"), strings.portfolio))
         }
-        h2 { (words.stated) }
-        (table(&columns, &stated.iter().map(row).collect::<Vec<_>>()))
-        @if !open.is_empty() { h2 { (words.left_to_loans) } p { (open.join(", ")) } }
-        details { summary { (words.by_default) } (table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
+        h2 { (strings.fixed_by_product) }
+        (table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
+        @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
+        details { summary { (strings.by_default) } (table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
     };
-    Ok(layout::page(&session, &format!("{} {wanted}", words.product), &body).into_response())
+    Ok(layout::page(&session, &format!("{} {product_param}", strings.product), &body).into_response())
 }
 
 /// A term's value; those that are money in major units.
-fn told(ledger: u32, name: &str, value: &Value) -> String {
+fn format_term(ledger: u32, name: &str, value: &Value) -> String {
     const MONEY: [&str; 7] = [
         "amount_min",
         "amount_max",
@@ -206,21 +206,21 @@ fn told(ledger: u32, name: &str, value: &Value) -> String {
         "per_loan",
         "amount",
     ];
-    let words = &Words::current().staff;
+    let strings = &MessageCatalog::current().staff;
     match value {
         Value::String(text) if MONEY.contains(&name) => {
             text.parse().map_or_else(|_| text.clone(), |minor| unsigned_money(ledger, minor))
         }
         Value::String(text) if name.ends_with("_rate") || name.starts_with("rate_m") => format!("{text} %"),
-        Value::Bool(is_so) => (if *is_so { words.yes } else { words.no }).to_owned(),
-        Value::String(text) => show::spaced(text),
+        Value::Bool(flag) => (if *flag { strings.yes } else { strings.no }).to_owned(),
+        Value::String(text) => show::display_term(text),
         Value::Array(items) => {
-            items.iter().map(|item| told(ledger, name, item)).collect::<Vec<_>>().join(", ")
+            items.iter().map(|item| format_term(ledger, name, item)).collect::<Vec<_>>().join(", ")
         }
         Value::Object(fields) => {
             let fields = fields
                 .iter()
-                .map(|(name, value)| format!("{}: {}", show::spaced(name), told(ledger, name, value)));
+                .map(|(name, value)| format!("{}: {}", show::display_term(name), format_term(ledger, name, value)));
             fields.collect::<Vec<_>>().join(", ")
         }
         Value::Null | Value::Number(_) => value.to_string(),
@@ -228,7 +228,7 @@ fn told(ledger: u32, name: &str, value: &Value) -> String {
 }
 
 /// What the calculator begins with; a product states its own.
-const FIRST: [(&str, &str); 13] = [
+const DEFAULTS: [(&str, &str); 13] = [
     ("principal", "10000.00"),
     ("currency", "CNY"),
     ("rate", "7.2"),
@@ -245,8 +245,8 @@ const FIRST: [(&str, &str); 13] = [
 ];
 
 /// The fields of the calculator: what was typed, else what the product states, else what is usual.
-fn filled(asked: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'static str, String)> {
-    let stated = |name: &str| -> Option<String> {
+fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'static str, String)> {
+    let specified = |name: &str| -> Option<String> {
         let product = product?;
         let value = match name {
             "currency" => Value::from(currency(ledger(product))),
@@ -259,7 +259,7 @@ fn filled(asked: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'sta
             "periods" if product["periods"].is_null() => product["periods_max"].clone(),
             "principal" => {
                 let minor = product["amount_max"].as_str()?.parse().ok()?;
-                Value::from(typed(ledger(product), minor))
+                Value::from(format_input(ledger(product), minor))
             }
             _ => product[name].clone(),
         };
@@ -271,109 +271,109 @@ fn filled(asked: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'sta
             }
         }
     };
-    let first = |(name, usual): (&'static str, &str)| {
-        let usual = if name == "disbursed_on" { today } else { usual };
-        let text = match part(asked, name) {
-            "" if part(asked, "calculate").is_empty() => stated(name).unwrap_or_else(|| usual.to_owned()),
+    let value_of = |(name, default): (&'static str, &str)| {
+        let default = if name == "disbursed_on" { today } else { default };
+        let text = match query_param(query, name) {
+            "" if query_param(query, "calculate").is_empty() => specified(name).unwrap_or_else(|| default.to_owned()),
             text => text.to_owned(),
         };
         (name, text)
     };
-    FIRST.into_iter().map(first).collect()
+    DEFAULTS.into_iter().map(value_of).collect()
 }
 
 /// Terms as `fen schedule` takes them.
-fn as_terms(fields: &[(&'static str, String)], product: Option<&Value>) -> Result<(Terms, Currency), Wrong> {
+fn as_terms(fields: &[(&'static str, String)], product: Option<&Value>) -> Result<(Terms, Currency), FieldError> {
     let text =
-        |name: &str| fields.iter().find(|(known, _)| *known == name).map_or("", |(_, text)| text.as_str());
-    let stated = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
+        |name: &str| fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str());
+    let specified = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
     let rate = if text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
     let unit = Currency::from_code(&text("currency").to_uppercase()).map_or(2, Currency::decimals);
     let mut terms = json!({
         "principal": text("principal").replace(',', ""), "currency": text("currency").to_uppercase(), rate: text("rate"),
-        "periods": stated("periods"), "period": {"unit": text("unit"), "every": stated("every")},
+        "periods": specified("periods"), "period": {"unit": text("unit"), "every": specified("every")},
         "amortisation": text("amortisation"), "interest": text("interest"),
         "interest_accrual": text("interest_accrual"), "day_count": text("day_count"),
-        "disbursed_on": text("disbursed_on"), "first_due_on": stated("first_due_on"),
+        "disbursed_on": text("disbursed_on"), "first_due_on": specified("first_due_on"),
         "rounding": {"mode": "half_even", "to": Money::new(1).display(unit).to_string()},
     });
-    let own: Map<String, Value> = product.and_then(Value::as_object).cloned().unwrap_or_default();
+    let product_terms: Map<String, Value> = product.and_then(Value::as_object).cloned().unwrap_or_default();
     for name in ["grace", "down_payment_percent", "flat_base"] {
-        if let Some(value) = own.get(name) {
+        if let Some(value) = product_terms.get(name) {
             terms[name] = value.clone();
         }
     }
     let terms = terms.to_string();
     let json =
-        fen_json::parse(&terms).map_err(|fault| Wrong { field: String::new(), reason: fault.to_string() })?;
+        fen_json::parse(&terms).map_err(|error| FieldError { field: String::new(), reason: error.to_string() })?;
     fen_json::terms::terms(&json)
 }
 
-pub(super) async fn calculator(session: Session, asked: PageQuery) -> PageResult {
-    let words = &session.words().staff;
-    let product = match part(&asked, "product") {
+pub(super) async fn calculator(session: Session, query: PageQuery) -> PageResult {
+    let strings = &session.messages().staff;
+    let product = match query_param(&query, "product") {
         "" => None,
-        wanted => Some(one(&session, wanted).await?),
+        product_param => Some(load_product(&session, product_param).await?),
     };
-    let today = session.ask(|books| books.day_end_status()).await?.business_date;
+    let today = session.query(|connection| connection.day_end_status()).await?.business_date;
     let today = today.map_or_else(|| "2026-03-02".to_owned(), show::date);
-    let fields = filled(&asked, product.as_ref(), &today);
+    let fields = field_values(&query, product.as_ref(), &today);
     let calculated = as_terms(&fields, product.as_ref())
-        .map_err(|wrong| (wrong.field, wrong.reason))
+        .map_err(|error| (error.field, error.reason))
         .and_then(|(terms, currency)| {
             let found = schedule(&terms)
                 .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.mend())))?;
             Ok((terms, currency, found))
         });
     let body = html! {
-        (calculator_form(words, &fields, part(&asked, "product")))
+        (calculator_form(strings, &fields, query_param(&query, "product")))
         @match &calculated {
-            Ok((terms, currency, found)) => (result(words, terms, *currency, found)),
-            Err((field, reason)) => (layout::message(Tone::Bad, &html! { p role="alert" { b { (show::spaced(field)) } ": " (reason) } })),
+            Ok((terms, currency, found)) => (result(strings, terms, *currency, found)),
+            Err((field, reason)) => (layout::message(Severity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
         }
     };
-    Ok(layout::page(&session, words.calculator, &body).into_response())
+    Ok(layout::page(&session, strings.calculator, &body).into_response())
 }
 
-fn calculator_form(words: &Staff, fields: &[(&'static str, String)], product: &str) -> Markup {
+fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: &str) -> Markup {
     let text =
-        |name: &str| fields.iter().find(|(known, _)| *known == name).map_or("", |(_, text)| text.as_str());
-    let named = |names: Vec<&str>| -> Vec<(String, String)> {
-        names.into_iter().map(|name| (name.to_owned(), show::spaced(name))).collect()
+        |name: &str| fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str());
+    let options = |names: Vec<&str>| -> Vec<(String, String)> {
+        names.into_iter().map(|name| (name.to_owned(), show::display_term(name))).collect()
     };
     let choice =
-        |label: &str, name: &str, names: Vec<&str>| layout::choice(label, name, &named(names), text(name));
+        |label: &str, name: &str, names: Vec<&str>| layout::choice(label, name, &options(names), text(name));
     html! {
         form method="get" action="/console/schedule" {
             input type="hidden" name="calculate" value="1";
             @if !product.is_empty() { input type="hidden" name="product" value=(product); }
-            (layout::field(words.amount, "principal", "text", text("principal")))
-            (layout::field(words.currency, "currency", "text", text("currency")))
-            (layout::field(words.rate_percent, "rate", "text", text("rate")))
-            (choice(words.rate_per, "rate_per", vec!["year", "day"]))
-            (layout::field(words.periods, "periods", "text", text("periods")))
-            (layout::field(words.every, "every", "text", text("every")))
-            (choice(words.period, "unit", vec!["day", "week", "month"]))
-            (choice(words.amortisation, "amortisation", Amortisation::ALL.iter().map(|each| each.name()).collect()))
-            (choice(words.interest, "interest", InterestMethod::ALL.iter().map(|each| each.name()).collect()))
-            (choice(words.accrual, "interest_accrual", Accrual::ALL.iter().map(|each| each.name()).collect()))
-            (choice(words.day_count, "day_count", DayCount::ALL.iter().map(|each| each.name()).collect()))
-            (layout::field(words.paid_out_on, "disbursed_on", "text", text("disbursed_on")))
-            (layout::optional(words.first_due_on, "first_due_on", "text", text("first_due_on")))
-            button { (words.calculate) }
+            (layout::field(strings.amount, "principal", "text", text("principal")))
+            (layout::field(strings.currency, "currency", "text", text("currency")))
+            (layout::field(strings.rate_percent, "rate", "text", text("rate")))
+            (choice(strings.rate_per, "rate_per", vec!["year", "day"]))
+            (layout::field(strings.periods, "periods", "text", text("periods")))
+            (layout::field(strings.every, "every", "text", text("every")))
+            (choice(strings.period, "unit", vec!["day", "week", "month"]))
+            (choice(strings.amortisation, "amortisation", Amortisation::ALL.iter().map(|each| each.name()).collect()))
+            (choice(strings.interest, "interest", InterestMethod::ALL.iter().map(|each| each.name()).collect()))
+            (choice(strings.accrual, "interest_accrual", Accrual::ALL.iter().map(|each| each.name()).collect()))
+            (choice(strings.day_count, "day_count", DayCount::ALL.iter().map(|each| each.name()).collect()))
+            (layout::field(strings.disbursed_on, "disbursed_on", "text", text("disbursed_on")))
+            (layout::optional(strings.first_due_on, "first_due_on", "text", text("first_due_on")))
+            button { (strings.calculate) }
         }
     }
 }
 
-fn result(words: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Markup {
+fn result(strings: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Markup {
     let ledger = of.number();
     let sum = |money: Money| unsigned_money(ledger, money.get());
     let cost = annual_cost(terms, found)
         .map_or_else(|| "-".to_owned(), |cost| format!("{} %", decimal(&cost.to_string())));
-    let told = [
-        (words.total, html! { (sum(found.total)) " " small { (of) } }),
-        (words.interest, html! { (sum(found.total_interest)) }),
-        (words.annual_cost, html! { (cost) }),
+    let metrics = [
+        (strings.total, html! { (sum(found.total)) " " small { (of) } }),
+        (strings.interest, html! { (sum(found.total_interest)) }),
+        (strings.annual_cost, html! { (cost) }),
     ];
     let value = |money: Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
     let labels: Vec<String> = found.instalments.iter().map(|row| row.due.to_string()).collect();
@@ -381,15 +381,15 @@ fn result(words: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Marku
         name: name.to_owned(),
         values: found.instalments.iter().map(|row| value(of(row))).collect(),
     };
-    let series = [part(words.principal, |row| row.principal), part(words.interest, |row| row.interest)];
+    let series = [part(strings.principal, |row| row.principal), part(strings.interest, |row| row.interest)];
     let columns = [
-        TableColumn::More(words.number),
-        TableColumn::Text(words.due_on),
-        TableColumn::Figure(words.principal),
-        TableColumn::Figure(words.interest),
-        TableColumn::More(words.fees),
-        TableColumn::Figure(words.total),
-        TableColumn::More(words.outstanding),
+        TableColumn::OptionalNumber(strings.number),
+        TableColumn::Text(strings.due_on),
+        TableColumn::Number(strings.principal),
+        TableColumn::Number(strings.interest),
+        TableColumn::OptionalNumber(strings.fees),
+        TableColumn::Number(strings.total),
+        TableColumn::OptionalNumber(strings.outstanding),
     ];
     let rows = found.instalments.iter().map(|row| {
         let sums = [row.principal, row.interest, row.fees, row.total, row.outstanding];
@@ -397,9 +397,9 @@ fn result(words: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Marku
         head.into_iter().chain(sums.map(|money| html! { (sum(money)) })).collect()
     });
     html! {
-        (figures(&told))
-        (charts::stacked(&Chart { title: words.each_instalment, labels: &labels, series: &series,
-            show: &|value| money(ledger, value), has_table: true }))
+        (items(&metrics))
+        (charts::stacked(&Chart { title: strings.each_instalment, labels: &labels, series: &series,
+            format_value: &|value| money(ledger, value), has_table: true }))
         (table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

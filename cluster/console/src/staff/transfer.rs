@@ -1,241 +1,241 @@
 //! Payments between accounts and reservations: made, paid, released, taken back.
 
-use super::account::{moment, pay_form, reserve_form};
+use super::account::{format_timestamp, pay_form, reserve_form};
 use super::cash;
-use super::entry::{self, FieldKind, PageResult, PageStop, Typed, Wrong, act, judged, refused, said};
-use super::paper;
+use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::documents;
 use super::payee;
-use super::show::{self, in_path};
-use crate::fault::Fault;
-use crate::layout::{self, figures};
-use crate::posted::{PostedForm, done};
+use super::show::{self, path_id};
+use crate::error::Error;
+use crate::layout::{self, items};
+use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::words::{Words, fill};
+use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
 use fen_customers::text_key;
-use fen_workflows::figures::id;
-use fen_workflows::order::{self, OrderOutcome};
+use fen_workflows::formatting::id;
+use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
 use maud::{Markup, html};
 use std::time::Instant;
 
 /// The bank's number for payments that a clerk makes by hand.
-const BY_HAND: u16 = 1;
+const MANUAL_PAYMENT_CODE: u16 = 1;
 
 /// A payment as it was typed.
-struct Ordered {
+struct PaymentInput {
     id: u128,
     from: u128,
     to: u128,
     amount: String,
     reference: u128,
     /// For a reservation: how long, in seconds; 0 until it is paid or released.
-    reserves: Option<u64>,
+    reservation_timeout: Option<u64>,
 }
 
-impl Ordered {
-    fn typed(posted: &PostedForm, (from, to): (u128, u128), reserves: Option<u64>) -> Result<Self, Wrong> {
-        let reference = if posted.text("reference").is_empty() { 0 } else { entry::id(posted, "reference")? };
+impl PaymentInput {
+    fn from_form(posted: &PostedForm, (from, to): (u128, u128), reservation_timeout: Option<u64>) -> Result<Self, FormError> {
+        let reference = if posted.text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
         let id = posted.id().unwrap_or_default();
-        Ok(Self { id, from, to, amount: posted.text("amount").to_owned(), reference, reserves })
+        Ok(Self { id, from, to, amount: posted.text("amount").to_owned(), reference, reservation_timeout })
     }
 
-    fn send(&self, books: &dyn Connection) -> Result<(PaymentOrder, OrderOutcome), PageStop> {
-        let words = &Words::current().staff;
-        let account = |number: u128, field: &str| -> Result<fen_book::Account, PageStop> {
-            let found = books.account(AccountId::new(number))?;
-            Ok(found.ok_or_else(|| Wrong::of(field, fill(words.no_account, &[&id(number)])))?)
+    fn send(&self, connection: &dyn Connection) -> Result<(PaymentOrder, CommandOutcome), ActionError> {
+        let labels = &MessageCatalog::current().staff;
+        let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
+            let found = connection.account(AccountId::new(number))?;
+            Ok(found.ok_or_else(|| FormError::of(field, fill(labels.no_account, &[&id(number)])))?)
         };
         let ledger = account(self.from, "from")?.ledger;
         if account(self.to, "to")?.ledger != ledger {
-            return Err(Wrong::of("to", words.other_currency).into());
+            return Err(FormError::of("to", labels.other_currency).into());
         }
         let payment = PaymentOrder {
             id: self.id,
             from: self.from,
             to: self.to,
-            amount: entry::amount(&self.amount, "amount", ledger.get())?,
+            amount: forms::amount(&self.amount, "amount", ledger.get())?,
             ledger: ledger.get(),
-            code: BY_HAND,
+            code: MANUAL_PAYMENT_CODE,
             reference: self.reference,
         };
-        let transfer = match self.reserves {
+        let transfer = match self.reservation_timeout {
             None => payment.pay(),
             Some(seconds) => payment.reserve(seconds)?,
         };
-        Ok((payment, judged(order::pay(books, &[transfer])?)?))
+        Ok((payment, check_outcome(order::pay(connection, &[transfer])?)?))
     }
 }
 
 /// What of a form of an account is wrong before anybody is asked, or what became of it.
 async fn send(
     posted: &PostedForm,
-    ordered: Result<Ordered, Wrong>,
-) -> Result<Result<(PaymentOrder, OrderOutcome), Wrong>, Fault> {
+    payment_input: Result<PaymentInput, FormError>,
+) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
     posted.id()?;
-    match ordered {
-        Ok(ordered) => act(&posted.session, move |books| ordered.send(books)).await,
-        Err(wrong) => Ok(Err(wrong)),
+    match payment_input {
+        Ok(payment_input) => run_action(&posted.session, move |connection| payment_input.send(connection)).await,
+        Err(invalid) => Ok(Err(invalid)),
     }
 }
 
 pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    let payer = in_path(&from)?;
-    let named = payee::named(&posted).await?;
-    let minor = entry::amount(posted.text("amount"), "amount", posted.number("ledger").unwrap_or(0));
-    let asks_first = session.may(Permission::Pay) && !entry::is_sure(&posted);
-    if let (Ok(to), Ok(minor), true) = (&named, minor, asks_first) {
-        let doubts = payee::doubts(session, payer, *to).await?;
+    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let payer = path_id(&from)?;
+    let payee_id = payee::resolve(&posted).await?;
+    let minor = forms::amount(posted.text("amount"), "amount", posted.number("ledger").unwrap_or(0));
+    let needs_confirmation = session.may(Permission::Pay) && !forms::is_confirmed(&posted);
+    if let (Ok(to), Ok(minor), true) = (&payee_id, minor, needs_confirmation) {
+        let warnings = payee::warnings(session, payer, *to).await?;
         let pages = (format!("/console/accounts/{from}/pay"), format!("/console/accounts/{from}"));
-        let sum = show::money(posted.number("ledger").unwrap_or(0), minor);
-        let about = figures(&[
-            (words.amount, html! { (sum) }),
-            (words.from, show::account(AccountId::new(payer))),
-            (words.to, show::account(AccountId::new(*to))),
+        let formatted_amount = show::money(posted.number("ledger").unwrap_or(0), minor);
+        let summary = items(&[
+            (labels.amount, html! { (formatted_amount) }),
+            (labels.from, show::account(AccountId::new(payer))),
+            (labels.to, show::account(AccountId::new(*to))),
         ]);
-        if let Some(question) = entry::ask_first(&posted, (&pages.0, &pages.1), (&about, &doubts)) {
-            return Ok(question);
+        if let Some(confirmation) = forms::confirm_first(&posted, (&pages.0, &pages.1), (&summary, &warnings)) {
+            return Ok(confirmation);
         }
     }
-    let ordered = named.and_then(|to| Ordered::typed(&posted, (payer, to), None));
-    let sent = send(&posted, ordered).await?;
-    if let Ok((payment, _)) = &sent {
-        payee::explain(&posted, payer, payment.id).await?;
+    let payment_input = payee_id.and_then(|to| PaymentInput::from_form(&posted, (payer, to), None));
+    let result = send(&posted, payment_input).await?;
+    if let Ok((payment, _)) = &result {
+        payee::save_purpose(&posted, payer, payment.id).await?;
     }
-    answer(&posted, &from, sent, words.paid, |typed, ledger| {
-        (words.pay, pay_form(session, &from, ledger, typed))
+    respond(&posted, &from, result, labels.paid, |input, ledger| {
+        (labels.pay, pay_form(session, &from, ledger, input))
     })
     .await
 }
 
 /// Cash that a customer brings or takes.
 pub(super) async fn cash(Path(account): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    let (own, way) = (in_path(&account)?, posted.text("way"));
-    let parties = entry::id(&posted, "cash").map(|bank| if way == "in" { (bank, own) } else { (own, bank) });
-    let ordered = parties.and_then(|parties| Ordered::typed(&posted, parties, None));
-    let sent = send(&posted, ordered).await?;
+    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let (account_id, direction) = (path_id(&account)?, posted.text("way"));
+    let parties = forms::id(&posted, "cash").map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
+    let payment_input = parties.and_then(|parties| PaymentInput::from_form(&posted, parties, None));
+    let result = send(&posted, payment_input).await?;
     let choices = cash::choices(session, posted.number("ledger").unwrap_or(0)).await;
-    answer(&posted, &account, sent, words.paid, |typed, ledger| {
-        (cash::title(session, way), cash::form(session, (&account, ledger, way), &choices, typed))
+    respond(&posted, &account, result, labels.paid, |input, ledger| {
+        (cash::title(session, direction), cash::form(session, (&account, ledger, direction), &choices, input))
     })
     .await
 }
 
 pub(super) async fn reserve(Path(from): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
+    let (session, labels) = (&posted.session, &posted.session.messages().staff);
     let hours = match posted.text("hours") {
         "" => Ok(0),
-        hours => hours.parse::<u32>().map_err(|_| Wrong::of("hours", words.wrong_count)),
+        hours => hours.parse::<u32>().map_err(|_| FormError::of("hours", labels.invalid_count)),
     };
-    let from_id = in_path(&from)?;
-    let named = payee::named(&posted).await?;
-    let ordered =
-        hours.and_then(|hours| Ordered::typed(&posted, (from_id, named?), Some(u64::from(hours) * 3_600)));
-    answer(&posted, &from, send(&posted, ordered).await?, words.reserved_for, |typed, ledger| {
-        (words.reserve, reserve_form(session, &from, ledger, typed))
+    let from_id = path_id(&from)?;
+    let payee_id = payee::resolve(&posted).await?;
+    let payment_input =
+        hours.and_then(|hours| PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600)));
+    respond(&posted, &from, send(&posted, payment_input).await?, labels.reserved_for, |input, ledger| {
+        (labels.reserve, reserve_form(session, &from, ledger, input))
     })
     .await
 }
 
-async fn answer(
+async fn respond(
     posted: &PostedForm,
     from: &str,
-    sent: Result<(PaymentOrder, OrderOutcome), Wrong>,
-    sentence: &str,
-    form: impl for<'t> FnOnce(Typed<'t>, u32) -> (&'static str, Markup),
+    result: Result<(PaymentOrder, CommandOutcome), FormError>,
+    template: &str,
+    form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Markup),
 ) -> PageResult {
-    match sent {
+    match result {
         Ok((payment, outcome)) => {
-            let sum = show::money(payment.ledger, payment.amount);
-            let words = fill(sentence, &[&sum, &show::name(payment.from), &show::name(payment.to)]);
+            let formatted_amount = show::money(payment.ledger, payment.amount);
+            let text = fill(template, &[&formatted_amount, &show::name(payment.from), &show::name(payment.to)]);
             let to = format!("/console/transfers/{}", id(payment.id));
-            Ok(done(&posted.session, &to, &said(&outcome, &words)))
+            Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
-        Err(wrong) => {
+        Err(invalid) => {
             let ledger = posted.number("ledger").unwrap_or(0);
-            let (title, form) = form(Typed::again(posted, &wrong), ledger);
-            let form = html! { (show::at_a_glance(&posted.session, in_path(from)?).await) (form) };
-            Ok(refused(&posted.session, title, &format!("/console/accounts/{from}"), &wrong, &form))
+            let (title, form) = form(FormInput::resubmitted(posted, &invalid), ledger);
+            let form = html! { (show::account_summary(&posted.session, path_id(from)?).await) (form) };
+            Ok(rejected(&posted.session, title, &format!("/console/accounts/{from}"), &invalid, &form))
         }
     }
 }
 
-pub(super) async fn page(session: Session, Path(wanted): Path<String>) -> PageResult {
-    let begun = Instant::now();
-    let words = &session.words().staff;
-    let number = in_path(&wanted)?;
-    let found = session.ask(move |books| {
-        let found = books.transfer(TransferId::new(number))?;
+pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageResult {
+    let started_at = Instant::now();
+    let labels = &session.messages().staff;
+    let number = path_id(&raw_id)?;
+    let found = session.query(move |connection| {
+        let found = connection.transfer(TransferId::new(number))?;
         // Whether it was taken back, or a reservation is still open.
-        let back = books.transfers(payment::reversals(number))?.into_iter().flatten().next();
+        let reversal = connection.transfers(payment::reversal_ids(number))?.into_iter().flatten().next();
         let position = match &found {
             Some(transfer) if transfer.flags.contains(TransferFlags::PENDING) => {
-                books.position(transfer.debit_account_id)?
+                connection.position(transfer.debit_account_id)?
             }
             Some(_) | None => None,
         };
         let is_open = position
             .is_some_and(|position| position.pendings.iter().any(|pending| pending.id.get() == number));
-        Ok(found.map(|found| (found, back, is_open)))
+        Ok(found.map(|found| (found, reversal, is_open)))
     });
-    let Some((transfer, back, is_open)) = found.await? else {
-        return Err(Fault::not_found(fill(words.no_payment, &[&wanted])));
+    let Some((transfer, reversal, is_open)) = found.await? else {
+        return Err(Error::not_found(fill(labels.no_payment, &[&raw_id])));
     };
-    let purpose = session.ask_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
+    let purpose = session.query_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten();
-    let (facts, asker) = tokio::join!(facts(&session, &transfer), asker(&session, number, begun));
+    let (details, requester) = tokio::join!(details(&session, &transfer), requester(&session, number, started_at));
     let body = html! {
-        (facts)
+        (details)
         @if let Some(purpose) = purpose { p { (purpose) } }
-        (asker)
-        @if let Some(back) = &back { p { (words.taken_back_by) " " (show::transfer(back)) } }
+        (requester)
+        @if let Some(reversal) = &reversal { p { (labels.reversed_by) " " (show::transfer(reversal)) } }
         @if !transfer.flags.contains(TransferFlags::PENDING) {
-            (paper::links(&[(format!("/console/transfers/{wanted}/receipt.pdf"), session.words().people.receipt_pdf)]))
+            (documents::links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().people.receipt_pdf)]))
         }
-        @if is_open { (end_forms(&session, &wanted)) }
-        @if back.is_none() { (reverse_form(&session, &transfer)) }
+        @if is_open { (reservation_forms(&session, &raw_id)) }
+        @if reversal.is_none() { (reverse_form(&session, &transfer)) }
     };
     let title =
-        if transfer.flags.contains(TransferFlags::PENDING) { words.reservation } else { words.payment };
+        if transfer.flags.contains(TransferFlags::PENDING) { labels.reservation } else { labels.payment };
     Ok(layout::page(&session, title, &body).into_response())
 }
 
 /// Who asked for a payment. History may have to be read far back for it: the page does not wait.
-async fn asker(session: &Session, number: u128, begun: Instant) -> Markup {
-    let told = session.told_later((format!("asked for {number}"), begun), move |books| {
-        Ok(books.asked_by(vec![TransferId::new(number)])?.pop().flatten())
+async fn requester(session: &Session, number: u128, started_at: Instant) -> Markup {
+    let lookup = session.slow_lookup((format!("asked for {number}"), started_at), move |connection| {
+        Ok(connection.asked_by(vec![TransferId::new(number)])?.pop().flatten())
     });
-    let Ok(told) = told.await else { return html! {} };
+    let Ok(lookup) = lookup.await else { return html! {} };
     html! {
-        p #asker data-live=[told.is_coming.then_some("soon")] {
-            (session.words().staff.asked_for_by) " "
-            @match &told.there { Some((name, _)) => (show::asker(name.as_deref())), None => "…" }
+        p #asker data-live=[lookup.is_refreshing.then_some("soon")] {
+            (session.messages().staff.requested_by) " "
+            @match &lookup.value_with_age { Some((name, _)) => (show::requester_name(name.as_deref())), None => "…" }
         }
     }
 }
 
-async fn facts(session: &Session, transfer: &Transfer) -> Markup {
-    let words = &session.words().staff;
+async fn details(session: &Session, transfer: &Transfer) -> Markup {
+    let labels = &session.messages().staff;
     let cash = cash::choices(session, transfer.ledger.get()).await;
-    let told = [
-        (words.amount, html! { (show::money(transfer.ledger.get(), transfer.amount.get())) }),
-        (words.from, cash::party(session, transfer.debit_account_id, &cash)),
-        (words.to, cash::party(session, transfer.credit_account_id, &cash)),
-        (words.what, show::what(transfer)),
+    let rows = [
+        (labels.amount, html! { (show::money(transfer.ledger.get(), transfer.amount.get())) }),
+        (labels.from, cash::party(session, transfer.debit_account_id, &cash)),
+        (labels.to, cash::party(session, transfer.credit_account_id, &cash)),
+        (labels.what, show::describe_transfer(transfer)),
     ];
     let reference = transfer.user_data_128;
     html! {
-        (figures(&told))
+        (items(&rows))
         p.quiet {
-            (words.id) " " (id(transfer.id.get())) ", " (moment(transfer.timestamp.get()))
+            (labels.id) " " (id(transfer.id.get())) ", " (format_timestamp(transfer.timestamp.get()))
             @if reference != 0 && fen_ledger::loan_posting(transfer).is_none() {
-                ", " (words.reference) " " (show::link(&format!("/console/search?q={}", id(reference)), &id(reference)))
+                ", " (labels.reference) " " (show::link(&format!("/console/search?q={}", id(reference)), &id(reference)))
             }
         }
     }
@@ -243,103 +243,103 @@ async fn facts(session: &Session, transfer: &Transfer) -> Markup {
 
 /// Takes a payment back; what is a loan's event is taken back on the loan's page.
 fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
-    let words = &session.words().staff;
+    let labels = &session.messages().staff;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
     if !is_plain || !session.may(Permission::Pay) {
         return html! {};
     }
     let action = format!("/console/transfers/{}/reverse", id(transfer.id.get()));
-    let form = layout::form(session, &action, &html! { button.grave { (words.take_back_sure) } });
-    layout::sure(words.take_back, &form)
+    let form = layout::form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
+    layout::confirmation(labels.reverse, &form)
 }
 
 /// Pays or releases a reservation.
-pub(super) fn end_forms(session: &Session, reservation: &str) -> Markup {
-    let words = &session.words().staff;
+pub(super) fn reservation_forms(session: &Session, reservation: &str) -> Markup {
+    let labels = &session.messages().staff;
     if !session.may(Permission::Pay) {
         return html! {};
     }
     let pay = html! {
-        (Typed::default().optional(words.amount_or_all, "amount", FieldKind::Sum, ""))
-        button { (words.pay) }
+        (FormInput::default().optional(labels.amount_or_all, "amount", FieldKind::Sum, ""))
+        button { (labels.pay) }
     };
     html! {
         (layout::form(session, &format!("/console/transfers/{reservation}/post"), &pay))
         (layout::form(session, &format!("/console/transfers/{reservation}/release"),
-            &html! { button.plain { (words.release) } }))
+            &html! { button.plain { (labels.release) } }))
     }
 }
 
-fn reservation(books: &dyn Connection, number: u128) -> Result<Transfer, PageStop> {
-    let found = books.transfer(TransferId::new(number))?;
+fn reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
+    let found = connection.transfer(TransferId::new(number))?;
     let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
-    let words = &Words::current().staff;
-    Ok(found.ok_or_else(|| Wrong::of("", fill(words.no_reservation, &[&id(number)])))?)
+    let labels = &MessageCatalog::current().staff;
+    Ok(found.ok_or_else(|| FormError::of("", fill(labels.no_reservation, &[&id(number)])))?)
 }
 
-pub(super) async fn post(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let words = &posted.session.words().staff;
-    let (number, amount) = (in_path(&wanted)?, posted.text("amount").to_owned());
-    let sent = act(&posted.session, move |books| {
-        let reserved = reservation(books, number)?;
+pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+    let labels = &posted.session.messages().staff;
+    let (number, amount) = (path_id(&raw_id)?, posted.text("amount").to_owned());
+    let result = run_action(&posted.session, move |connection| {
+        let reserved = reservation(connection, number)?;
         let ledger = reserved.ledger.get();
         let minor = match amount.as_str() {
             "" => reserved.amount.get(),
-            text => entry::amount(text, "amount", ledger)?,
+            text => forms::amount(text, "amount", ledger)?,
         };
         let (paid, posting) = payment::post(number, minor);
-        let outcome = judged(order::pay(books, &[posting])?)?;
+        let outcome = check_outcome(order::pay(connection, &[posting])?)?;
         let released = reserved.amount.get().saturating_sub(minor);
         let from = show::name(reserved.debit_account_id.get());
         let to = show::name(reserved.credit_account_id.get());
-        let mut told = fill(words.paid, &[&show::money(ledger, minor), &from, &to]);
+        let mut confirmation = fill(labels.paid, &[&show::money(ledger, minor), &from, &to]);
         if released > 0 {
-            told = told + " " + &fill(words.rest_released, &[&show::money(ledger, released)]);
+            confirmation = confirmation + " " + &fill(labels.rest_released, &[&show::money(ledger, released)]);
         }
-        Ok((paid, said(&outcome, &told)))
+        Ok((paid, confirmation_message(&outcome, &confirmation)))
     });
-    ended(&posted, &wanted, sent.await?)
+    respond_with_result(&posted, &raw_id, result.await?)
 }
 
-pub(super) async fn release(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let words = &posted.session.words().staff;
-    let number = in_path(&wanted)?;
-    let sent = act(&posted.session, move |books| {
-        let reserved = reservation(books, number)?;
+pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+    let labels = &posted.session.messages().staff;
+    let number = path_id(&raw_id)?;
+    let result = run_action(&posted.session, move |connection| {
+        let reserved = reservation(connection, number)?;
         let (_, release) = payment::release(number);
-        let outcome = judged(order::pay(books, &[release])?)?;
-        let sum = show::money(reserved.ledger.get(), reserved.amount.get());
-        let told = fill(words.released_of, &[&sum, &show::name(reserved.debit_account_id.get())]);
-        Ok((number, said(&outcome, &told)))
+        let outcome = check_outcome(order::pay(connection, &[release])?)?;
+        let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
+        let confirmation = fill(labels.released_of, &[&formatted_amount, &show::name(reserved.debit_account_id.get())]);
+        Ok((number, confirmation_message(&outcome, &confirmation)))
     });
-    ended(&posted, &wanted, sent.await?)
+    respond_with_result(&posted, &raw_id, result.await?)
 }
 
-pub(super) async fn reverse(Path(wanted): Path<String>, posted: PostedForm) -> PageResult {
-    let words = &posted.session.words().staff;
-    let number = in_path(&wanted)?;
-    let sent = act(&posted.session, move |books| {
-        let paid = books.transfer(TransferId::new(number))?;
-        let paid = paid.ok_or_else(|| Wrong::of("", fill(words.no_payment, &[&id(number)])))?;
-        let (back, outcome) = payment::take_back(books, &paid)?;
-        let outcome = judged(outcome)?;
-        let sum = show::money(paid.ledger.get(), paid.amount.get());
+pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+    let labels = &posted.session.messages().staff;
+    let number = path_id(&raw_id)?;
+    let result = run_action(&posted.session, move |connection| {
+        let paid = connection.transfer(TransferId::new(number))?;
+        let paid = paid.ok_or_else(|| FormError::of("", fill(labels.no_payment, &[&id(number)])))?;
+        let (reversal, outcome) = payment::reverse(connection, &paid)?;
+        let outcome = check_outcome(outcome)?;
+        let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
-        Ok((back, said(&outcome, &fill(words.paid_back, &[&sum, &from, &to]))))
+        Ok((reversal, confirmation_message(&outcome, &fill(labels.payment_reversed, &[&formatted_amount, &from, &to]))))
     });
-    ended(&posted, &wanted, sent.await?)
+    respond_with_result(&posted, &raw_id, result.await?)
 }
 
 /// Goes to what was done, or says why it was not.
 #[allow(clippy::unnecessary_wraps, reason = "it answers as every handler of a form does")]
-fn ended(posted: &PostedForm, wanted: &str, sent: Result<(u128, String), Wrong>) -> PageResult {
-    let (session, words) = (&posted.session, &posted.session.words().staff);
-    match sent {
-        Ok((number, told)) => Ok(done(session, &format!("/console/transfers/{}", id(number)), &told)),
-        Err(wrong) => {
-            let back = format!("/console/transfers/{wanted}");
-            Ok(refused(session, words.not_done, &back, &wrong, &html! {}))
+fn respond_with_result(posted: &PostedForm, raw_id: &str, result: Result<(u128, String), FormError>) -> PageResult {
+    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    match result {
+        Ok((number, confirmation)) => Ok(redirect_with_flash(session, &format!("/console/transfers/{}", id(number)), &confirmation)),
+        Err(invalid) => {
+            let back_url = format!("/console/transfers/{raw_id}");
+            Ok(rejected(session, labels.not_done, &back_url, &invalid, &html! {}))
         }
     }
 }

@@ -1,50 +1,50 @@
 //! What changes of a product, term by term, and of who may do what.
 
-use super::in_currency;
+use super::format_amount;
 use crate::directory::Directory;
 use crate::gateway::Gateway;
-use fen_access::access::AccessOrder;
+use fen_access::access::AccessCommand;
 use fen_access::request::ProposalEffect;
 use fen_access::{Access, Principal, Role, Scope};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::ToldProduct;
-use fen_json::reply::JsonAnswer as _;
+use fen_json::product_reply::ProductResponse;
+use fen_json::reply::JsonResponse as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Terms that are amounts of money.
-const MONEY: [&str; 3] = ["amount_min", "amount_max", "exposure"];
+const MONETARY_TERMS: [&str; 3] = ["amount_min", "amount_max", "exposure"];
 /// What is no term.
-const ABOUT: [&str; 5] = ["id", "ledger", "product_version", "defaults", "left_to_loans"];
+const METADATA_FIELDS: [&str; 5] = ["id", "ledger", "product_version", "defaults", "left_to_loans"];
 
 /// A term's value for people.
-fn value_in_words(name: &str, value: Option<&Value>, ledger: u32) -> String {
+fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
     match value {
         None | Some(Value::Null) => "not stated".to_owned(),
         Some(Value::String(text)) => {
-            let minor = text.parse().ok().filter(|_| MONEY.contains(&name));
+            let minor = text.parse().ok().filter(|_| MONETARY_TERMS.contains(&name));
             let rate = if name.starts_with("rate_m") || name.ends_with("_rate") { " %" } else { "" };
-            minor.map_or_else(|| text.replace('_', " ") + rate, |minor| in_currency(ledger, minor))
+            minor.map_or_else(|| text.replace('_', " ") + rate, |minor| format_amount(ledger, minor))
         }
         Some(value) => value.to_string().replace(['"', '{', '}'], "").replace('_', " "),
     }
 }
 
-fn terms_of(told: &ToldProduct) -> BTreeMap<String, Value> {
+fn terms_of(view: &ProductResponse) -> BTreeMap<String, Value> {
     let mut text = String::new();
-    told.write(&mut text);
+    view.write(&mut text);
     let terms: BTreeMap<String, Value> = serde_json::from_str(&text).unwrap_or_default();
-    terms.into_iter().filter(|(name, _)| !ABOUT.contains(&name.as_str())).collect()
+    terms.into_iter().filter(|(name, _)| !METADATA_FIELDS.contains(&name.as_str())).collect()
 }
 
 impl Gateway {
     /// Of a version of a product, the terms that are others than those in force; of a new product all that it states.
-    pub(in crate::gateway) fn of_product(&self, product: &Product) -> Vec<ProposalEffect> {
-        let in_force = self.lookup_products(&[product.id]).pop().flatten();
-        let (is_new, ledger) = (in_force.is_none(), product.ledger.get());
-        let before = in_force.as_ref().map(terms_of).unwrap_or_default();
-        let after = terms_of(&ToldProduct { product: product.clone(), version: 0 });
+    pub(in crate::gateway) fn product_effects(&self, product: &Product) -> Vec<ProposalEffect> {
+        let current = self.lookup_products(&[product.id]).pop().flatten();
+        let (is_new, ledger) = (current.is_none(), product.ledger.get());
+        let before = current.as_ref().map(terms_of).unwrap_or_default();
+        let after = terms_of(&ProductResponse { product: product.clone(), version: 0 });
         let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
         let effect = |name: &String| ProposalEffect {
@@ -52,41 +52,41 @@ impl Gateway {
             before: if is_new {
                 "no product".to_owned()
             } else {
-                value_in_words(name, before.get(name), ledger)
+                format_term(name, before.get(name), ledger)
             },
-            after: value_in_words(name, after.get(name), ledger),
+            after: format_term(name, after.get(name), ledger),
         };
         changed.map(effect).collect()
     }
 }
 
 /// A deposit product is told as a whole.
-pub(super) fn of_deposit_product(directory: &Directory, product: &DepositProduct) -> Vec<ProposalEffect> {
+pub(super) fn deposit_product_effects(directory: &Directory, product: &DepositProduct) -> Vec<ProposalEffect> {
     let is_known = directory.products.iter().any(|known| known.id == product.id.to_string());
     let before = if is_known { "the version in force" } else { "no product" };
-    let what = format!("deposit product {}", product.id);
-    vec![ProposalEffect { what, before: before.to_owned(), after: "this version".to_owned() }]
+    let subject = format!("deposit product {}", product.id);
+    vec![ProposalEffect { what: subject, before: before.to_owned(), after: "this version".to_owned() }]
 }
 
 /// What somebody may do before and after an order.
-pub(in crate::gateway) fn of_grant(access: &Access, order: &AccessOrder) -> Vec<ProposalEffect> {
-    let (AccessOrder::Grant { principal, .. } | AccessOrder::Revoke { principal, .. }) = order;
+pub(in crate::gateway) fn effects_of_grant(access: &Access, command: &AccessCommand) -> Vec<ProposalEffect> {
+    let (AccessCommand::Grant { principal, .. } | AccessCommand::Revoke { principal, .. }) = command;
     let held: Vec<(Role, &Scope)> = roles_of(access, principal);
-    let words = |roles: &[(Role, &Scope)]| {
-        let told: Vec<String> = roles.iter().map(|(role, scope)| scope.in_words(*role)).collect();
-        if told.is_empty() { "no role".to_owned() } else { told.join("; ") }
+    let describe = |roles: &[(Role, &Scope)]| {
+        let descriptions: Vec<String> = roles.iter().map(|(role, scope)| scope.describe(*role)).collect();
+        if descriptions.is_empty() { "no role".to_owned() } else { descriptions.join("; ") }
     };
     let mut after = held.clone();
-    match order {
-        AccessOrder::Grant { role, scope, .. } => {
+    match command {
+        AccessCommand::Grant { role, scope, .. } => {
             after.retain(|(known, _)| known != role);
             after.push((*role, scope));
         }
-        AccessOrder::Revoke { role, .. } => {
+        AccessCommand::Revoke { role, .. } => {
             after.retain(|(known, _)| role.is_some_and(|role| role != *known));
         }
     }
-    vec![ProposalEffect { what: format!("roles of {principal}"), before: words(&held), after: words(&after) }]
+    vec![ProposalEffect { what: format!("roles of {principal}"), before: describe(&held), after: describe(&after) }]
 }
 
 fn roles_of<'a>(access: &'a Access, principal: &Principal) -> Vec<(Role, &'a Scope)> {

@@ -8,20 +8,20 @@ use axum::response::Response;
 use tonic::{Code, Status};
 
 /// A whole body.
-pub(super) struct Whole(pub(super) Bytes);
+pub(super) struct FullBody(pub(super) Bytes);
 
-impl<S: Send + Sync> FromRequest<S> for Whole {
+impl<S: Send + Sync> FromRequest<S> for FullBody {
     type Rejection = Response;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Response> {
-        let rejected = match Bytes::from_request(request, state).await {
+        let rejection = match Bytes::from_request(request, state).await {
             Ok(bytes) => return Ok(Self(bytes)),
-            Err(rejected) => rejected,
+            Err(rejection) => rejection,
         };
         // What one client may hold is bounded where requests come in, for gRPC as for REST.
-        let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&rejected);
-        while let Some(fault) = cause {
-            if let Some(status) = fault.downcast_ref::<Status>() {
+        let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&rejection);
+        while let Some(source) = cause {
+            if let Some(status) = source.downcast_ref::<Status>() {
                 let code = if status.code() == Code::DeadlineExceeded {
                     StatusCode::REQUEST_TIMEOUT
                 } else {
@@ -29,8 +29,8 @@ impl<S: Send + Sync> FromRequest<S> for Whole {
                 };
                 return Err(error(code, "", status.message()));
             }
-            cause = fault.source();
+            cause = source.source();
         }
-        Err(error(rejected.status(), "", &rejected.body_text()))
+        Err(error(rejection.status(), "", &rejection.body_text()))
     }
 }

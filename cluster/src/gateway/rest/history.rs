@@ -1,9 +1,9 @@
 //! Searches, sums, exports and proofs over REST: what follows the question mark, and the answers that `fen ... --json`
 //! prints; exports are CSV, row after row for as long as the reader reads.
 
-use super::reports::{ReportQuery, id, totals, unreadable, wrong};
-use super::{PageAnswer, PageRequest, routes, trouble};
-use crate::fault::ServeFault;
+use super::reports::{ReportQuery, parse_id, totals, malformed_reply, invalid_field};
+use super::{PageResponse, PageRequest, routes, error_response};
+use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway};
 use crate::shard::caller::Caller;
 use axum::body::{Body, Bytes};
@@ -17,29 +17,29 @@ use fen_book::{
 };
 use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, account, transfer};
 use fen_json::{ranges, report};
-use fen_ledger::export::ExportAsked;
+use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
-use fen_ledger::{AccountSearch, Direction, FoundTransfers, Split, TransferSearch, TurnoverAsked};
+use fen_ledger::{AccountSearch, Direction, FoundTransfers, Split, TransferSearch, TurnoverQuery};
 use fen_terms::Day;
 use futures_util::stream;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 /// A page of an export may have to find its place in all of history.
-const PAGE_PATIENCE: Duration = Duration::from_mins(1);
+const PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ReportQuery<'_> {
     fn range<T: Copy + PartialOrd>(
         &self,
         name: &str,
-        read: impl Fn(&str) -> Result<Bounds<T>, String>,
+        parse: impl Fn(&str) -> Result<Bounds<T>, String>,
     ) -> Result<Bounds<T>, ExecuteError> {
-        let range = self.text(name).map(|text| read(text).map_err(|reason| wrong(name, reason)));
+        let range = self.text(name).map(|text| parse(text).map_err(|reason| invalid_field(name, reason)));
         range.transpose().map(Option::unwrap_or_default)
     }
 
     fn account(&self, name: &str) -> Result<Option<AccountId>, ExecuteError> {
-        self.text(name).map(|text| id(text).map(AccountId::new)).transpose()
+        self.text(name).map(|text| parse_id(text).map(AccountId::new)).transpose()
     }
 
     fn flags<T: Copy>(
@@ -50,7 +50,7 @@ impl ReportQuery<'_> {
         with: impl Fn(T, T) -> T,
     ) -> Result<T, ExecuteError> {
         let names = self.text(name).unwrap_or_default().split(',').filter(|name| !name.is_empty());
-        ranges::flags(names, known, none, with).map_err(|reason| wrong(name, reason))
+        ranges::flags(names, known, none, with).map_err(|reason| invalid_field(name, reason))
     }
 
     fn direction(&self) -> Result<Direction, ExecuteError> {
@@ -59,40 +59,40 @@ impl ReportQuery<'_> {
 
     fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, ExecuteError> {
         let number =
-            self.text(name).map(|text| text.parse::<T>().map_err(|_| wrong(name, "must be a number")));
+            self.text(name).map(|text| text.parse::<T>().map_err(|_| invalid_field(name, "must be a number")));
         number.transpose()
     }
 }
 
 fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, ExecuteError> {
     let flags = |name| query.flags(name, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
-    let found = TransferSearch {
+    let criteria = TransferSearch {
         id: query.range("id", ranges::ids)?.map(TransferId::new),
         debit_account_id: query.account("debit")?,
         credit_account_id: query.account("credit")?,
         account_id: query.account("account")?,
-        amount: query.range("amount", ranges::whole)?.map(Amount::new),
+        amount: query.range("amount", ranges::integers)?.map(Amount::new),
         pending_id: query.range("pending", ranges::ids)?.map(TransferId::new),
         user_data_128: query.range("reference", ranges::ids)?,
-        user_data_64: query.range("user_data_64", ranges::whole)?,
-        user_data_32: query.range("user_data_32", ranges::whole)?,
-        timeout: query.range("timeout", ranges::whole)?.map(TimeoutSeconds::new),
-        ledger: query.range("ledger", ranges::whole)?.map(LedgerCode::new),
-        code: query.range("code", ranges::whole)?.map(Code::new),
+        user_data_64: query.range("user_data_64", ranges::integers)?,
+        user_data_32: query.range("user_data_32", ranges::integers)?,
+        timeout: query.range("timeout", ranges::integers)?.map(TimeoutSeconds::new),
+        ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
+        code: query.range("code", ranges::integers)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
         direction: query.direction()?,
-        limit: query.limit()?,
+        limit: query.parse_limit()?,
         ..TransferSearch::default()
     };
     let after = query.text("after").unwrap_or_default();
-    Ok(search::transfer_search_message(&found, &query.period()?, after))
+    Ok(search::transfer_search_message(&criteria, &query.period()?, after))
 }
 
 fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, ExecuteError> {
     let flags = |name| query.flags(name, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
-    let amounts = |name| Ok::<_, ExecuteError>(query.range(name, ranges::whole)?.map(Amount::new));
-    let found = AccountSearch {
+    let amounts = |name| Ok::<_, ExecuteError>(query.range(name, ranges::integers)?.map(Amount::new));
+    let criteria = AccountSearch {
         id: query.range("id", ranges::ids)?.map(AccountId::new),
         customer: query.number("customer")?,
         debits_pending: amounts("debits_pending")?,
@@ -100,74 +100,74 @@ fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, Execut
         credits_pending: amounts("credits_pending")?,
         credits_posted: amounts("credits_posted")?,
         user_data_128: query.range("reference", ranges::ids)?,
-        user_data_64: query.range("user_data_64", ranges::whole)?,
-        user_data_32: query.range("user_data_32", ranges::whole)?,
-        ledger: query.range("ledger", ranges::whole)?.map(LedgerCode::new),
-        code: query.range("code", ranges::whole)?.map(Code::new),
+        user_data_64: query.range("user_data_64", ranges::integers)?,
+        user_data_32: query.range("user_data_32", ranges::integers)?,
+        ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
+        code: query.range("code", ranges::integers)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
         direction: query.direction()?,
-        limit: query.limit()?,
+        limit: query.parse_limit()?,
         ..AccountSearch::default()
     };
     let after = query.text("after").unwrap_or_default();
-    Ok(search::account_search_message(&found, &query.period()?, after))
+    Ok(search::account_search_message(&criteria, &query.period()?, after))
 }
 
-fn next(next: &str) -> Option<&str> {
-    Some(next).filter(|next| !next.is_empty())
+fn next_cursor(next_cursor: &str) -> Option<&str> {
+    Some(next_cursor).filter(|next_cursor| !next_cursor.is_empty())
 }
 
-pub(super) fn transfers(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn transfers(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let asked = transfer_search(query)?;
-        let page = gateway.search_transfers(asked, call).await?;
+        let request = transfer_search(query)?;
+        let page = gateway.search_transfers(request, call).await?;
         let transfers: Result<_, String> = page.transfers.iter().map(records::transfer).collect();
-        let faults = page.faults.iter().map(|fault| fault.as_str().into()).collect();
-        let found = FoundTransfers { transfers: transfers.map_err(unreadable)?, faults };
-        Ok(Some(report::found_transfers(&found, next(&page.next))))
+        let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
+        let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
+        Ok(Some(report::transfer_page(&found, next_cursor(&page.next))))
     })
 }
 
-pub(super) fn accounts(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn accounts(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let asked = account_search(query)?;
-        let page = gateway.search_accounts(asked, call).await?;
+        let request = account_search(query)?;
+        let page = gateway.search_accounts(request, call).await?;
         let found: Result<Vec<_>, String> = page.accounts.iter().map(records::account).collect();
-        Ok(Some(report::found_accounts(&found.map_err(unreadable)?, next(&page.next))))
+        Ok(Some(report::account_page(&found.map_err(malformed_reply)?, next_cursor(&page.next))))
     })
 }
 
-pub(super) fn turnover(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn turnover(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let asked = TurnoverAsked {
+        let request = TurnoverQuery {
             account_id: query.account("account")?,
             ledger: query.number("ledger")?,
             code: query.number("code")?,
             period: query.period()?,
             split: if query.is_set("by_day")? { Split::Days } else { Split::Whole },
         };
-        let found = gateway.turnover(search::turnover_message(&asked), call).await?;
-        Ok(Some(report::turnover(&found)))
+        let turnovers = gateway.turnover(search::turnover_message(&request), call).await?;
+        Ok(Some(report::turnover(&turnovers)))
     })
 }
 
 /// CSV: a head, then pages of rows, until one says that it is the last, or the reader has gone. Who may not read it hears so before the head.
-async fn table<P, F, R>(head: &[&str], first: R, page: P) -> Response
+async fn csv_response<P, F, R>(header_row: &[&str], first: R, page: P) -> Response
 where
     P: Fn(R) -> F + Send + 'static,
-    F: Future<Output = Result<(String, Option<R>), ServeFault>> + Send,
+    F: Future<Output = Result<(String, Option<R>), ServeError>> + Send,
     R: Send + 'static,
 {
-    let read = page(first);
-    let (rows, next) = match read.await {
-        Ok(read) => read,
-        Err(fault) => return trouble(&fault.into()),
+    let first_page = page(first);
+    let (rows, next) = match first_page.await {
+        Ok(first_page) => first_page,
+        Err(error) => return error_response(&error.into()),
     };
-    let head = stream::once(std::future::ready(Ok(Bytes::from(head.join(",") + "\r\n" + &rows))));
+    let header_row = stream::once(std::future::ready(Ok(Bytes::from(header_row.join(",") + "\r\n" + &rows))));
     // Rows are read when the call has been answered: they are the caller's all the same.
     let caller = Caller::current();
     let rows = stream::try_unfold((page, next), move |(page, next)| {
@@ -175,13 +175,13 @@ where
         async move {
             let Some(next) = next else { return Ok(None) };
             let (rows, next) = match caller {
-                Some(caller) => caller.does(page(next)).await?,
+                Some(caller) => caller.scope(page(next)).await?,
                 None => page(next).await?,
             };
-            Ok::<_, ServeFault>(Some((Bytes::from(rows), (page, next))))
+            Ok::<_, ServeError>(Some((Bytes::from(rows), (page, next))))
         }
     });
-    let body = Body::from_stream(futures_util::StreamExt::chain(head, rows));
+    let body = Body::from_stream(futures_util::StreamExt::chain(header_row, rows));
     (StatusCode::OK, [(header::CONTENT_TYPE, "text/csv; charset=utf-8")], body).into_response()
 }
 
@@ -189,40 +189,40 @@ fn put_row(out: &mut String, row: &[String]) {
     writeln!(out, "{}\r", row.join(",")).expect("writing to a string cannot fail");
 }
 
-fn list<T>(
+fn parse_list<T>(
     text: Option<&str>,
-    one: impl Fn(&str) -> Result<T, ExecuteError>,
+    parse_item: impl Fn(&str) -> Result<T, ExecuteError>,
 ) -> Result<Vec<T>, ExecuteError> {
-    text.unwrap_or_default().split(',').filter(|text| !text.is_empty()).map(one).collect()
+    text.unwrap_or_default().split(',').filter(|text| !text.is_empty()).map(parse_item).collect()
 }
 
 /// All records of a range. A piece of history that cannot be read breaks the answer off: half a table that looks whole
 /// would be worse.
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
-    let begin = || {
+    let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_TRANSFERS)?;
-        let number = |text: &str| text.parse().map_err(|_| wrong("ledger", "must be numbers"));
-        let asked = ExportAsked {
+        let number = |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be numbers"));
+        let request = ExportRequest {
             period: query.period()?,
-            ledgers: list(query.text("ledger"), |text| number(text).map(LedgerCode::new))?,
-            accounts: list(query.text("account"), |text| id(text).map(AccountId::new))?,
+            ledgers: parse_list(query.text("ledger"), |text| number(text).map(LedgerCode::new))?,
+            accounts: parse_list(query.text("account"), |text| parse_id(text).map(AccountId::new))?,
         };
-        Ok(export::export_message(&asked))
+        Ok(export::export_message(&request))
     };
-    let asked = match begin() {
-        Ok(asked) => asked,
-        Err(reason) => return trouble(&reason),
+    let request = match parse_request() {
+        Ok(request) => request,
+        Err(reason) => return error_response(&reason),
     };
-    table(&TRANSFER_COLUMNS, String::new(), move |after: String| {
-        let (gateway, asked) = (gateway.clone(), wire::ExportRequest { after, ..asked.clone() });
+    csv_response(&TRANSFER_COLUMNS, String::new(), move |after: String| {
+        let (gateway, request) = (gateway.clone(), wire::ExportRequest { after, ..request.clone() });
         async move {
-            let page = gateway.export(asked, &Call::within(Some(PAGE_PATIENCE), false)).await?;
-            if let Some(fault) = page.faults.first() {
-                return Err(ServeFault::Refused(fault.clone()));
+            let page = gateway.export(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
+            if let Some(error) = page.faults.first() {
+                return Err(ServeError::Rejected(error.clone()));
             }
             let mut rows = String::new();
             for message in &page.lines {
-                let (shard, line) = export::export_line(message).map_err(ServeFault::Unavailable)?;
+                let (shard, line) = export::export_line(message).map_err(ServeError::Unavailable)?;
                 put_row(&mut rows, &transfer(shard, &line));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
@@ -233,26 +233,26 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
 
 /// All accounts, as they are when their page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
-    let begin = || {
+    let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_ACCOUNTS)?;
-        let found = AccountSearch {
-            ledger: query.range("ledger", ranges::whole)?.map(LedgerCode::new),
-            code: query.range("code", ranges::whole)?.map(Code::new),
+        let criteria = AccountSearch {
+            ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
+            code: query.range("code", ranges::integers)?.map(Code::new),
             ..AccountSearch::default()
         };
-        Ok(search::account_search_message(&found, &query.period()?, ""))
+        Ok(search::account_search_message(&criteria, &query.period()?, ""))
     };
-    let asked = match begin() {
-        Ok(asked) => asked,
-        Err(reason) => return trouble(&reason),
+    let request = match parse_request() {
+        Ok(request) => request,
+        Err(reason) => return error_response(&reason),
     };
-    table(&ACCOUNT_COLUMNS, String::new(), move |after: String| {
-        let (gateway, asked) = (gateway.clone(), wire::AccountSearch { after, ..asked.clone() });
+    csv_response(&ACCOUNT_COLUMNS, String::new(), move |after: String| {
+        let (gateway, request) = (gateway.clone(), wire::AccountSearch { after, ..request.clone() });
         async move {
-            let page = gateway.search_accounts(asked, &Call::within(Some(PAGE_PATIENCE), false)).await?;
+            let page = gateway.search_accounts(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
             let mut rows = String::new();
             for message in &page.accounts {
-                put_row(&mut rows, &account(&records::account(message).map_err(ServeFault::Unavailable)?));
+                put_row(&mut rows, &account(&records::account(message).map_err(ServeError::Unavailable)?));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
         }
@@ -260,16 +260,16 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     .await
 }
 
-fn text(bytes: &[u8]) -> Option<String> {
+fn hash_text(bytes: &[u8]) -> Option<String> {
     proofs::hash(bytes).map(|hash| hash.to_string())
 }
 
-fn path(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
-    hashes.iter().map(|hash| text(hash)).collect()
+fn path_texts(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
+    hashes.iter().map(|hash| hash_text(hash)).collect()
 }
 
 /// What a digest says of each shard. It is signed by the caller, who has the key; the cluster never has it.
-pub(super) fn heads(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn heads(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let shard = query.number("shard")?.unwrap_or(0);
@@ -277,10 +277,10 @@ pub(super) fn heads(page: PageRequest<'_>) -> PageAnswer<'_> {
         let head = |head: &wire::Head| {
             let totals: Vec<_> = head.ledgers.iter().map(totals).collect();
             serde_json::json!({
-                "shard": head.shard, "records": head.size, "root": text(&head.root),
+                "shard": head.shard, "records": head.size, "root": hash_text(&head.root),
                 "identity": format!("{:016x}", head.identity), "clock": head.clock.to_string(),
                 "date": head.business_date.and_then(Day::from_number).map(|day| day.to_string()),
-                "books": text(&head.books), "totals": totals,
+                "books": hash_text(&head.books), "totals": totals,
             })
         };
         let heads: Vec<_> = heads.heads.iter().map(head).collect();
@@ -288,45 +288,45 @@ pub(super) fn heads(page: PageRequest<'_>) -> PageAnswer<'_> {
     })
 }
 
-pub(super) fn inclusion(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn inclusion(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let transfer = query.text("transfer").ok_or_else(|| wrong("transfer", "is missing"))?;
-        let asked = wire::InclusionRequest {
-            shard: query.number("shard")?.ok_or_else(|| wrong("shard", "is missing"))?,
-            transfer_id: records::halves(id(transfer)?),
-            size: query.number("records")?.ok_or_else(|| wrong("records", "is missing"))?,
+        let transfer = query.text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
+        let request = wire::InclusionRequest {
+            shard: query.number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
+            transfer_id: records::halves(parse_id(transfer)?),
+            size: query.number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
             with_caller: query.is_set("who")?,
             is_order: false,
         };
-        let told = gateway.prove_inclusion(asked, call).await?;
-        if told.record.is_empty() {
+        let reply = gateway.prove_inclusion(request, call).await?;
+        if reply.record.is_empty() {
             return Ok(None);
         }
-        let record = HEXLOWER.encode(&told.record);
+        let record = HEXLOWER.encode(&reply.record);
         let mut body = serde_json::json!({
-            "records": told.records, "root": text(&told.root), "record": record, "index": told.index,
-            "covered": told.is_covered, "path": path(&told.path),
+            "records": reply.records, "root": hash_text(&reply.root), "record": record, "index": reply.index,
+            "covered": reply.is_covered, "path": path_texts(&reply.path),
         });
-        if let Some(excerpt) = &told.excerpt {
+        if let Some(excerpt) = &reply.excerpt {
             body["excerpt"] = serde_json::json!({
-                "first": excerpt.first, "records": HEXLOWER.encode(&excerpt.records), "path": path(&excerpt.path),
+                "first": excerpt.first, "records": HEXLOWER.encode(&excerpt.records), "path": path_texts(&excerpt.path),
             });
         }
         Ok(Some(body.to_string()))
     })
 }
 
-pub(super) fn consistency(page: PageRequest<'_>) -> PageAnswer<'_> {
+pub(super) fn consistency(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let number = |name| query.number(name)?.ok_or_else(|| wrong(name, "is missing"));
-        let shard = query.number("shard")?.ok_or_else(|| wrong("shard", "is missing"))?;
-        let asked = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
-        let told = gateway.prove_consistency(asked, call).await?;
+        let number = |name| query.number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
+        let shard = query.number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
+        let request = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
+        let reply = gateway.prove_consistency(request, call).await?;
         let body = serde_json::json!({
-            "records": told.records, "older_root": text(&told.older_root), "newer_root": text(&told.newer_root),
-            "path": path(&told.path),
+            "records": reply.records, "older_root": hash_text(&reply.older_root), "newer_root": hash_text(&reply.newer_root),
+            "path": path_texts(&reply.path),
         });
         Ok(Some(body.to_string()))
     })

@@ -4,8 +4,8 @@
 //! A result has the event's stamp in its first 8 bytes and the number of its status in the next 2, both little-endian. Names of all
 //! statuses are served beside them, so that no client keeps a list. `Fen-Leader` names the node that leads, where that is another one.
 
-use super::body::Whole;
-use super::{call, json, trouble};
+use super::body::FullBody;
+use super::{call_from_headers, json, error_response};
 use crate::gateway::{ExecuteError, Gateway};
 use crate::shard::kind;
 use axum::extract::State;
@@ -16,7 +16,7 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use serde_json::{Map, Value, json as value};
 
 /// Opens accounts.
-pub(super) async fn accounts(State(gateway): State<Gateway>, headers: HeaderMap, records: Whole) -> Response {
+pub(super) async fn accounts(State(gateway): State<Gateway>, headers: HeaderMap, records: FullBody) -> Response {
     submit(&gateway, kind::CREATE_ACCOUNTS, &headers, records).await
 }
 
@@ -24,23 +24,23 @@ pub(super) async fn accounts(State(gateway): State<Gateway>, headers: HeaderMap,
 pub(super) async fn transfers(
     State(gateway): State<Gateway>,
     headers: HeaderMap,
-    records: Whole,
+    records: FullBody,
 ) -> Response {
     submit(&gateway, kind::CREATE_TRANSFERS, &headers, records).await
 }
 
-async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, Whole(records): Whole) -> Response {
-    match gateway.submit_records(kind, records, &call(headers)).await {
+async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(records): FullBody) -> Response {
+    match gateway.submit_records(kind, records, &call_from_headers(headers)).await {
         Ok((results, leader)) => {
             let mut response =
                 ([(header::CONTENT_TYPE, "application/octet-stream")], results).into_response();
-            let leader = gateway.leader_elsewhere(leader).and_then(|address| address.parse().ok());
+            let leader = gateway.remote_leader_address(leader).and_then(|address| address.parse().ok());
             if let Some(leader) = leader {
                 response.headers_mut().insert(LEADER_KEY, leader);
             }
             response
         }
-        Err(fault) => trouble(&ExecuteError::Fault(fault)),
+        Err(error) => error_response(&ExecuteError::Serve(error)),
     }
 }
 
@@ -48,8 +48,8 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, Whole(records
 pub(super) async fn statuses() -> Response {
     let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
     let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));
-    let told = value!({"accounts": by_number(accounts), "transfers": by_number(transfers)});
-    json(StatusCode::OK, told.to_string())
+    let body = value!({"accounts": by_number(accounts), "transfers": by_number(transfers)});
+    json(StatusCode::OK, body.to_string())
 }
 
 fn by_number(statuses: impl Iterator<Item = (u16, &'static str)>) -> Map<String, Value> {

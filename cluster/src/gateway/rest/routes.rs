@@ -3,23 +3,23 @@
 //! Handlers read what follows the question mark by these lists, the gateway finds the operation of a call here, and `description.rs` makes
 //! the `OpenAPI` document of them. Reports have their paths in `fen_json::report`.
 
-use NamedCall::{ByContent, Page};
-use ParameterKind::{Date, Flag, OneOf, Small, Text, Whole};
+use CallAccess::{ByContent, Unrestricted};
+use ParameterKind::{Date, Flag, OneOf, SmallInteger, Text, LargeInteger};
 use fen_access::Operation as Op;
-use fen_json::answers::{Described, object};
+use fen_json::responses::{HasSchema, object};
 use fen_json::loans::LOAN_OPS;
-use fen_json::reply::{BalanceLinePaper, PositionPaper, TransferPaper};
+use fen_json::reply::{BalanceLineResponse, PositionResponse, TransferResponse};
 use fen_json::report::{
-    DayEndPaper, FoundAccountsPaper, FoundTransfersPaper, LoanStatementPaper, PortfolioPaper, StatementPaper,
-    TrialBalancePaper, TurnoversPaper,
+    DayEndResponse, AccountPageResponse, TransferPageResponse, LoanStatementResponse, PortfolioResponse, StatementResponse,
+    TrialBalanceResponse, TurnoversResponse,
 };
 use serde_json::{Value, json};
 
 /// What is known of a call by its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum NamedCall {
+pub(crate) enum CallAccess {
     /// A page for every caller who is let in: figures, health, the description of REST.
-    Page,
+    Unrestricted,
     /// This.
     Operation(Op),
     /// Its content says what it is: the gateway judges it.
@@ -35,9 +35,9 @@ pub(super) enum ParameterKind {
     Date,
     Flag,
     /// Up to 32 bits.
-    Small,
+    SmallInteger,
     /// Up to 64 bits.
-    Whole,
+    LargeInteger,
     OneOf(&'static [&'static str]),
 }
 
@@ -46,53 +46,53 @@ pub(super) enum ParameterKind {
 pub(super) struct Parameter {
     pub(super) name: &'static str,
     pub(super) kind: ParameterKind,
-    pub(super) words: &'static str,
+    pub(super) description: &'static str,
     pub(super) is_required: bool,
 }
 
-const fn may(name: &'static str, kind: ParameterKind, words: &'static str) -> Parameter {
-    Parameter { name, kind, words, is_required: false }
+const fn optional(name: &'static str, kind: ParameterKind, description: &'static str) -> Parameter {
+    Parameter { name, kind, description, is_required: false }
 }
 
-const fn must(name: &'static str, kind: ParameterKind, words: &'static str) -> Parameter {
-    Parameter { name, kind, words, is_required: true }
+const fn required(name: &'static str, kind: ParameterKind, description: &'static str) -> Parameter {
+    Parameter { name, kind, description, is_required: true }
 }
 
-const FROM: Parameter = may("from", Date, "The first business date, as 2026-03-01");
-const TO: Parameter = may("to", Date, "The last business date");
-const BY: Parameter = may(
+const FROM: Parameter = optional("from", Date, "The first business date, as 2026-03-01");
+const TO: Parameter = optional("to", Date, "The last business date");
+const BY: Parameter = optional(
     "by",
     OneOf(&["booked", "value"]),
     "Which date of an entry must lie between these: booked unless said",
 );
-const NEWEST: Parameter = may("newest", Flag, "Newest first");
-const LIMIT: Parameter = may("limit", Small, "At most so many, 1 to 8189; 100 unless said");
-const AFTER: Parameter = may("after", Text, "`next` of the page before");
-const WHO: Parameter = may("who", Flag, "Adds who asked for each transfer, and who released it: asked_by");
-const LEDGER: Parameter = may("ledger", Whole, "Currency or asset");
-const CODE: Parameter = may("code", Small, "The code of transfers and accounts");
-const LEDGERS: Parameter = may("ledger", Text, "Currency or asset, a range");
-const CODES: Parameter = may("code", Text, "A range");
-const IDS: Parameter = may("id", Text, "Range of ids: LOW..HIGH with both ends, LOW.., ..HIGH, or one value");
-const REFERENCE: Parameter = may("reference", Text, "user_data_128, a range");
-const DATA_64: Parameter = may("user_data_64", Text, "A range");
-const DATA_32: Parameter = may("user_data_32", Text, "A range");
-const FLAGS: Parameter = may("flags", Text, "Flags that it must have, separated by commas");
-const WITHOUT: Parameter = may("without", Text, "Flags that it must not have");
+const NEWEST: Parameter = optional("newest", Flag, "Newest first");
+const LIMIT: Parameter = optional("limit", SmallInteger, "At most so many, 1 to 8189; 100 unless said");
+const AFTER: Parameter = optional("after", Text, "`next` of the page before");
+const WHO: Parameter = optional("who", Flag, "Adds who asked for each transfer, and who released it: asked_by");
+const LEDGER: Parameter = optional("ledger", LargeInteger, "Currency or asset");
+const CODE: Parameter = optional("code", SmallInteger, "The code of transfers and accounts");
+const LEDGERS: Parameter = optional("ledger", Text, "Currency or asset, a range");
+const CODES: Parameter = optional("code", Text, "A range");
+const IDS: Parameter = optional("id", Text, "Range of ids: LOW..HIGH with both ends, LOW.., ..HIGH, or one value");
+const REFERENCE: Parameter = optional("reference", Text, "user_data_128, a range");
+const DATA_64: Parameter = optional("user_data_64", Text, "A range");
+const DATA_32: Parameter = optional("user_data_32", Text, "A range");
+const FLAGS: Parameter = optional("flags", Text, "Flags that it must have, separated by commas");
+const WITHOUT: Parameter = optional("without", Text, "Flags that it must not have");
 
 pub(super) const STATEMENT: &[Parameter] = &[FROM, TO, BY, NEWEST, LIMIT, AFTER, WHO];
 pub(super) const LOAN_STATEMENT: &[Parameter] = &[NEWEST, LIMIT, WHO];
-pub(super) const GENERAL_LEDGER: &[Parameter] = &[may("as_of", Date, "A business date; now unless said")];
+pub(super) const GENERAL_LEDGER: &[Parameter] = &[optional("as_of", Date, "A business date; now unless said")];
 pub(super) const FEED: &[Parameter] = &[
-    may(
+    optional(
         "from",
         Text,
         "The position of the last line that was dealt with; absent is the beginning of history",
     ),
-    may("follow", Flag, "Wait for what comes, instead of ending when all is told"),
+    optional("follow", Flag, "Wait for what comes, instead of ending when all is told"),
     LEDGER,
     CODE,
-    may("product", Text, "Postings and control accounts of one loan product"),
+    optional("product", Text, "Postings and control accounts of one loan product"),
 ];
 /// What both searches take, and then their own.
 macro_rules! search {
@@ -102,25 +102,25 @@ macro_rules! search {
 }
 
 pub(super) const SEARCH_TRANSFERS: &[Parameter] = search![
-    may("account", Text, "The account on either side"),
-    may("debit", Text, "The debited account"),
-    may("credit", Text, "The credited account"),
-    may("amount", Text, "A range, in minor units"),
-    may("pending", Text, "What it posts or voids, a range"),
-    may("timeout", Text, "Seconds, a range"),
+    optional("account", Text, "The account on either side"),
+    optional("debit", Text, "The debited account"),
+    optional("credit", Text, "The credited account"),
+    optional("amount", Text, "A range, in minor units"),
+    optional("pending", Text, "What it posts or voids, a range"),
+    optional("timeout", Text, "Seconds, a range"),
 ];
 pub(super) const SEARCH_ACCOUNTS: &[Parameter] = search![
-    may("customer", Whole, "The upper half of the id, or all of it where that is zero"),
-    may("debits_pending", Text, "A range"),
-    may("debits_posted", Text, "A range"),
-    may("credits_pending", Text, "A range"),
-    may("credits_posted", Text, "A range"),
+    optional("customer", LargeInteger, "The upper half of the id, or all of it where that is zero"),
+    optional("debits_pending", Text, "A range"),
+    optional("debits_posted", Text, "A range"),
+    optional("credits_pending", Text, "A range"),
+    optional("credits_posted", Text, "A range"),
 ];
 pub(super) const TURNOVER: &[Parameter] = &[
     FROM,
     TO,
-    may("by_day", Flag, "Every day by itself"),
-    may("account", Text, "The entries of one account"),
+    optional("by_day", Flag, "Every day by itself"),
+    optional("account", Text, "The entries of one account"),
     LEDGER,
     CODE,
 ];
@@ -128,34 +128,34 @@ pub(super) const EXPORT_TRANSFERS: &[Parameter] = &[
     FROM,
     TO,
     BY,
-    may("ledger", Text, "Ledgers, separated by commas"),
-    may("account", Text, "Accounts, separated by commas"),
+    optional("ledger", Text, "Ledgers, separated by commas"),
+    optional("account", Text, "Accounts, separated by commas"),
 ];
 pub(super) const EXPORT_ACCOUNTS: &[Parameter] = &[FROM, TO, LEDGERS, CODES];
 pub(super) const HEADS: &[Parameter] =
-    &[may("shard", Whole, "One shard only"), may("books", Flag, "The digest of all the books too")];
+    &[optional("shard", LargeInteger, "One shard only"), optional("books", Flag, "The digest of all the books too")];
 pub(super) const INCLUSION: &[Parameter] = &[
-    must("shard", Whole, "The shard"),
-    must("transfer", Text, "Its id"),
-    must("records", Whole, "How many records the digest covers"),
-    may("who", Flag, "Also the records before it that say who asked for it"),
+    required("shard", LargeInteger, "The shard"),
+    required("transfer", Text, "Its id"),
+    required("records", LargeInteger, "How many records the digest covers"),
+    optional("who", Flag, "Also the records before it that say who asked for it"),
 ];
 pub(super) const CONSISTENCY: &[Parameter] = &[
-    must("shard", Whole, "The shard"),
-    must("older", Whole, "Records of the older digest"),
-    must("newer", Whole, "Records of the newer digest"),
+    required("shard", LargeInteger, "The shard"),
+    required("older", LargeInteger, "Records of the older digest"),
+    required("newer", LargeInteger, "Records of the newer digest"),
 ];
 /// Read as a filter of `fen exec`.
 const ENTRIES: &[Parameter] = &[
     LIMIT,
-    may("debits", Flag, "Entries that debit the account; true unless said"),
-    may("credits", Flag, "Entries that credit it; true unless said"),
-    may("reversed", Flag, "Newest first"),
-    may("timestamp_min", Whole, "Inclusive, nanoseconds since 1970"),
-    may("timestamp_max", Whole, "Inclusive"),
-    may("code", Small, "Only this code"),
+    optional("debits", Flag, "Entries that debit the account; true unless said"),
+    optional("credits", Flag, "Entries that credit it; true unless said"),
+    optional("reversed", Flag, "Newest first"),
+    optional("timestamp_min", LargeInteger, "Inclusive, nanoseconds since 1970"),
+    optional("timestamp_max", LargeInteger, "Inclusive"),
+    optional("code", SmallInteger, "Only this code"),
 ];
-const NUMBERS: &[Parameter] = &[may(
+const NUMBERS: &[Parameter] = &[optional(
     "numbers",
     OneOf(&["text"]),
     "`text`: for clients whose numbers are doubles; their calls ask for stamps as strings",
@@ -163,7 +163,7 @@ const NUMBERS: &[Parameter] = &[may(
 
 /// What a call answers when all is well.
 #[derive(Clone, Copy)]
-pub(super) enum RouteAnswer {
+pub(super) enum RouteResponse {
     /// One thing, if there is one with this id.
     Found(fn() -> Value),
     /// What there always is.
@@ -182,42 +182,42 @@ pub(crate) struct Route {
     pub(crate) method: &'static str,
     pub(crate) path: &'static str,
     pub(super) name: &'static str,
-    pub(super) words: &'static str,
+    pub(super) summary: &'static str,
     /// Who may ask.
-    pub(crate) call: NamedCall,
-    pub(super) asked: &'static [Parameter],
-    pub(super) content: RouteAnswer,
+    pub(crate) access: CallAccess,
+    pub(super) parameters: &'static [Parameter],
+    pub(super) response: RouteResponse,
     /// The body that it takes.
     pub(super) body: Option<fn() -> RouteBody>,
 }
 
 const fn get(
     (path, name): (&'static str, &'static str),
-    words: &'static str,
-    call: NamedCall,
-    asked: &'static [Parameter],
-    content: RouteAnswer,
+    summary: &'static str,
+    access: CallAccess,
+    parameters: &'static [Parameter],
+    response: RouteResponse,
 ) -> Route {
-    Route { method: "get", path, name, words, call, asked, content, body: None }
+    Route { method: "get", path, name, summary, access, parameters, response, body: None }
 }
 
 const fn post(
     (path, name): (&'static str, &'static str),
-    words: &'static str,
-    content: RouteAnswer,
+    summary: &'static str,
+    response: RouteResponse,
     body: fn() -> RouteBody,
 ) -> Route {
-    Route { method: "post", path, name, words, call: ByContent, asked: &[], content, body: Some(body) }
+    Route { method: "post", path, name, summary, access: ByContent, parameters: &[], response, body: Some(body) }
 }
 
-const fn of(operation: Op) -> NamedCall {
-    NamedCall::Operation(operation)
+const fn requires(operation: Op) -> CallAccess {
+    CallAccess::Operation(operation)
 }
 
 const JSON: &str = "application/json";
 const BINARY: &str = "application/octet-stream";
 
-fn anything() -> Value {
+fn any_object() -> Value {
     json!({"type": "object"})
 }
 
@@ -245,11 +245,11 @@ fn binary() -> Value {
     json!({"type": "string", "format": "binary"})
 }
 
-fn events(event: &str, more: &Value, example: &Value) -> RouteBody {
+fn events(event: &str, extra_fields: &Value, example: &Value) -> RouteBody {
     let mut schema = json!({"type": "object", "required": ["events"], "properties": {
         "events": {"type": "array", "items": {"$ref": format!("#/components/schemas/{event}")}}}});
-    if let (Some(fields), Some(more)) = (schema["properties"].as_object_mut(), more.as_object()) {
-        fields.extend(more.clone());
+    if let (Some(fields), Some(extra_fields)) = (schema["properties"].as_object_mut(), extra_fields.as_object()) {
+        fields.extend(extra_fields.clone());
     }
     (JSON, schema, json!({ "events": [example] }))
 }
@@ -291,7 +291,7 @@ pub(crate) const ROUTES: &[Route] = &[
     post(
         ("/v1/commands", "executeCommand"),
         "Any command of `fen exec`",
-        RouteAnswer::Json(|| reply(&json!({}))),
+        RouteResponse::Json(|| reply(&json!({}))),
         || {
             let op = json!({"type": "string", "description": "The command's name"});
             let schema = json!({"type": "object", "required": ["op"], "properties": {"op": op}});
@@ -301,7 +301,7 @@ pub(crate) const ROUTES: &[Route] = &[
     post(
         ("/v1/accounts", "createAccounts"),
         "Opens accounts, with limits and opening balances where they are given",
-        RouteAnswer::Json(outcomes),
+        RouteResponse::Json(outcomes),
         || events("AccountEvent", &json!({}), &json!({"id": "1", "ledger": 156, "code": 1})),
     ),
     get(
@@ -309,34 +309,34 @@ pub(crate) const ROUTES: &[Route] = &[
         "An account, its limit, and what is reserved on it, at one moment",
         ByContent,
         &[],
-        RouteAnswer::Found(PositionPaper::schema),
+        RouteResponse::Found(PositionResponse::schema),
     ),
     get(
         ("/v1/accounts/{id}/transfers", "getAccountTransfers"),
         "An account's transfers, the oldest first",
         ByContent,
         ENTRIES,
-        RouteAnswer::Json(|| reply(&TransferPaper::schema())),
+        RouteResponse::Json(|| reply(&TransferResponse::schema())),
     ),
     get(
         ("/v1/accounts/{id}/balances", "getAccountBalances"),
         "An account's balances after each of its transfers, the oldest first; the account needs the history flag",
         ByContent,
         ENTRIES,
-        RouteAnswer::Json(|| reply(&BalanceLinePaper::schema())),
+        RouteResponse::Json(|| reply(&BalanceLineResponse::schema())),
     ),
     get(
         ("/v1/accounts/{id}/statement", "getAccountStatement"),
         "A page of an account's statement: entries with the balance after each. One of the bank's own accounts is told of its parts \
          on all shards, in the order of their stamps",
-        of(Op::ReadTransfers),
+        requires(Op::ReadTransfers),
         STATEMENT,
-        RouteAnswer::Found(StatementPaper::schema),
+        RouteResponse::Found(StatementResponse::schema),
     ),
     post(
         ("/v1/transfers", "createTransfers"),
         "Posts transfers; with `balances` each result tells both accounts' balances after it",
-        RouteAnswer::Json(outcomes),
+        RouteResponse::Json(outcomes),
         || {
             let example = json!({"id": "9", "debit_account_id": "1", "credit_account_id": "2", "amount": "100", "ledger": 156, "code": 1});
             events("TransferEvent", &json!({"balances": {"type": "boolean"}}), &example)
@@ -347,31 +347,31 @@ pub(crate) const ROUTES: &[Route] = &[
         "A transfer",
         ByContent,
         &[],
-        RouteAnswer::Found(TransferPaper::schema),
+        RouteResponse::Found(TransferResponse::schema),
     ),
     post(
         ("/v1/records/accounts", "createAccountRecords"),
         "Opens accounts given as packed records",
-        RouteAnswer::Json(binary),
+        RouteResponse::Json(binary),
         || (BINARY, binary(), json!(PACKED)),
     ),
     post(
         ("/v1/records/transfers", "createTransferRecords"),
         "Posts transfers given as packed records",
-        RouteAnswer::Json(binary),
+        RouteResponse::Json(binary),
         || (BINARY, binary(), json!(PACKED)),
     ),
     get(
         ("/v1/records/statuses", "getStatuses"),
         "The names of statuses by their numbers, which are for ever; a later release may add some",
-        Page,
+        Unrestricted,
         &[],
-        RouteAnswer::Json(statuses),
+        RouteResponse::Json(statuses),
     ),
     post(
         ("/v1/products", "putProduct"),
         "Puts a product in force, on every shard: terms and rules by the names of `fen exec`'s put_product",
-        RouteAnswer::Json(outcomes),
+        RouteResponse::Json(outcomes),
         || {
             let example = json!({"id": 1, "ledger": 156, "annual_rate": "12", "periods": 3, "period": {"unit": "month", "every": 1}});
             (JSON, json!({"type": "object", "required": ["id", "ledger"]}), example)
@@ -380,20 +380,20 @@ pub(crate) const ROUTES: &[Route] = &[
     post(
         ("/v1/loans/{what}", "createLoanEvents"),
         "An event of a loan, or several in `events`",
-        RouteAnswer::Json(outcomes),
+        RouteResponse::Json(outcomes),
         loan_event,
     ),
     get(
         ("/v1/loans/{what}/statement", "getLoanStatement"),
         "What one loan's events posted",
-        of(Op::ReadLoans),
+        requires(Op::ReadLoans),
         LOAN_STATEMENT,
-        RouteAnswer::Found(LoanStatementPaper::schema),
+        RouteResponse::Found(LoanStatementResponse::schema),
     ),
     post(
         ("/v1/day-ends", "closeDays"),
         "Closes a day on every shard; interrupted, the cluster goes on with it, and the same call waits for it",
-        RouteAnswer::Json(|| reply(&json!({}))),
+        RouteResponse::Json(|| reply(&json!({}))),
         || {
             let through = json!({"type": "string", "format": "date"});
             let schema =
@@ -404,16 +404,16 @@ pub(crate) const ROUTES: &[Route] = &[
     get(
         ("/v1/day-ends", "getDayEnd"),
         "How far day-end is: as far as the shard that is behind",
-        of(Op::ReadProducts),
+        requires(Op::ReadProducts),
         &[],
-        RouteAnswer::Json(DayEndPaper::schema),
+        RouteResponse::Json(DayEndResponse::schema),
     ),
     get(
         ("/v1/trial-balance", "getTrialBalance"),
         "What each ledger adds up to, over all shards",
-        of(Op::ReadSums),
+        requires(Op::ReadSums),
         &[],
-        RouteAnswer::Json(totals),
+        RouteResponse::Json(totals),
     ),
     get(
         ("/v1/feed", "readFeed"),
@@ -421,97 +421,97 @@ pub(crate) const ROUTES: &[Route] = &[
          the position of the last line that was dealt with gives every change at least once; where the connection ends early, ask \
          again. Lines are {position, change, account or transfer}, change being opened, transfer, expired or burned; or {position, \
          gap} for a stretch of history that cannot be read",
-        of(Op::ReadFeed),
+        requires(Op::ReadFeed),
         FEED,
-        RouteAnswer::Stream("application/x-ndjson"),
+        RouteResponse::Stream("application/x-ndjson"),
     ),
     get(
         ("/v1/general-ledger", "getGeneralLedger"),
         "The sums of accounts by ledger and code, over all shards: now, or at the end of a business date",
-        of(Op::ReadSums),
+        requires(Op::ReadSums),
         GENERAL_LEDGER,
-        RouteAnswer::Json(TrialBalancePaper::schema),
+        RouteResponse::Json(TrialBalanceResponse::schema),
     ),
     get(
         ("/v1/portfolio", "getPortfolio"),
         "The loan book by product, class, stage, age and vintage, over all shards",
-        of(Op::ReadSums),
+        requires(Op::ReadSums),
         &[],
-        RouteAnswer::Json(PortfolioPaper::schema),
+        RouteResponse::Json(PortfolioResponse::schema),
     ),
     get(
         ("/v1/search/transfers", "searchTransfers"),
         "Transfers by every field and range, combined. A payment between two shards is told once, from payer to payee",
-        of(Op::Search),
+        requires(Op::Search),
         SEARCH_TRANSFERS,
-        RouteAnswer::Json(FoundTransfersPaper::schema),
+        RouteResponse::Json(TransferPageResponse::schema),
     ),
     get(
         ("/v1/search/accounts", "searchAccounts"),
         "Accounts by every field and range, combined, as they are now. One of the bank's own has the sums of its parts",
-        of(Op::Search),
+        requires(Op::Search),
         SEARCH_ACCOUNTS,
-        RouteAnswer::Json(FoundAccountsPaper::schema),
+        RouteResponse::Json(AccountPageResponse::schema),
     ),
     get(
         ("/v1/turnover", "getTurnover"),
         "Sums and counts by ledger and code, over a period or day by day. A transfer between two shards counts once",
-        of(Op::ReadSums),
+        requires(Op::ReadSums),
         TURNOVER,
-        RouteAnswer::Json(TurnoversPaper::schema),
+        RouteResponse::Json(TurnoversResponse::schema),
     ),
     get(
         ("/v1/export/transfers", "exportTransfers"),
         "All records of a range as CSV, a head and a row a record, shard after shard, as of the moment when it begins; what cannot be \
          read breaks it off",
-        of(Op::Export),
+        requires(Op::Export),
         EXPORT_TRANSFERS,
-        RouteAnswer::Stream("text/csv"),
+        RouteResponse::Stream("text/csv"),
     ),
     get(
         ("/v1/export/accounts", "exportAccounts"),
         "All accounts as CSV, in the order of their opening; the dates are those of opening",
-        of(Op::Export),
+        requires(Op::Export),
         EXPORT_ACCOUNTS,
-        RouteAnswer::Stream("text/csv"),
+        RouteResponse::Stream("text/csv"),
     ),
     get(
         ("/v1/proof/heads", "getProofHeads"),
         "What a digest says of each shard; whoever has the key signs it",
-        of(Op::ReadHeads),
+        requires(Op::ReadHeads),
         HEADS,
-        RouteAnswer::Json(head),
+        RouteResponse::Json(head),
     ),
     get(
         ("/v1/proof/inclusion", "proveInclusion"),
         "That a transfer is among the first records of a shard: {records, root, record, index, covered, path}, and excerpt {first, \
          records, path} where who is set",
-        of(Op::Prove),
+        requires(Op::Prove),
         INCLUSION,
-        RouteAnswer::Json(anything),
+        RouteResponse::Json(any_object),
     ),
     get(
         ("/v1/proof/consistency", "proveConsistency"),
         "That a shard's history begins with its own earlier one: {records, older_root, newer_root, path}",
-        of(Op::ReadHeads),
+        requires(Op::ReadHeads),
         CONSISTENCY,
-        RouteAnswer::Json(anything),
+        RouteResponse::Json(any_object),
     ),
-    get(("/v1/openapi.json", "getDescription"), "This description", Page, NUMBERS, RouteAnswer::Plain),
-    get(("/metrics", "getMetrics"), "Figures for Prometheus", Page, &[], RouteAnswer::Plain),
+    get(("/v1/openapi.json", "getDescription"), "This description", Unrestricted, NUMBERS, RouteResponse::Plain),
+    get(("/metrics", "getMetrics"), "Figures for Prometheus", Unrestricted, &[], RouteResponse::Plain),
     get(
         ("/healthz", "isAlive"),
         "Whether the process can go on; 503 with the reason where it has to be started again",
-        Page,
+        Unrestricted,
         &[],
-        RouteAnswer::Plain,
+        RouteResponse::Plain,
     ),
     get(
         ("/readyz", "isReady"),
         "Whether the node should get traffic; 503 with why not, a reason a line",
-        Page,
+        Unrestricted,
         &[],
-        RouteAnswer::Plain,
+        RouteResponse::Plain,
     ),
 ];
 

@@ -23,12 +23,12 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 /// Between two looks at them, and while there are none.
-const LOOK_EVERY: Duration = Duration::from_mins(5);
-const LOOK_AGAIN: Duration = Duration::from_secs(5);
+const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Between two looks for a key that is not known.
-const LOOK_AT_ONCE_AFTER: Duration = Duration::from_secs(2);
+const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(2);
 /// How long the issuer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest list of keys.
 const KEYS_BYTES_MAX: usize = 1 << 20;
 
@@ -36,19 +36,19 @@ const KEYS_BYTES_MAX: usize = 1 << 20;
 pub(super) struct WatchedIssuer {
     pub(super) issuer: Arc<Issuer>,
     /// Asks for a look at once.
-    look: Arc<Notify>,
+    refresh_trigger: Arc<Notify>,
     /// How many looks there were.
-    looked: watch::Receiver<u64>,
+    refresh_count: watch::Receiver<u64>,
 }
 
 impl WatchedIssuer {
     /// Until its keys were looked at again: a token bears a key that is not known yet.
-    pub(super) async fn look_again(&self) {
-        let mut looked = self.looked.clone();
-        looked.mark_unchanged();
-        self.look.notify_one();
+    pub(super) async fn refresh(&self) {
+        let mut refresh_count = self.refresh_count.clone();
+        refresh_count.mark_unchanged();
+        self.refresh_trigger.notify_one();
         // Without an answer the keys of before stay in force.
-        let _late = tokio::time::timeout(PATIENCE, looked.changed()).await;
+        let _result = tokio::time::timeout(FETCH_TIMEOUT, refresh_count.changed()).await;
     }
 }
 
@@ -59,12 +59,12 @@ pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
         // A file that is wrong is told at once.
         let keys =
             std::fs::read_to_string(&config.keys).map_err(|error| format!("{}: {error}", config.keys))?;
-        issuer.take_keys(&keys).map_err(|reason| format!("{}: {reason}", config.keys))?;
+        issuer.set_keys(&keys).map_err(|reason| format!("{}: {reason}", config.keys))?;
     }
-    let (tell, looked) = watch::channel(0);
-    let look = Arc::new(Notify::new());
-    tokio::spawn(keep(Arc::downgrade(&issuer), config.clone(), look.clone(), tell));
-    Ok(WatchedIssuer { issuer, look, looked })
+    let (count_sender, refresh_count) = watch::channel(0);
+    let refresh_trigger = Arc::new(Notify::new());
+    tokio::spawn(refresh_loop(Arc::downgrade(&issuer), config.clone(), refresh_trigger.clone(), count_sender));
+    Ok(WatchedIssuer { issuer, refresh_trigger, refresh_count })
 }
 
 /// Where the keys are published, if they are no file.
@@ -73,35 +73,35 @@ fn address(keys: &str) -> Option<Uri> {
     matches!(address.scheme_str(), Some("http" | "https")).then_some(address)
 }
 
-async fn keep(issuer: Weak<Issuer>, config: TokensConfig, look: Arc<Notify>, tell: watch::Sender<u64>) {
+async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigger: Arc<Notify>, count_sender: watch::Sender<u64>) {
     loop {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let read = match address(&config.keys) {
             Some(address) => {
-                let asked = tokio::time::timeout(PATIENCE, fetch(&address, config.keys_authority.as_deref()));
-                asked.await.unwrap_or_else(|_elapsed| Err("no answer in time".to_owned()))
+                let request = tokio::time::timeout(FETCH_TIMEOUT, fetch(&address, config.keys_authority.as_deref()));
+                request.await.unwrap_or_else(|_elapsed| Err("no answer in time".to_owned()))
             }
             None => std::fs::read_to_string(&config.keys).map_err(|error| error.to_string()),
         };
         let Some(issuer) = issuer.upgrade() else { return };
-        let pause = match read.and_then(|keys| issuer.take_keys(&keys)) {
-            Ok(()) => LOOK_EVERY,
+        let delay = match read.and_then(|keys| issuer.set_keys(&keys)) {
+            Ok(()) => REFRESH_INTERVAL,
             Err(reason) => {
                 tracing::warn!(keys = config.keys, reason, "the token issuer's keys cannot be read");
-                if issuer.has_keys() { LOOK_EVERY } else { LOOK_AGAIN }
+                if issuer.has_keys() { REFRESH_INTERVAL } else { RETRY_INTERVAL }
             }
         };
         drop(issuer);
-        tell.send_modify(|looks| *looks += 1);
+        count_sender.send_modify(|count| *count += 1);
         tokio::select! {
-            () = tokio::time::sleep(pause) => {}
+            () = tokio::time::sleep(delay) => {}
             // Tokens of unknown keys do not have the issuer asked without end.
-            () = look.notified() => tokio::time::sleep_until(begun + LOOK_AT_ONCE_AFTER).await,
+            () = refresh_trigger.notified() => tokio::time::sleep_until(started_at + REFRESH_INTERVAL_MIN).await,
         }
     }
 }
 
-async fn fetch(address: &Uri, authority: Option<&Path>) -> Result<String, String> {
+async fn fetch(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> {
     let host = address.host().ok_or("the address names no host")?;
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
     let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
@@ -110,12 +110,12 @@ async fn fetch(address: &Uri, authority: Option<&Path>) -> Result<String, String
     if !is_tls {
         return get(address, stream).await;
     }
-    let authority = authority.ok_or("https needs keys_authority, the authority of its certificate in PEM")?;
-    let pem = std::fs::read(authority).map_err(|error| format!("{}: {error}", authority.display()))?;
+    let ca_file = ca_file.ok_or("https needs keys_authority, the authority of its certificate in PEM")?;
+    let pem = std::fs::read(ca_file).map_err(|error| format!("{}: {error}", ca_file.display()))?;
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(&pem) {
         let added = root.map_err(|error| error.to_string()).map(|root| roots.add(root));
-        added?.map_err(|error| format!("{}: {error}", authority.display()))?;
+        added?.map_err(|error| format!("{}: {error}", ca_file.display()))?;
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
@@ -132,18 +132,18 @@ async fn get(
     address: &Uri,
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
 ) -> Result<String, String> {
-    let wrong = |error: hyper::Error| error.to_string();
+    let describe_error = |error: hyper::Error| error.to_string();
     let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(wrong)?;
-    let talking = tokio::spawn(connection);
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(describe_error)?;
+    let connection_task = tokio::spawn(connection);
     let path = address.path_and_query().map_or("/", |path| path.as_str());
     let host = address.authority().map_or("", |authority| authority.as_str());
     let request = Request::get(path).header(header::HOST, host).header(header::ACCEPT, "application/json");
     let request = request.body(Body::empty()).map_err(|error| error.to_string())?;
-    let response = sender.send_request(request).await.map_err(wrong)?;
+    let response = sender.send_request(request).await.map_err(describe_error)?;
     let status = response.status();
     let body = to_bytes(Body::new(response.into_body()), KEYS_BYTES_MAX).await;
-    talking.abort();
+    connection_task.abort();
     if status != StatusCode::OK {
         return Err(format!("it answers {status}"));
     }
@@ -159,17 +159,17 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn keys_come_from_an_address() {
+    async fn keys_are_fetched_from_a_url() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let at = listener.local_addr().unwrap();
-        let pages = Router::new().route("/keys", get(|| async { "{\"keys\":[]}" }));
-        let serving = tokio::spawn(async move { axum::serve(listener, pages).await });
-        let uri = |path: &str| address(&format!("http://{at}{path}")).unwrap();
+        let local_address = listener.local_addr().unwrap();
+        let router = Router::new().route("/keys", get(|| async { "{\"keys\":[]}" }));
+        let server = tokio::spawn(async move { axum::serve(listener, router).await });
+        let uri = |path: &str| address(&format!("http://{local_address}{path}")).unwrap();
         assert_eq!(fetch(&uri("/keys"), None).await.unwrap(), "{\"keys\":[]}");
         assert!(fetch(&uri("/other"), None).await.unwrap_err().contains("404"));
-        let tls = address(&format!("https://{at}/keys")).unwrap();
+        let tls = address(&format!("https://{local_address}/keys")).unwrap();
         assert!(fetch(&tls, None).await.unwrap_err().contains("keys_authority"));
-        serving.abort();
+        server.abort();
         assert!(address("keys.json").is_none() && address("/etc/fen/keys.json").is_none());
     }
 }

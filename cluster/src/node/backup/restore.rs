@@ -7,18 +7,18 @@
 //! **Invariants.** A folder that holds a node's data is never written into. One that holds half a restored backup says so
 //! when a node is started on it, and may be restored into again. Every page and every segment is held against its hash.
 
-use super::until::{self, Logs, Moment};
-use super::{BackupFault, BackupWatch, Folder, Manifest, Progress, at, peers};
+use super::point_in_time::{self, ArchivedLogs, RestorePoint};
+use super::{BackupError, ProgressCallback, BackupDirectory, Manifest, Progress, file_error, peers};
 use crate::config::Config;
-use crate::directory::{KeptDirectory, NodeEntry, Standby};
-use crate::shard::passed_over::FailedCommand;
-use crate::shard::shard_folder::ShardFolder;
+use crate::directory::{DirectoryBackup, NodeEntry, Standby};
+use crate::shard::skipped::FailedCommand;
+use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::Contents;
-use crate::shard::{TIME_PAGE, folder_of, set_followed, set_mark};
+use crate::shard::{TIME_PAGE, shard_dir, set_followed, set_meta};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_ledger::checkpoint;
-use fen_raft::{GroupId, Mark};
+use fen_raft::{GroupId, SnapshotMark};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::{Disk, RealDisk};
 use fen_store::segment::file_name;
@@ -29,7 +29,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Lies among a node's data while a backup is restored there.
-const HALF: &str = "RESTORING";
+const RESTORE_MARKER: &str = "RESTORING";
 
 /// What was done.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,133 +45,133 @@ pub struct Restored {
 }
 
 /// Whether a node's data is half a restored backup.
-pub fn is_half_restored(disk: &dyn Disk) -> bool {
-    disk.open(Path::new(HALF)).is_ok()
+pub fn is_partially_restored(disk: &dyn Disk) -> bool {
+    disk.open(Path::new(RESTORE_MARKER)).is_ok()
 }
 
 /// Writes the data of the nodes with these configurations, which are all of the new cluster: of all of them, or of one.
 /// `backup` is a name in the folder; without one it is the last.
 pub fn restore(
-    folder: impl Into<Folder>,
+    backup_dir: impl Into<BackupDirectory>,
     backup: Option<&str>,
     configs: &[Config],
     only: Option<u64>,
-    watch: &BackupWatch<'_>,
-) -> Result<Restored, BackupFault> {
-    restore_all(&folder.into(), (backup, None, None), configs, only, watch)
+    on_progress: &ProgressCallback<'_>,
+) -> Result<Restored, BackupError> {
+    restore_all(&backup_dir.into(), (backup, None, None), configs, only, on_progress)
 }
 
 /// A standby site with this name, which goes on from the backup with what comes into the log archive of the same cluster.
-pub fn follow(
-    folder: impl Into<Folder>,
+pub fn restore_standby(
+    backup_dir: impl Into<BackupDirectory>,
     (backup, site, archive): (Option<&str>, &str, &Path),
     configs: &[Config],
     only: Option<u64>,
-    watch: &BackupWatch<'_>,
-) -> Result<Restored, BackupFault> {
-    restore_all(&folder.into(), (backup, None, Some((site, archive))), configs, only, watch)
+    on_progress: &ProgressCallback<'_>,
+) -> Result<Restored, BackupError> {
+    restore_all(&backup_dir.into(), (backup, None, Some((site, archive))), configs, only, on_progress)
 }
 
 /// The same, brought to a moment after the backup by the archived logs. Without a name it is the last backup from before.
 pub fn restore_until(
-    folder: impl Into<Folder>,
-    (backup, moment): (Option<&str>, &Moment),
+    backup_dir: impl Into<BackupDirectory>,
+    (backup, target): (Option<&str>, &RestorePoint),
     configs: &[Config],
     only: Option<u64>,
-    watch: &BackupWatch<'_>,
-) -> Result<Restored, BackupFault> {
-    restore_all(&folder.into(), (backup, Some(moment), None), configs, only, watch)
+    on_progress: &ProgressCallback<'_>,
+) -> Result<Restored, BackupError> {
+    restore_all(&backup_dir.into(), (backup, Some(target), None), configs, only, on_progress)
 }
 
 /// As whose standby a cluster begins, if as one: its site's name, and the archive that it follows.
 fn standby(
-    folder: &Folder,
+    backup_dir: &BackupDirectory,
     manifest: &Manifest,
     (site, archive): (&str, &Path),
-) -> Result<Standby, BackupFault> {
-    let starts = until::starts(folder, manifest)?.ok_or_else(|| {
+) -> Result<Standby, BackupError> {
+    let starts = point_in_time::starts(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "nobody can go on from this backup: take one after `fen cluster upgrade`";
-        BackupFault::Refused(reason.to_owned())
+        BackupError::Rejected(reason.to_owned())
     })?;
     let reached = starts.values().map(|start| start.latest).max().unwrap_or_default();
-    let places = starts.into_iter().map(|(group, start)| (group, start.index)).collect();
-    Ok(Standby::begun((site, &manifest.cluster), archive.to_owned(), (places, reached)))
+    let positions = starts.into_iter().map(|(group, start)| (group, start.index)).collect();
+    Ok(Standby::from_backup((site, &manifest.cluster), archive.to_owned(), (positions, reached)))
 }
 
 fn restore_all(
-    folder: &Folder,
-    (backup, moment, follows): (Option<&str>, Option<&Moment>, Option<(&str, &Path)>),
+    backup_dir: &BackupDirectory,
+    (backup, target, standby_source): (Option<&str>, Option<&RestorePoint>, Option<(&str, &Path)>),
     configs: &[Config],
     only: Option<u64>,
-    watch: &BackupWatch<'_>,
-) -> Result<Restored, BackupFault> {
-    let backup = match (backup, moment) {
+    on_progress: &ProgressCallback<'_>,
+) -> Result<Restored, BackupError> {
+    let backup = match (backup, target) {
         (Some(name), _) => name.to_owned(),
-        (None, Some(moment)) => until::backup_before(folder, moment)?,
-        (None, None) => folder.backups()?.pop().ok_or_else(|| {
-            BackupFault::Refused(format!("{}: there is no finished backup", folder.path.display()))
+        (None, Some(target)) => point_in_time::backup_before(backup_dir, target)?,
+        (None, None) => backup_dir.backups()?.pop().ok_or_else(|| {
+            BackupError::Rejected(format!("{}: there is no finished backup", backup_dir.path.display()))
         })?,
     };
-    let manifest = folder.read_manifest(&backup)?;
-    let kept = KeptDirectory::read(&folder.read_contents(&manifest.directory)?);
-    let kept = kept.map_err(|fault| BackupFault::Refused(format!("{backup}: its directory: {fault}")))?;
-    let logs = moment.map(|moment| Logs::open(folder, &manifest, moment)).transpose()?;
-    let kept = match &logs {
-        Some(logs) => logs.directory(kept)?,
-        None => kept,
+    let manifest = backup_dir.read_manifest(&backup)?;
+    let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
+    let stored = stored.map_err(|error| BackupError::Rejected(format!("{backup}: its directory: {error}")))?;
+    let logs = target.map(|target| ArchivedLogs::open(backup_dir, &manifest, target)).transpose()?;
+    let stored = match &logs {
+        Some(logs) => logs.directory(stored)?,
+        None => stored,
     };
-    let standby = follows.map(|follows| standby(folder, &manifest, follows)).transpose()?;
+    let standby = standby_source.map(|standby_source| standby(backup_dir, &manifest, standby_source)).transpose()?;
     let nodes = nodes(configs, &manifest)?;
-    let ours: Vec<&Config> =
+    let selected: Vec<&Config> =
         configs.iter().filter(|config| only.is_none_or(|only| only == config.node)).collect();
-    if ours.is_empty() {
-        return Err(BackupFault::Refused("none of the configurations is that node's".to_owned()));
+    if selected.is_empty() {
+        return Err(BackupError::Rejected("none of the configurations is that node's".to_owned()));
     }
-    let listed = |group| (group, kept.directory().passed_over_in(group));
-    let passed_over = manifest.shards.iter().map(|part| listed(part.group)).collect();
-    let directory = kept.found(nodes).map_err(BackupFault::Refused)?;
-    let places = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
-    let directory = standby.into_iter().fold(directory, KeptDirectory::following);
+    let skipped = |group| (group, stored.directory().skipped_in(group));
+    let skipped_commands = manifest.shards.iter().map(|part| skipped(part.group)).collect();
+    let directory = stored.bootstrap(nodes).map_err(BackupError::Rejected)?;
+    let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
+    let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), Progress::default());
-    let mut work = Work { folder, configs, logs, passed_over, places, watch, progress };
+    let mut job = RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
     let mut contents = Vec::new();
     for part in &manifest.shards {
-        let bytes = Bytes::from(folder.read_contents(&part.contents)?);
-        let read = Contents::decode(bytes).ok_or_else(|| BackupFault::Damaged(part.contents.clone()))?;
+        let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
+        let decoded = Contents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
         let holders =
             directory.directory().shard(GroupId(part.group)).map_or(&[][..], |shard| &shard.holders);
-        let copies = ours.iter().filter(|config| holders.contains(&config.node)).count() as u64;
-        let segments: u64 = read.segments.iter().map(|segment| segment.size).sum();
+        let copies = selected.iter().filter(|config| holders.contains(&config.node)).count() as u64;
+        let segments: u64 = decoded.segments.iter().map(|segment| segment.size).sum();
         let log = logs.map_or(0, |logs| logs.bytes(part.group));
-        work.progress.bytes += copies * (segments + log + (read.pages.len() * PAGE_BYTES) as u64);
-        contents.push((part.group, read));
+        job.progress.bytes += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
+        contents.push((part.group, decoded));
     }
-    for config in &ours {
-        work.node(config, &directory, &contents)?;
+    for config in &selected {
+        job.restore_node(config, &directory, &contents)?;
     }
     Ok(Restored {
         backup,
         from_cluster: manifest.cluster.clone(),
         shards: contents.len(),
-        nodes: ours.iter().map(|config| config.node).collect(),
+        nodes: selected.iter().map(|config| config.node).collect(),
     })
 }
 
 /// The new cluster's nodes, if they can be one.
-fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEntry>, BackupFault> {
-    let refused = |reason: String| Err(BackupFault::Refused(reason));
+fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
+    let reject = |reason: String| Err(BackupError::Rejected(reason));
     let entry = |config: &Config| {
-        let wire::Node { id, peer_address, client_address } = config.entry().map_err(BackupFault::Refused)?;
+        let wire::Node { id, peer_address, client_address } = config.entry().map_err(BackupError::Rejected)?;
         Ok((id, NodeEntry { peer_address, client_address }))
     };
-    let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupFault>>()?;
+    let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupError>>()?;
     if nodes.len() != configs.len() {
-        return refused("a node is named twice".to_owned());
+        return reject("a node is named twice".to_owned());
     }
     let id = |text: &str| u128::from_str_radix(text, 16).ok();
     let mut clusters = configs.iter().map(|config| id(&config.cluster));
     if clusters.clone().any(|cluster| cluster == id(&manifest.cluster)) {
-        return refused(format!(
+        return reject(format!(
             "cluster: {} is the id of the cluster that the backup was taken of; a new one needs an id of its own, so that \
              their nodes never mix",
             manifest.cluster
@@ -179,74 +179,74 @@ fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEn
     }
     let first = clusters.next();
     if clusters.any(|cluster| Some(cluster) != first) {
-        return refused("cluster: the configurations name different clusters".to_owned());
+        return reject("cluster: the configurations name different clusters".to_owned());
     }
     Ok(nodes)
 }
 
-struct Work<'a> {
-    folder: &'a Folder,
+struct RestoreJob<'a> {
+    backup_dir: &'a BackupDirectory,
     configs: &'a [Config],
     /// What is applied behind the backup.
-    logs: Option<&'a Logs>,
+    logs: Option<&'a ArchivedLogs>,
     /// Commands that the cluster passed over, by shard.
-    passed_over: BTreeMap<u32, Vec<FailedCommand>>,
+    skipped_commands: BTreeMap<u32, Vec<FailedCommand>>,
     /// Behind which entry of its log each shard is followed, if it is.
-    places: BTreeMap<u32, u64>,
-    watch: &'a BackupWatch<'a>,
+    positions: BTreeMap<u32, u64>,
+    on_progress: &'a ProgressCallback<'a>,
     progress: Progress,
 }
 
-impl Work<'_> {
-    fn node(
+impl RestoreJob<'_> {
+    fn restore_node(
         &mut self,
         config: &Config,
-        directory: &KeptDirectory,
+        directory: &DirectoryBackup,
         shards: &[(u32, Contents)],
-    ) -> Result<(), BackupFault> {
+    ) -> Result<(), BackupError> {
         let data = &config.data;
-        let disk = RealDisk::open(data).map_err(|fault| BackupFault::Refused(fault.to_string()))?;
+        let disk = RealDisk::open(data).map_err(|error| BackupError::Rejected(error.to_string()))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
-        let half = Path::new(HALF);
-        if !is_half_restored(&*disk) {
+        let marker_path = Path::new(RESTORE_MARKER);
+        if !is_partially_restored(&*disk) {
             for name in ["log", "shards", "directory"] {
                 if data.join(name).exists() {
-                    return Err(BackupFault::Refused(format!(
+                    return Err(BackupError::Rejected(format!(
                         "{}: it holds a node's data; name an empty folder in node {}'s configuration",
                         data.display(),
                         config.node
                     )));
                 }
             }
-            disk.create(half).and_then(|file| file.sync()).map_err(at(data))?;
-            disk.sync_dir(Path::new("")).map_err(at(data))?;
+            disk.create(marker_path).and_then(|file| file.sync()).map_err(file_error(data))?;
+            disk.sync_dir(Path::new("")).map_err(file_error(data))?;
         }
-        let half_restored = disk.open(half).map_err(at(data))?;
-        if half_restored.size().map_err(at(data))? > 0 {
-            until::clear(data)?;
+        let marker = disk.open(marker_path).map_err(file_error(data))?;
+        if marker.size().map_err(file_error(data))? > 0 {
+            point_in_time::clear(data)?;
         } else if self.logs.is_some() {
-            let noted = half_restored.write_at(b"until", 0).and_then(|()| half_restored.sync());
-            noted.map_err(at(data))?;
+            let marked = marker.write_at(b"until", 0).and_then(|()| marker.sync());
+            marked.map_err(file_error(data))?;
         }
         for (group, contents) in shards {
-            let held = directory.directory().shard(GroupId(*group));
-            let Some(shard) = held.filter(|shard| shard.holders.contains(&config.node)) else { continue };
-            let members = self.members(&shard.holders);
-            let base = folder_of(*group);
-            self.shard(&disk, (*group, base.as_path()), contents, &members).map_err(|fault| match fault {
-                BackupFault::File { path, source } if Path::new(&path) == base => {
-                    at(&data.join(&base))(source)
+            let shard_entry = directory.directory().shard(GroupId(*group));
+            let Some(restore_shard) = shard_entry.filter(|restore_shard| restore_shard.holders.contains(&config.node)) else { continue };
+            let members = self.members(&restore_shard.holders);
+            let base = shard_dir(*group);
+            self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| match error {
+                BackupError::File { path, source } if Path::new(&path) == base => {
+                    file_error(&data.join(&base))(source)
                 }
                 // Also a file of the backup, which is named already.
-                BackupFault::File { .. }
-                | BackupFault::Damaged(_)
-                | BackupFault::Refused(_)
-                | BackupFault::Client(_) => fault,
+                BackupError::File { .. }
+                | BackupError::Corrupt(_)
+                | BackupError::Rejected(_)
+                | BackupError::Client(_) => error,
             })?;
         }
         let all: Vec<u64> = self.configs.iter().map(|config| config.node).collect();
-        directory.write(disk.clone(), &self.members(&all)).map_err(at(data))?;
-        disk.remove(half).and_then(|()| disk.sync_dir(Path::new(""))).map_err(at(data))
+        directory.write(disk.clone(), &self.members(&all)).map_err(file_error(data))?;
+        disk.remove(marker_path).and_then(|()| disk.sync_dir(Path::new(""))).map_err(file_error(data))
     }
 
     fn members(&self, nodes: &[u64]) -> fen_raft::Members {
@@ -254,59 +254,59 @@ impl Work<'_> {
     }
 
     /// Writes one shard's books into a folder of their own, and puts them in force.
-    fn shard(
+    fn restore_shard(
         &mut self,
         disk: &Arc<dyn Disk>,
         (group, base): (u32, &Path),
         contents: &Contents,
         members: &fen_raft::Members,
-    ) -> Result<(), BackupFault> {
-        let broken = |fault: io::Error| at(base)(fault);
-        let before = ShardFolder::open(disk.clone(), base.to_path_buf()).map_err(broken)?;
-        let next = before.successor().map_err(broken)?;
-        let journal = next.journal().map_err(broken)?;
+    ) -> Result<(), BackupError> {
+        let io_error = |error: io::Error| file_error(base)(error);
+        let previous = ShardDir::open(disk.clone(), base.to_path_buf()).map_err(io_error)?;
+        let next = previous.successor().map_err(io_error)?;
+        let journal = next.journal().map_err(io_error)?;
         for segment in &contents.segments {
-            let path = self.folder.segment(&file_name(segment.number, &segment.hash));
-            let bytes = self.folder.read(&path)?;
+            let path = self.backup_dir.segment(&file_name(segment.number, &segment.hash));
+            let bytes = self.backup_dir.read(&path)?;
             // Refused where the bytes are not those of the hash.
             let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
-            installed.map_err(|fault| BackupFault::Refused(format!("{}: {fault}", path.display())))?;
-            self.tell(segment.size);
+            installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
+            self.report_progress(segment.size);
         }
-        let mut store = next.store().map_err(broken)?;
+        let mut store = next.store().map_err(io_error)?;
         let tables = contents.pages.iter().map(|page| page.id.table);
         let draft = checkpoint::draft(&mut store, tables);
-        let mut draft = draft.map_err(|fault| broken(io::Error::other(fault)))?;
+        let mut draft = draft.map_err(|error| io_error(io::Error::other(error)))?;
         for page in &contents.pages {
-            let path = self.folder.page(page.hash);
-            let mut bytes = self.folder.read(&path)?;
+            let path = self.backup_dir.page(page.hash);
+            let mut bytes = self.backup_dir.read(&path)?;
             if bytes.len() != PAGE_BYTES || Sha256::digest(&bytes)[..page.hash.len()] != page.hash {
-                return Err(BackupFault::Damaged(path.display().to_string()));
+                return Err(BackupError::Corrupt(path.display().to_string()));
             }
             if page.id == TIME_PAGE && self.logs.is_none() {
-                set_followed(&mut bytes, self.places.get(&group).copied());
+                set_followed(&mut bytes, self.positions.get(&group).copied());
             }
-            draft.put(page.id, &bytes).map_err(|fault| broken(io::Error::other(fault)))?;
-            self.tell(PAGE_BYTES as u64);
+            draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
+            self.report_progress(PAGE_BYTES as u64);
         }
         // The books are the new shard's own, and its log begins behind them.
-        let founding = Mark::founding(members).map_err(broken)?;
+        let bootstrap_mark = SnapshotMark::bootstrap(members).map_err(io_error)?;
         let mut header = contents.header.to_vec();
         if self.logs.is_none() {
-            set_mark(&mut header, &founding).map_err(broken)?;
+            set_meta(&mut header, &bootstrap_mark).map_err(io_error)?;
         }
-        draft.finish(&header).map_err(|fault| broken(io::Error::other(fault)))?;
+        draft.finish(&header).map_err(|error| io_error(io::Error::other(error)))?;
         drop(draft);
         drop((store, journal));
         if let Some(logs) = self.logs {
-            let listed = self.passed_over.get(&group).cloned().unwrap_or_default();
-            logs.apply(group, &next, (founding, listed), &mut |bytes| self.tell(bytes))?;
+            let skipped = self.skipped_commands.get(&group).cloned().unwrap_or_default();
+            logs.apply(group, &next, (bootstrap_mark, skipped), &mut |bytes| self.report_progress(bytes))?;
         }
-        next.take_over(&before).map_err(broken)
+        next.activate(&previous).map_err(io_error)
     }
 
-    fn tell(&mut self, bytes: u64) {
+    fn report_progress(&mut self, bytes: u64) {
         self.progress.bytes_done += bytes;
-        (self.watch)(self.progress);
+        (self.on_progress)(self.progress);
     }
 }

@@ -1,11 +1,11 @@
 //! Which moments a folder of backups and a log archive restore to, and which of the archive's files no backup needs.
 
-use super::until::{ArchivedLog, Moment, Start, archive_disk, starts, verify_file};
-use super::{BackupFault, Folder};
-use crate::node::log_archive::{Catalogue, Chain, Reached, has_diverged};
+use super::point_in_time::{ArchivedLog, RestorePoint, LogStart, archive_disk, starts, verify_file};
+use super::{BackupError, BackupDirectory};
+use crate::node::log_archive::{Catalogue, Chain, ArchivePosition, has_diverged};
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
-use fen_store::log_archive::{Owner, Stretch};
+use fen_store::log_archive::{LogOwner, LogRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use std::path::Path;
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RestorableSpan {
     /// From when to when any moment can be restored, in nanoseconds since 1970, the earliest first.
-    pub moments: Vec<(u64, u64)>,
+    pub ranges: Vec<(u64, u64)>,
     /// The archive's files.
     pub files: u64,
     /// Their bytes.
@@ -23,7 +23,7 @@ pub struct RestorableSpan {
     /// Their bytes.
     pub old_bytes: u64,
     /// Files that cannot be read, and why.
-    pub damaged: Vec<String>,
+    pub corrupt: Vec<String>,
     /// The groups whose log no longer continues the archive.
     pub diverged: Vec<u32>,
     /// Whether the old files were removed. They are kept if the archive has diverged or fails verification.
@@ -34,13 +34,13 @@ pub struct RestorableSpan {
 #[derive(Default)]
 struct Verifier {
     /// The files that are known to continue the file before them, by group.
-    linked: BTreeSet<(u32, Stretch)>,
+    linked: BTreeSet<(u32, LogRange)>,
     errors: BTreeSet<String>,
 }
 
 impl Verifier {
     /// The log time before which one group can be restored from a backup.
-    fn restorable_until(&mut self, disk: &dyn Disk, owner: Owner, start: Start) -> Result<u64, BackupFault> {
+    fn restorable_until(&mut self, disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
         let mut chain = Chain::after(GroupId(owner.group), start.index, start.latest);
         let mut until = start.latest;
@@ -52,7 +52,7 @@ impl Verifier {
                     Ok(()) => {
                         self.linked.insert((owner.group, *file));
                     }
-                    Err(BackupFault::Refused(reason)) => {
+                    Err(BackupError::Rejected(reason)) => {
                         self.errors.insert(reason);
                         return Ok(until);
                     }
@@ -70,15 +70,15 @@ impl Verifier {
 ///
 /// # Errors
 /// A file cannot be read, or there is no backup that an archive could bring forward.
-pub fn span(folder: impl Into<Folder>, archive: &Path, removes: bool) -> Result<RestorableSpan, BackupFault> {
-    let folder: Folder = folder.into();
+pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool) -> Result<RestorableSpan, BackupError> {
+    let backup_dir: BackupDirectory = backup_dir.into();
     let mut manifests = Vec::new();
-    for name in folder.backups()? {
-        manifests.push(folder.read_manifest(&name)?);
+    for name in backup_dir.backups()? {
+        manifests.push(backup_dir.read_manifest(&name)?);
     }
     let cluster = manifests.last().map(|manifest| manifest.cluster.clone()).unwrap_or_default();
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
-        BackupFault::Refused(format!("{}: there is no finished backup", folder.path.display()))
+        BackupError::Rejected(format!("{}: there is no finished backup", backup_dir.path.display()))
     })?;
     let disk = archive_disk(archive)?;
     let mut span = RestorableSpan::default();
@@ -86,61 +86,61 @@ pub fn span(folder: impl Into<Folder>, archive: &Path, removes: bool) -> Result<
     // The first entry of each group's log that some backup needs. That includes its own last entry, which ties it to the archive.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
-        let Some(starts) = starts(&folder, manifest)? else { continue };
+        let Some(starts) = starts(&backup_dir, manifest)? else { continue };
         let (mut from, mut until) = (0, u64::MAX);
         for (group, start) in &starts {
             let first = needed.entry(*group).or_insert(start.index);
             *first = (*first).min(start.index);
             from = from.max(start.latest);
             until =
-                until.min(verifier.restorable_until(&disk, Owner { cluster: id, group: *group }, *start)?);
+                until.min(verifier.restorable_until(&disk, LogOwner { cluster: id, group: *group }, *start)?);
         }
         span.add((from, until.saturating_sub(1).max(from)));
     }
     if needed.is_empty() {
-        return Err(BackupFault::Refused(format!(
+        return Err(BackupError::Rejected(format!(
             "{}: its backups can be restored as they are only; take one after `fen cluster upgrade`",
-            folder.path.display()
+            backup_dir.path.display()
         )));
     }
     for group in needed.keys() {
-        let owner = Owner { cluster: id, group: *group };
-        if has_diverged(&disk, owner, Reached::read(&disk, owner)?.map_or(0, |reached| reached.next))? {
+        let owner = LogOwner { cluster: id, group: *group };
+        if has_diverged(&disk, owner, ArchivePosition::read(&disk, owner)?.map_or(0, |reached| reached.next))? {
             span.diverged.push(*group);
         }
     }
     // Files are obsolete only if the backups are of their history.
-    span.is_removed = removes && span.diverged.is_empty() && verifier.errors.is_empty();
+    span.is_removed = prune && span.diverged.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
-        let owner = Owner { cluster: id, group };
+        let owner = LogOwner { cluster: id, group };
         let mut catalogue = Catalogue::open(&disk, owner)?;
-        for stretch in catalogue.stretches() {
-            let old = u64::from(stretch.last < first);
-            (span.files, span.bytes) = (span.files + 1, span.bytes + stretch.bytes);
-            (span.old_files, span.old_bytes) = (span.old_files + old, span.old_bytes + old * stretch.bytes);
+        for file in catalogue.ranges() {
+            let old = u64::from(file.last < first);
+            (span.files, span.bytes) = (span.files + 1, span.bytes + file.bytes);
+            (span.old_files, span.old_bytes) = (span.old_files + old, span.old_bytes + old * file.bytes);
         }
-        span.damaged.append(&mut catalogue.damaged);
+        span.corrupt.append(&mut catalogue.corrupt);
         if span.is_removed {
             catalogue.remove_before(&disk, owner, first, u64::from(std::process::id()) << 32)?;
         }
     }
-    span.damaged.extend(verifier.errors);
+    span.corrupt.extend(verifier.errors);
     Ok(span)
 }
 
 impl RestorableSpan {
     /// One backup more, later than those before, which reaches from here to there.
     fn add(&mut self, (from, until): (u64, u64)) {
-        match self.moments.last_mut() {
+        match self.ranges.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(until),
-            Some(_) | None => self.moments.push((from, until)),
+            Some(_) | None => self.ranges.push((from, until)),
         }
     }
 
     /// For people: from when to when.
-    pub fn written(&self) -> Vec<(String, String)> {
-        let written = |(from, until): &(u64, u64)| (Moment::written(*from), Moment::written(*until));
-        self.moments.iter().map(written).collect()
+    pub fn formatted_ranges(&self) -> Vec<(String, String)> {
+        let format_range = |(from, until): &(u64, u64)| (RestorePoint::format_time(*from), RestorePoint::format_time(*until));
+        self.ranges.iter().map(format_range).collect()
     }
 }
 
@@ -149,11 +149,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backups_whose_logs_meet_are_one_span() {
+    fn overlapping_backups_merge_into_one_range() {
         let mut span = RestorableSpan::default();
-        for part in [(10, 20), (15, 40), (40, 50), (60, 60), (70, 90)] {
-            span.add(part);
+        for range in [(10, 20), (15, 40), (40, 50), (60, 60), (70, 90)] {
+            span.add(range);
         }
-        assert_eq!(span.moments, [(10, 50), (60, 60), (70, 90)]);
+        assert_eq!(span.ranges, [(10, 50), (60, 60), (70, 90)]);
     }
 }

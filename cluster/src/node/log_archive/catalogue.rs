@@ -4,11 +4,11 @@
 //! catalogue, so that a search for a moment reads one file instead of the headers of thousands. The catalogue is never relied on:
 //! where it is missing or does not hold, the shelves are looked through.
 
-use super::folder::{fault_at, list, read_file, remove};
-use super::folder_of;
+use super::file_ops::{error_at, list, read_file, remove};
+use super::group_dir;
 use fen_lookup::cold;
 use fen_store::disk::Disk;
-use fen_store::log_archive::{self as files, ArchiveFault, Owner, Stretch};
+use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ const VERSION: u8 = 1;
 
 /// How far a group's log is known.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Reached {
+pub(crate) struct ArchivePosition {
     /// The first entry that lies in no file.
     pub(crate) next: u64,
     /// The latest log time of any entry so far: up to there nothing is missing. What follows the last file lets time pass and does
@@ -27,22 +27,22 @@ pub(crate) struct Reached {
 /// The stretches of one group, in the order of their first entries.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Catalogue {
-    stretches: Vec<Stretch>,
+    ranges: Vec<LogRange>,
     /// Files that cannot be read, and why.
-    pub(crate) damaged: Vec<String>,
+    pub(crate) corrupt: Vec<String>,
 }
 
-pub(super) fn sum(bytes: &[u8]) -> [u8; 4] {
+pub(super) fn checksum(bytes: &[u8]) -> [u8; 4] {
     let digest = Sha256::digest(bytes);
     [digest[0], digest[1], digest[2], digest[3]]
 }
 
-impl Reached {
+impl ArchivePosition {
     /// As it was noted last; `None` where nothing was, or it does not hold.
-    pub(crate) fn read(disk: &dyn Disk, owner: Owner) -> Result<Option<Self>, ArchiveFault> {
-        let bytes = read_file(disk, &folder_of(owner).join("reached"))?;
-        let words: Option<(u64, u64)> = bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, sum));
-        Ok(words.map(|(next, time)| Self { next, time }))
+    pub(crate) fn read(disk: &dyn Disk, owner: LogOwner) -> Result<Option<Self>, ArchiveError> {
+        let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
+        let fields: Option<(u64, u64)> = bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum));
+        Ok(fields.map(|(next, time)| Self { next, time }))
     }
 
     /// Whether `time` is valid for a reader whose next entry is `next`. A record that is older than the reader's last file adds nothing,
@@ -52,82 +52,82 @@ impl Reached {
     }
 
     /// Notes it for others.
-    pub(crate) fn write(self, disk: &dyn Disk, owner: Owner, writer: u64) -> Result<(), ArchiveFault> {
-        let bytes = cold::pack(VERSION, &(self.next, self.time), sum);
-        files::put(disk, &folder_of(owner).join("reached"), &bytes, writer)
+    pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
+        let bytes = cold::pack(VERSION, &(self.next, self.time), checksum);
+        files::put(disk, &group_dir(owner).join("reached"), &bytes, writer)
     }
 }
 
 /// The stretches on full shelves, and the first shelf that is not.
-type Full = (u64, Vec<(u64, u64, u64, u64)>);
+type FullBuckets = (u64, Vec<(u64, u64, u64, u64)>);
 
 impl Catalogue {
     /// All that an archive has of a group; nothing, where it does not know it.
-    pub(crate) fn open(disk: &dyn Disk, owner: Owner) -> Result<Self, ArchiveFault> {
-        let folder = folder_of(owner);
-        let kept = read_file(disk, &folder.join("catalogue"))?;
-        let (open_shelf, full): Full =
-            kept.and_then(|bytes| cold::unpack(VERSION, &bytes, sum)).unwrap_or_default();
-        let stretch = |(first, last, time, bytes)| Stretch { first, last, time, bytes };
-        let mut found = Self { stretches: full.into_iter().map(stretch).collect(), damaged: Vec::new() };
-        for shelf in shelves(disk, &folder)? {
-            if shelf.parse().is_ok_and(|number: u64| number >= open_shelf) {
-                found.look_through(disk, &folder.join(shelf), owner)?;
+    pub(crate) fn open(disk: &dyn Disk, owner: LogOwner) -> Result<Self, ArchiveError> {
+        let directory = group_dir(owner);
+        let stored = read_file(disk, &directory.join("catalogue"))?;
+        let (open_bucket, full): FullBuckets =
+            stored.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum)).unwrap_or_default();
+        let to_range = |(first, last, time, bytes)| LogRange { first, last, time, bytes };
+        let mut catalogue = Self { ranges: full.into_iter().map(to_range).collect(), corrupt: Vec::new() };
+        for bucket in buckets(disk, &directory)? {
+            if bucket.parse().is_ok_and(|number: u64| number >= open_bucket) {
+                catalogue.scan_bucket(disk, &directory.join(bucket), owner)?;
             }
         }
-        found.stretches.sort_unstable();
-        Ok(found)
+        catalogue.ranges.sort_unstable();
+        Ok(catalogue)
     }
 
-    fn look_through(&mut self, disk: &dyn Disk, shelf: &Path, owner: Owner) -> Result<(), ArchiveFault> {
-        for name in disk.list(shelf).map_err(fault_at(shelf))? {
-            let Some((first, last)) = Stretch::places(&name) else { continue };
-            let path = shelf.join(&name);
-            match files::look(disk, &path, owner) {
-                Ok(stretch) if (stretch.first, stretch.last) == (first, last) => self.stretches.push(stretch),
-                Ok(_other) => self.damaged.push(format!("{} bears another one's name", path.display())),
-                Err(fault @ ArchiveFault::Disk { .. }) => return Err(fault),
-                Err(fault) => self.damaged.push(fault.to_string()),
+    fn scan_bucket(&mut self, disk: &dyn Disk, bucket: &Path, owner: LogOwner) -> Result<(), ArchiveError> {
+        for name in disk.list(bucket).map_err(error_at(bucket))? {
+            let Some((first, last)) = LogRange::parse_name(&name) else { continue };
+            let path = bucket.join(&name);
+            match files::read_summary(disk, &path, owner) {
+                Ok(range) if (range.first, range.last) == (first, last) => self.ranges.push(range),
+                Ok(_other) => self.corrupt.push(format!("{} bears another one's name", path.display())),
+                Err(error @ ArchiveError::Io { .. }) => return Err(error),
+                Err(error) => self.corrupt.push(error.to_string()),
             }
         }
         Ok(())
     }
 
     /// Writes down what is on full shelves.
-    pub(crate) fn write(&self, disk: &dyn Disk, owner: Owner, writer: u64) -> Result<(), ArchiveFault> {
-        let folder = folder_of(owner);
-        let open_shelf = shelves(disk, &folder)?.iter().filter_map(|shelf| shelf.parse().ok()).max();
-        let open_shelf: u64 = open_shelf.unwrap_or(0);
-        let is_full = |stretch: &&Stretch| shelf_number(stretch.first) < open_shelf;
-        let full = self.stretches.iter().filter(is_full);
-        let full: Full = (
-            open_shelf,
-            full.map(|stretch| (stretch.first, stretch.last, stretch.time, stretch.bytes)).collect(),
+    pub(crate) fn write(&self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
+        let directory = group_dir(owner);
+        let open_bucket = buckets(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
+        let open_bucket: u64 = open_bucket.unwrap_or(0);
+        let is_full = |range: &&LogRange| bucket_number(range.first) < open_bucket;
+        let full = self.ranges.iter().filter(is_full);
+        let full: FullBuckets = (
+            open_bucket,
+            full.map(|range| (range.first, range.last, range.time, range.bytes)).collect(),
         );
-        files::put(disk, &folder.join("catalogue"), &cold::pack(VERSION, &full, sum), writer)
+        files::put(disk, &directory.join("catalogue"), &cold::pack(VERSION, &full, checksum), writer)
     }
 
     /// All of them.
-    pub(crate) fn stretches(&self) -> &[Stretch] {
-        &self.stretches
+    pub(crate) fn ranges(&self) -> &[LogRange] {
+        &self.ranges
     }
 
     /// The files that hold the log from this entry on, up to where one is missing. Where several have the same entries, the one that
     /// reaches furthest counts.
-    pub(crate) fn from(&self, first: u64) -> Vec<Stretch> {
-        let (mut chain, mut next): (Vec<Stretch>, u64) = (Vec::new(), first);
-        let mut best: Option<Stretch> = None;
-        for stretch in &self.stretches {
-            if stretch.first > next {
-                let Some(taken) = best.take() else { break };
-                next = taken.last + 1;
-                chain.push(taken);
-                if stretch.first > next {
+    pub(crate) fn chain_from(&self, first: u64) -> Vec<LogRange> {
+        let (mut chain, mut next): (Vec<LogRange>, u64) = (Vec::new(), first);
+        let mut best: Option<LogRange> = None;
+        for range in &self.ranges {
+            if range.first > next {
+                let Some(chosen) = best.take() else { break };
+                next = chosen.last + 1;
+                chain.push(chosen);
+                if range.first > next {
                     break;
                 }
             }
-            if stretch.last >= next && best.is_none_or(|best| stretch.last > best.last) {
-                best = Some(*stretch);
+            if range.last >= next && best.is_none_or(|best| range.last > best.last) {
+                best = Some(*range);
             }
         }
         chain.extend(best.filter(|best| best.first <= next));
@@ -138,47 +138,47 @@ impl Catalogue {
     pub(crate) fn remove_before(
         &mut self,
         disk: &dyn Disk,
-        owner: Owner,
+        owner: LogOwner,
         first: u64,
         writer: u64,
-    ) -> Result<(), ArchiveFault> {
-        let (old, kept): (Vec<Stretch>, Vec<Stretch>) =
-            self.stretches.iter().partition(|stretch| stretch.last < first);
-        self.stretches = kept;
+    ) -> Result<(), ArchiveError> {
+        let (old, retained): (Vec<LogRange>, Vec<LogRange>) =
+            self.ranges.iter().partition(|range| range.last < first);
+        self.ranges = retained;
         // Before the files go, so that the catalogue names none that is gone.
         self.write(disk, owner, writer)?;
-        for stretch in old {
-            remove(disk, &path_of(owner, &stretch))?;
+        for range in old {
+            remove(disk, &path_of(owner, &range))?;
         }
         Ok(())
     }
 }
 
 /// Where a stretch lies in an archive.
-pub(crate) fn path_of(owner: Owner, stretch: &Stretch) -> PathBuf {
-    folder_of(owner).join(files::shelf_of(stretch.first)).join(stretch.name())
+pub(crate) fn path_of(owner: LogOwner, range: &LogRange) -> PathBuf {
+    group_dir(owner).join(files::directory_of(range.first)).join(range.name())
 }
 
-fn shelf_number(first: u64) -> u64 {
-    files::shelf_of(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
+fn bucket_number(first: u64) -> u64 {
+    files::directory_of(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
 }
 
 /// The file that reaches furthest, judged by file names alone.
-pub(super) fn last_file(disk: &dyn Disk, owner: Owner) -> Result<Option<Stretch>, ArchiveFault> {
-    let folder = folder_of(owner);
-    for shelf in shelves(disk, &folder)?.iter().rev() {
-        let names = list(disk, &folder.join(shelf))?;
-        let ranges = names.iter().filter_map(|name| Stretch::places(name));
+pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRange>, ArchiveError> {
+    let directory = group_dir(owner);
+    for bucket in buckets(disk, &directory)?.iter().rev() {
+        let names = list(disk, &directory.join(bucket))?;
+        let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
         if let Some((first, last)) = ranges.max_by_key(|(first, last)| (*last, *first)) {
-            return Ok(Some(Stretch { first, last, time: 0, bytes: 0 }));
+            return Ok(Some(LogRange { first, last, time: 0, bytes: 0 }));
         }
     }
     Ok(None)
 }
 
 /// The shelves of a group, in order.
-fn shelves(disk: &dyn Disk, folder: &Path) -> Result<Vec<String>, ArchiveFault> {
-    Ok(list(disk, folder)?.into_iter().filter(|name| name.parse::<u64>().is_ok()).collect())
+fn buckets(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
+    Ok(list(disk, directory)?.into_iter().filter(|name| name.parse::<u64>().is_ok()).collect())
 }
 
 #[cfg(test)]
@@ -186,66 +186,66 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    const OWNER: Owner = Owner { cluster: 7, group: 2 };
+    const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
-    fn keep(disk: &MemoryDisk, first: u64, last: u64) {
-        let entry = |index| files::Entry { index, term: 1, kind: 2, stamp: 0, time: index, body: b"x" };
+    fn write_range(disk: &MemoryDisk, first: u64, last: u64) {
+        let entry = |index| files::Entry { index, term: 1, kind: 2, timestamp: 0, time: index, body: b"x" };
         let entries: Vec<files::Entry<'_>> = (first..=last).map(entry).collect();
-        let (stretch, bytes) = files::encode(OWNER, &entries);
-        let path = path_of(OWNER, &stretch);
+        let (range, bytes) = files::encode(OWNER, &entries);
+        let path = path_of(OWNER, &range);
         disk.create_dir(path.parent().unwrap()).unwrap();
         files::put(disk, &path, &bytes, 1).unwrap();
     }
 
     fn chain(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
         let catalogue = Catalogue::open(disk, OWNER).unwrap();
-        catalogue.from(first).iter().map(|stretch| (stretch.first, stretch.last)).collect()
+        catalogue.chain_from(first).iter().map(|range| (range.first, range.last)).collect()
     }
 
     #[test]
-    fn files_are_found_each_entry_once_with_and_without_the_catalogue() {
+    fn chain_is_found_with_and_without_catalogue() {
         let disk = MemoryDisk::new();
         assert!(chain(&disk, 0).is_empty());
         for (first, last) in [(1, 9), (5, 12), (10, 70_000), (70_001, 70_004), (70_010, 70_011)] {
-            keep(&disk, first, last);
+            write_range(&disk, first, last);
         }
-        let whole = [(1, 9), (10, 70_000), (70_001, 70_004)];
-        assert_eq!(chain(&disk, 1), whole);
+        let expected = [(1, 9), (10, 70_000), (70_001, 70_004)];
+        assert_eq!(chain(&disk, 1), expected);
         assert_eq!(chain(&disk, 11), [(10, 70_000), (70_001, 70_004)]);
         assert!(chain(&disk, 0).is_empty() && chain(&disk, 70_005).is_empty());
         assert_eq!(chain(&disk, 70_010), [(70_010, 70_011)]);
 
         Catalogue::open(&disk, OWNER).unwrap().write(&disk, OWNER, 1).unwrap();
-        assert_eq!(chain(&disk, 1), whole);
-        let path = folder_of(OWNER).join("catalogue");
+        assert_eq!(chain(&disk, 1), expected);
+        let path = group_dir(OWNER).join("catalogue");
         for offset in 0..disk.open(&path).unwrap().size().unwrap() {
             assert!(disk.flip(&path, offset, 3));
-            assert_eq!(chain(&disk, 1), whole, "made again: byte {offset}");
+            assert_eq!(chain(&disk, 1), expected, "made again: byte {offset}");
             assert!(disk.flip(&path, offset, 3));
         }
 
         let mut catalogue = Catalogue::open(&disk, OWNER).unwrap();
         catalogue.remove_before(&disk, OWNER, 13, 1).unwrap();
         assert!(chain(&disk, 1).is_empty());
-        assert_eq!(chain(&disk, 13), whole[1..]);
+        assert_eq!(chain(&disk, 13), expected[1..]);
         disk.remove(&path).unwrap();
-        assert_eq!(chain(&disk, 13), whole[1..]);
+        assert_eq!(chain(&disk, 13), expected[1..]);
     }
 
     #[test]
-    fn how_far_a_log_is_known_is_noted_and_a_damaged_file_is_named() {
+    fn position_is_recorded_and_corrupt_file_is_reported() {
         let disk = MemoryDisk::new();
-        keep(&disk, 1, 9);
-        assert_eq!(Reached::read(&disk, OWNER).unwrap(), None);
-        let reached = Reached { next: 10, time: 99 };
-        reached.write(&disk, OWNER, 1).unwrap();
-        assert_eq!(Reached::read(&disk, OWNER).unwrap(), Some(reached));
-        assert!(disk.flip(&folder_of(OWNER).join("reached"), 6, 1));
-        assert_eq!(Reached::read(&disk, OWNER).unwrap(), None);
+        write_range(&disk, 1, 9);
+        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), None);
+        let position = ArchivePosition { next: 10, time: 99 };
+        position.write(&disk, OWNER, 1).unwrap();
+        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), Some(position));
+        assert!(disk.flip(&group_dir(OWNER).join("reached"), 6, 1));
+        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), None);
 
-        let path = path_of(OWNER, &Stretch { first: 1, last: 9, time: 0, bytes: 0 });
+        let path = path_of(OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
         assert!(disk.flip(&path, 30, 1));
         let catalogue = Catalogue::open(&disk, OWNER).unwrap();
-        assert!(catalogue.stretches().is_empty() && catalogue.damaged[0].contains("header does not hold"));
+        assert!(catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header does not hold"));
     }
 }

@@ -10,7 +10,7 @@
 //! **Limits.** Files of releases up to 0.3.0 have no link. A fork between two of them is detected only if they overlap or the term decreases.
 
 use super::log_time_of;
-use fen_raft::{Committed, GroupId, LogPlace};
+use fen_raft::{CommittedEntry, GroupId, LogPosition};
 use sha2::{Digest, Sha256};
 use std::num::NonZeroU64;
 use thiserror::Error;
@@ -20,7 +20,7 @@ pub(crate) struct LinkedEntries {
     /// The digest of the entry before the first one, if recorded.
     pub(crate) previous: Option<NonZeroU64>,
     /// Contiguous entries.
-    pub(crate) entries: Vec<Committed>,
+    pub(crate) entries: Vec<CommittedEntry>,
 }
 
 /// A file does not continue the entries before it.
@@ -31,9 +31,9 @@ pub(crate) struct ForkError {
 }
 
 /// Identifies an entry. It is stored in archive files, so it must never change.
-pub(super) fn digest(entry: &Committed) -> NonZeroU64 {
+pub(super) fn digest(entry: &CommittedEntry) -> NonZeroU64 {
     let mut hasher = Sha256::new();
-    for number in [entry.place.index, entry.place.term, entry.stamp] {
+    for number in [entry.position.index, entry.position.term, entry.timestamp] {
         hasher.update(number.to_le_bytes());
     }
     // The encoding of Raft's own entries may differ between releases.
@@ -58,7 +58,7 @@ struct Base {
 pub(crate) struct Chain {
     base: Option<Base>,
     /// The last verified entry and its digest.
-    tip: Option<(LogPlace, NonZeroU64)>,
+    tip: Option<(LogPosition, NonZeroU64)>,
 }
 
 impl Chain {
@@ -71,23 +71,23 @@ impl Chain {
     pub(crate) fn extend(&mut self, file: &LinkedEntries) -> Result<(), ForkError> {
         let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
         if let Some((tip, tip_digest)) = self.tip
-            && first.place.index == tip.index + 1
-            && (first.place.term < tip.term || file.previous.is_some_and(|previous| previous != tip_digest))
+            && first.position.index == tip.index + 1
+            && (first.position.term < tip.term || file.previous.is_some_and(|previous| previous != tip_digest))
         {
-            return Err(ForkError { index: first.place.index });
+            return Err(ForkError { index: first.position.index });
         }
         if let Some(entry) = file.entries.iter().find(|entry| self.contradicts(entry)) {
-            return Err(ForkError { index: entry.place.index });
+            return Err(ForkError { index: entry.position.index });
         }
-        if self.tip.is_none_or(|(tip, _)| tip.index < last.place.index) {
-            self.tip = Some((last.place, digest(last)));
+        if self.tip.is_none_or(|(tip, _)| tip.index < last.position.index) {
+            self.tip = Some((last.position, digest(last)));
         }
         Ok(())
     }
 
     /// Whether the reader already has another entry at this index.
-    fn contradicts(&self, entry: &Committed) -> bool {
-        let index = entry.place.index;
+    fn contradicts(&self, entry: &CommittedEntry) -> bool {
+        let index = entry.position.index;
         let is_too_late = |base: Base| {
             index <= base.index
                 && entry.entry_batch().is_some_and(|batch| log_time_of(base.group, &batch) > base.latest)
@@ -102,12 +102,12 @@ mod tests {
     use super::*;
     use crate::entry_batch::Packer;
 
-    fn entry(index: u64, term: u64, time: u64) -> Committed {
+    fn entry(index: u64, term: u64, time: u64) -> CommittedEntry {
         let body = Packer::default().finish_at(time);
-        Committed { place: LogPlace { term, index }, kind: 2, stamp: time, body }
+        CommittedEntry { position: LogPosition { term, index }, kind: 2, timestamp: time, body }
     }
 
-    fn file(previous: Option<&Committed>, entries: &[Committed]) -> LinkedEntries {
+    fn file(previous: Option<&CommittedEntry>, entries: &[CommittedEntry]) -> LinkedEntries {
         LinkedEntries { previous: previous.map(digest), entries: entries.to_vec() }
     }
 

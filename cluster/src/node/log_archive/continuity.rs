@@ -4,14 +4,14 @@
 //! writes a `diverged` marker with the index at which the archive ends, so that standbys and `fen cluster archive` can report it. The
 //! marker expires when the archive grows past that index, which only its own history can cause.
 
-use super::catalogue::{last_file, sum};
+use super::catalogue::{last_file, checksum};
 use super::chain::digest;
-use super::folder::read_file;
-use super::{folder_of, read};
+use super::file_ops::read_file;
+use super::{group_dir, read};
 use fen_lookup::cold;
-use fen_raft::{Committed, GroupFault, ReplicationGroup, StateMachine};
+use fen_raft::{CommittedEntry, GroupError, ReplicationGroup, StateMachine};
 use fen_store::disk::Disk;
-use fen_store::log_archive::{self as files, ArchiveFault, Owner};
+use fen_store::log_archive::{self as files, ArchiveError, LogOwner};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -23,17 +23,17 @@ const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
 /// Records that the archive, which ends before `next`, is not the history of the running cluster.
 pub(super) fn mark_diverged(
     disk: &dyn Disk,
-    owner: Owner,
+    owner: LogOwner,
     next: u64,
     writer: u64,
-) -> Result<(), ArchiveFault> {
-    files::put(disk, &folder_of(owner).join(MARKER), &cold::pack(MARKER_VERSION, &next, sum), writer)
+) -> Result<(), ArchiveError> {
+    files::put(disk, &group_dir(owner).join(MARKER), &cold::pack(MARKER_VERSION, &next, checksum), writer)
 }
 
 /// Whether the marker applies to an archive that ends before `next`.
-pub(crate) fn has_diverged(disk: &dyn Disk, owner: Owner, next: u64) -> Result<bool, ArchiveFault> {
-    let bytes = read_file(disk, &folder_of(owner).join(MARKER))?;
-    let marked: Option<u64> = bytes.and_then(|bytes| cold::unpack(MARKER_VERSION, &bytes, sum));
+pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Result<bool, ArchiveError> {
+    let bytes = read_file(disk, &group_dir(owner).join(MARKER))?;
+    let marked: Option<u64> = bytes.and_then(|bytes| cold::unpack(MARKER_VERSION, &bytes, checksum));
     Ok(marked.is_some_and(|marked| next <= marked))
 }
 
@@ -57,17 +57,17 @@ pub(super) struct ArchiveEnd {
     /// The index after the last archived entry.
     next: u64,
     /// The entries of the last file; empty if there is none or it is corrupt.
-    entries: Vec<Committed>,
+    entries: Vec<CommittedEntry>,
     is_marked: bool,
 }
 
 impl ArchiveEnd {
-    pub(super) fn read(disk: &dyn Disk, owner: Owner, resume_at: u64) -> Result<Self, ArchiveFault> {
+    pub(super) fn read(disk: &dyn Disk, owner: LogOwner, resume_at: u64) -> Result<Self, ArchiveError> {
         let file = last_file(disk, owner)?;
         let entries = match file.map(|file| read(disk, owner, &file)) {
             Some(Ok(file)) => file.entries,
             // No reader gets past a corrupt file, so appending after it cannot join two histories.
-            Some(Err(ArchiveFault::Damaged { .. })) | None => Vec::new(),
+            Some(Err(ArchiveError::Corrupt { .. })) | None => Vec::new(),
             Some(Err(error)) => return Err(error),
         };
         let next = file.map_or(0, |file| file.last + 1).max(resume_at);
@@ -85,13 +85,13 @@ impl ArchiveEnd {
     pub(super) async fn compare<M: StateMachine>(
         &self,
         group: &ReplicationGroup<M>,
-    ) -> Result<Continuity, GroupFault> {
+    ) -> Result<Continuity, GroupError> {
         let Some(last) = self.next.checked_sub(1) else { return Ok(Continuity::Same { previous: None }) };
-        let archived = self.entries.last().filter(|entry| entry.place.index == last);
-        let is_same = if last < group.log_begins() {
+        let archived = self.entries.last().filter(|entry| entry.position.index == last);
+        let is_same = if last < group.first_log_index() {
             // The entry is purged. At most its term is left to compare.
             let purged = group.status().purged.filter(|purged| purged.index == last);
-            !self.is_marked && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.place)
+            !self.is_marked && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
         } else if let Some(own) = entry_at(group, last).await? {
             archived.map_or(!self.is_marked, |archived| digest(archived) == digest(&own))
         } else {
@@ -107,7 +107,7 @@ impl ArchiveEnd {
         let Some(before) = self.resume_at.checked_sub(1) else {
             return Ok(Continuity::Same { previous: None });
         };
-        let previous = match self.entries.iter().find(|entry| entry.place.index == before) {
+        let previous = match self.entries.iter().find(|entry| entry.position.index == before) {
             Some(entry) => Some(digest(entry)),
             None => entry_at(group, before).await?.as_ref().map(digest),
         };
@@ -119,6 +119,6 @@ impl ArchiveEnd {
 async fn entry_at<M: StateMachine>(
     group: &ReplicationGroup<M>,
     index: u64,
-) -> Result<Option<Committed>, GroupFault> {
-    Ok(group.committed(index).await?.into_iter().next().filter(|entry| entry.place.index == index))
+) -> Result<Option<CommittedEntry>, GroupError> {
+    Ok(group.committed(index).await?.into_iter().next().filter(|entry| entry.position.index == index))
 }

@@ -1,25 +1,25 @@
 //! Publishes a cluster's `every_seconds` in its archive. From it a standby knows how long a running primary can be silent.
 
-use super::catalogue::sum;
-use super::folder::read_file;
-use super::folder_of;
+use super::catalogue::checksum;
+use super::file_ops::read_file;
+use super::group_dir;
 use fen_lookup::cold;
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
-use fen_store::log_archive::{self as files, ArchiveFault, Owner};
+use fen_store::log_archive::{self as files, ArchiveError, LogOwner};
 use std::path::PathBuf;
 use std::time::Duration;
 
 const VERSION: u8 = 1;
 
 fn path(cluster: u128) -> PathBuf {
-    folder_of(Owner { cluster, group: GroupId::DIRECTORY.0 }).join("interval")
+    group_dir(LogOwner { cluster, group: GroupId::DIRECTORY.0 }).join("interval")
 }
 
 /// The published interval; `None` in an archive of a release up to 0.3.0.
-pub(crate) fn interval(disk: &dyn Disk, cluster: u128) -> Result<Option<Duration>, ArchiveFault> {
+pub(crate) fn interval(disk: &dyn Disk, cluster: u128) -> Result<Option<Duration>, ArchiveError> {
     let bytes = read_file(disk, &path(cluster))?;
-    Ok(bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, sum)).map(Duration::from_secs))
+    Ok(bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum)).map(Duration::from_secs))
 }
 
 /// Writes the interval unless it is already there.
@@ -28,9 +28,9 @@ pub(super) fn publish(
     cluster: u128,
     every: Duration,
     writer: u64,
-) -> Result<(), ArchiveFault> {
+) -> Result<(), ArchiveError> {
     if interval(disk, cluster)? == Some(every) {
         return Ok(());
     }
-    files::put(disk, &path(cluster), &cold::pack(VERSION, &every.as_secs(), sum), writer)
+    files::put(disk, &path(cluster), &cold::pack(VERSION, &every.as_secs(), checksum), writer)
 }

@@ -10,11 +10,11 @@
 //! If the first founder is lost before others have the copy, the parent goes on with its customers.
 
 use super::Round;
-use crate::ask::Ask;
-use crate::directory::{DirectoryChange, ShardSplit, SplitEnd};
+use crate::peer_request::PeerRequest;
+use crate::directory::{DirectoryChange, ShardSplit, SplitOutcome};
 use crate::entry_batch::PackedCommand;
-use crate::fault::ServeFault;
-use crate::shard::books::split_order::{SplitOrder, kind};
+use crate::error::ServeError;
+use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -22,45 +22,45 @@ use zerocopy::IntoBytes;
 
 impl Round<'_> {
     /// One or more steps of the shard split that is under way.
-    pub(super) async fn carry_out_split(&mut self) {
+    pub(super) async fn advance_split(&mut self) {
         let Some(shard_split) = self.directory.shard_split.clone() else { return };
         let name = format!("shard {}", shard_split.shard.group);
-        let stepped = match shard_split.end {
+        let result = match shard_split.end {
             Some(end) => self.end_shard_split(&shard_split, end).await,
             None => self.step(&shard_split).await,
         };
-        match stepped {
-            Ok(words) => self.steps.push(format!("{name}: {words}")),
-            Err(fault) => self.steps.push(format!("{name}: its next step waits: {fault}")),
+        match result {
+            Ok(description) => self.steps.push(format!("{name}: {description}")),
+            Err(error) => self.steps.push(format!("{name}: its next step waits: {error}")),
         }
     }
 
-    async fn step(&mut self, shard_split: &ShardSplit) -> Result<String, ServeFault> {
+    async fn step(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
         let (group, parent) = (shard_split.shard.group, shard_split.parent);
         let (child_id, parent_id) = (GroupId(group), GroupId(parent));
         if shard_split.let_go_at.is_none() {
             for node in &shard_split.shard.wanted {
-                if !self.router.is_on(NodeId(*node), child_id).await {
+                if !self.router.hosts_shard(NodeId(*node), child_id).await {
                     return Ok(format!("node {node} gets a copy of shard {parent}"));
                 }
             }
-            self.part(parent_id, kind::LET_GO, group, shard_split).await?;
-            let answer = self.ask(parent_id, &Ask::ReadIndex).await?;
-            let at = <[u8; 8]>::try_from(&answer[..]).map(u64::from_le_bytes);
+            self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
+            let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
+            let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at =
-                at.map_err(|_| ServeFault::Unavailable("the parent's place cannot be read".to_owned()))?;
+                at.map_err(|_| ServeError::Unavailable("the parent's place cannot be read".to_owned()))?;
             self.change(&DirectoryChange::SplitReleased { group, at }).await;
             return Ok(format!("shard {parent} has let customers go"));
         }
-        if !self.group(child_id, &shard_split.shard.wanted, &[]).await {
+        if !self.reconcile_group(child_id, &shard_split.shard.wanted, &[]).await {
             return Ok(format!("its members get what is new on shard {parent}"));
         }
         if !shard_split.is_whole {
             self.change(&DirectoryChange::Whole { group }).await;
             return Ok("its members are complete".to_owned());
         }
-        self.part(child_id, kind::TAKE_OVER, parent, shard_split).await?;
-        self.part(parent_id, kind::CLOSE, group, shard_split).await?;
+        self.submit_split_command(child_id, kind::TAKE_OVER, parent, shard_split).await?;
+        self.submit_split_command(parent_id, kind::CLOSE, group, shard_split).await?;
         self.change(&DirectoryChange::Open { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
@@ -68,26 +68,26 @@ impl Round<'_> {
     async fn end_shard_split(
         &mut self,
         shard_split: &ShardSplit,
-        end: SplitEnd,
-    ) -> Result<String, ServeFault> {
+        end: SplitOutcome,
+    ) -> Result<String, ServeError> {
         let group = shard_split.shard.group;
-        self.part(GroupId(shard_split.parent), kind::GO_ON, group, shard_split).await?;
+        self.submit_split_command(GroupId(shard_split.parent), kind::RESUME, group, shard_split).await?;
         self.change(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
-            SplitEnd::Open => "it is there".to_owned(),
-            SplitEnd::GivenUp => "it is given up: its only copy was lost".to_owned(),
+            SplitOutcome::Open => "it is there".to_owned(),
+            SplitOutcome::GivenUp => "it is given up: its only copy was lost".to_owned(),
         })
     }
 
-    async fn part(
+    async fn submit_split_command(
         &self,
-        of: GroupId,
+        target: GroupId,
         kind: u16,
         other: u32,
         shard_split: &ShardSplit,
-    ) -> Result<(), ServeFault> {
-        let (stay, move_on) = self.directory.slots_after(shard_split);
-        let body = Bytes::copy_from_slice(SplitOrder::new(other, stay, move_on).as_bytes());
-        self.ask(of, &Ask::Submit(PackedCommand { kind, body })).await.map(|_| ())
+    ) -> Result<(), ServeError> {
+        let (kept_slots, moved_slots) = self.directory.slots_after_split(shard_split);
+        let body = Bytes::copy_from_slice(SplitCommand::new(other, kept_slots, moved_slots).as_bytes());
+        self.call(target, &PeerRequest::Submit(PackedCommand { kind, body })).await.map(|_| ())
     }
 }

@@ -1,81 +1,81 @@
 //! What goes between this node and its peers: questions, answers, and with each the latest log time that is known where it comes from.
 
 use super::Router;
-use crate::ask::{self, Ask};
+use crate::peer_request::{self, PeerRequest};
 use crate::entry_batch::PackedCommand;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::log_time;
-use crate::node::access::judge_again;
-use crate::shard::caller::{Caller, Written};
-use crate::shard::crossing::orders::kind::is_asked_by_another;
+use crate::node::access::reauthorise;
+use crate::shard::caller::{Caller, LoggedIdentity};
+use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_api::report::NodeReport;
-use fen_net::{Lane, NodeId};
-use fen_raft::{GroupId, Serve};
+use fen_net::{StreamKind, NodeId};
+use fen_raft::{GroupId, ForwardHandler};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// A node first tries whether its groups can commit, which takes it a while where they cannot.
-const REPORT_PATIENCE: Duration = Duration::from_secs(2);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Router {
     /// Whether all nodes know of log times.
-    pub(crate) fn tells_log_time(&self) -> bool {
+    pub(crate) fn uses_log_time(&self) -> bool {
         self.directory.borrow().behaviour >= log_time::SINCE
     }
 
     /// Why a peer could not be reached last.
-    pub(crate) fn fault_of(&self, node: NodeId) -> Option<String> {
-        self.links.speech().fault_of(node)
+    pub(crate) fn last_error(&self, node: NodeId) -> Option<String> {
+        self.links.peer_versions().last_error(node)
     }
 
     /// Who was not taken for the node that it says it is, and why.
-    pub fn refused(&self) -> Vec<(u64, String)> {
-        self.links.speech().refused()
+    pub fn rejected_peers(&self) -> Vec<(u64, String)> {
+        self.links.peer_versions().rejected_callers()
     }
 
     /// Which peers refuse this node, and why.
-    pub(crate) fn refusals(&self) -> Vec<(u64, String)> {
-        self.links.speech().refusals()
+    pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
+        self.links.peer_versions().rejections_by_peers()
     }
 
     /// Why nothing comes of waiting for a group: so many of its members refuse this node that the others are no majority.
-    pub(super) fn refused_by(&self, group: GroupId) -> Option<ServeFault> {
+    pub(super) fn quorum_rejection(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
-        let members =
+        let replicas =
             if group == GroupId::DIRECTORY { &directory.keepers } else { &directory.shard(group)?.holders };
-        shut_out(members, &self.refusals()).map(ServeFault::Unavailable)
+        no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::Unavailable)
     }
 
     /// Whether a node has room on its disk. It is asked to let time pass, which changes nothing: who has no room says so before anything else. Who is
     /// silent is taken to have some.
-    pub(crate) async fn has_room(&self, node: NodeId) -> bool {
+    pub(crate) async fn has_disk_space(&self, node: NodeId) -> bool {
         let directory = self.directory();
-        let held = directory.shards.iter().find(|shard| shard.holders.contains(&node.0));
-        let Some(shard) = held else { return true };
-        let question = Ask::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
-        let answer = self.ask_node(node, GroupId(shard.group), &question).await;
-        !matches!(answer, Err(ServeFault::NoRoom(_)))
+        let hosted = directory.shards.iter().find(|shard| shard.holders.contains(&node.0));
+        let Some(shard) = hosted else { return true };
+        let peer_request = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+        let response = self.request_node(node, GroupId(shard.group), &peer_request).await;
+        !matches!(response, Err(ServeError::DiskFull(_)))
     }
 
     /// A question for the way to a peer, which hears the latest log time that this node knows.
-    pub(crate) fn written(&self, question: &Ask) -> Bytes {
-        self.written_for(question, 0)
+    pub(crate) fn encode_request(&self, peer_request: &PeerRequest) -> Bytes {
+        self.encode_request_for(peer_request, 0)
     }
 
     /// The same for one that speaks this protocol.
-    pub(super) fn written_for(&self, question: &Ask, protocol: u16) -> Bytes {
-        question.encode_for(protocol, self.tells_log_time().then(|| self.clocks.log_time().latest()))
+    pub(super) fn encode_request_for(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
+        peer_request.encode_for(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
     }
 
-    async fn serve_peer(&self, group: GroupId, question: Ask) -> Result<Bytes, ServeFault> {
+    async fn serve_peer(&self, group: GroupId, peer_request: PeerRequest) -> Result<Bytes, ServeError> {
         if group == GroupId::DIRECTORY {
-            self.serve_directory(question).await.map_err(ServeFault::from)
+            self.serve_directory(peer_request).await.map_err(ServeError::from)
         } else {
-            self.serve_here(group, question).await
+            self.serve_locally(group, peer_request).await
         }
     }
 
@@ -84,43 +84,43 @@ impl Router {
         &self,
         node: NodeId,
         address: &str,
-    ) -> Result<Option<NodeReport>, ServeFault> {
+    ) -> Result<Option<NodeReport>, ServeError> {
         if node == self.node {
             return Ok(self.recent().report().await);
         }
-        let link = self.links.link(node, address, Lane::Forward);
-        let asked = fen_raft::forward(&link, GroupId::DIRECTORY, Ask::Report.encode(), REPORT_PATIENCE).await;
-        match ask::decode_answer(asked.map_err(|fault| ServeFault::Unavailable(fault.to_string()))?) {
-            Ok(answer) => ask::read(answer).map(Some).map_err(ServeFault::Unavailable),
-            Err(ServeFault::Refused(_)) => Ok(None),
-            Err(fault) => Err(fault),
+        let link = self.links.link(node, address, StreamKind::Forward);
+        let result = fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Report.encode(), REPORT_TIMEOUT).await;
+        match peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?) {
+            Ok(response) => peer_request::decode_message(response).map(Some).map_err(ServeError::Unavailable),
+            Err(ServeError::Rejected(_)) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
     /// A peer's answer to such a question.
-    pub(super) fn read_answer(&self, answer: Bytes) -> Result<Bytes, ServeFault> {
-        let (log_time, answer) = ask::take_time(answer);
-        self.clocks.log_time().meet(log_time.unwrap_or_default());
-        ask::decode_answer(answer)
+    pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
+        let (log_time, response) = peer_request::take_time(response);
+        self.clocks.log_time().observe(log_time.unwrap_or_default());
+        peer_request::decode_response(response)
     }
 }
 
 /// In words, where the members that do not refuse this node are no majority.
-fn shut_out(members: &[u64], refusals: &[(u64, String)]) -> Option<String> {
-    let refusing: Vec<_> = refusals.iter().filter(|(peer, _)| members.contains(peer)).collect();
-    let (peer, reason) = refusing.first().filter(|_| refusing.len() * 2 >= members.len())?;
+fn no_quorum_message(replicas: &[u64], rejections: &[(u64, String)]) -> Option<String> {
+    let rejecting: Vec<_> = rejections.iter().filter(|(peer, _)| replicas.contains(peer)).collect();
+    let (peer, reason) = rejecting.first().filter(|_| rejecting.len() * 2 >= replicas.len())?;
     Some(format!("node {peer} refuses this node: {reason}"))
 }
 
 /// Whether a question has a step entered that follows from an entry of another shard's log.
-fn follows_from_another(question: &Ask) -> bool {
-    if let Ask::For(_, question) = question {
-        return follows_from_another(question);
+fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
+    if let PeerRequest::OnBehalfOf(_, peer_request) = peer_request {
+        return is_caused_by_another_shard(peer_request);
     }
-    matches!(question, Ask::Submit(step) if is_asked_by_another(step.kind))
+    matches!(peer_request, PeerRequest::Submit(step) if is_from_another_shard(step.kind))
 }
 
-impl Serve for Router {
+impl ForwardHandler for Router {
     /// For peers: answered here or not at all, so that no question goes round in circles.
     fn serve(
         &self,
@@ -129,38 +129,38 @@ impl Serve for Router {
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>> {
         let router = self.clone();
         Box::pin(async move {
-            let (log_time, request) = ask::take_time(request);
-            router.clocks.log_time().meet(log_time.unwrap_or_default());
-            let own = router.links.speech().own().protocol;
-            let question = if ask::is_read_by(own, &request) {
-                Ask::decode(request)
+            let (log_time, request) = peer_request::take_time(request);
+            router.clocks.log_time().observe(log_time.unwrap_or_default());
+            let local_protocol = router.links.peer_versions().release().protocol;
+            let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
+                PeerRequest::decode(request)
             } else {
                 Err("a question of a later protocol".to_owned())
             };
-            let answer = match question {
-                Err(reason) => Err(ServeFault::Refused(reason)),
+            let response = match peer_request {
+                Err(reason) => Err(ServeError::Rejected(reason)),
                 // It follows from an entry of another log, whose time is not told: the asker has yet to hear that all nodes do.
-                Ok(question)
-                    if log_time.is_none() && follows_from_another(&question) && router.tells_log_time() =>
+                Ok(peer_request)
+                    if log_time.is_none() && is_caused_by_another_shard(&peer_request) && router.uses_log_time() =>
                 {
-                    Err(ServeFault::Busy)
+                    Err(ServeError::Busy)
                 }
-                Ok(Ask::Texts(question)) => router.serve_texts(question).await,
-                Ok(Ask::Console(question)) => Box::pin(router.serve_console(&question)).await,
-                Ok(Ask::Customers(question)) => Box::pin(router.serve_customers(question)).await,
-                Ok(Ask::For(behalf, question)) => {
-                    match judge_again(&router.directory(), &behalf, &question) {
+                Ok(PeerRequest::Texts(peer_request)) => router.serve_texts(peer_request).await,
+                Ok(PeerRequest::Console(peer_request)) => Box::pin(router.serve_console(&peer_request)).await,
+                Ok(PeerRequest::Customers(peer_request)) => Box::pin(router.serve_customers(peer_request)).await,
+                Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
+                    match reauthorise(&router.directory(), &caller_context, &peer_request) {
                         Ok(()) => {
-                            let caller = Caller::of_peer(Written::new(behalf.caller, behalf.grants));
-                            Box::pin(Arc::new(caller).does(router.serve_peer(group, *question))).await
+                            let caller = Caller::from_peer(LoggedIdentity::new(caller_context.caller, caller_context.grants_version));
+                            Box::pin(Arc::new(caller).scope(router.serve_peer(group, *peer_request))).await
                         }
-                        Err(fault) => Err(fault),
+                        Err(error) => Err(error),
                     }
                 }
-                Ok(question) => router.serve_peer(group, question).await,
+                Ok(peer_request) => router.serve_peer(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.clocks.log_time().latest());
-            Ok(ask::encode_answer_at(log_time, &answer))
+            Ok(peer_request::encode_response_at(log_time, &response))
         })
     }
 }
@@ -170,15 +170,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_shut_out_where_those_who_take_it_in_are_no_majority() {
-        let refusals = |peers: &[u64]| -> Vec<(u64, String)> {
+    fn node_is_excluded_without_a_quorum_of_accepting_peers() {
+        let rejections = |peers: &[u64]| -> Vec<(u64, String)> {
             peers.iter().map(|peer| (*peer, "it was replaced".to_owned())).collect()
         };
-        let words = Some("node 1 refuses this node: it was replaced".to_owned());
-        assert_eq!(shut_out(&[1, 2, 3], &refusals(&[1, 3])), words);
-        assert_eq!(shut_out(&[1, 2, 3], &refusals(&[1])), None, "the others may elect one");
-        assert_eq!(shut_out(&[1, 2], &refusals(&[1])), words);
-        assert_eq!(shut_out(&[2, 3, 4], &refusals(&[1, 5])), None, "they are not asked");
-        assert_eq!(shut_out(&[], &refusals(&[1])), None);
+        let expected = Some("node 1 refuses this node: it was replaced".to_owned());
+        assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1, 3])), expected);
+        assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1])), None, "the others may elect one");
+        assert_eq!(no_quorum_message(&[1, 2], &rejections(&[1])), expected);
+        assert_eq!(no_quorum_message(&[2, 3, 4], &rejections(&[1, 5])), None, "they are not asked");
+        assert_eq!(no_quorum_message(&[], &rejections(&[1])), None);
     }
 }

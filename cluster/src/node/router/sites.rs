@@ -1,10 +1,10 @@
 //! Who changes the books where there are two sites: nobody on a standby, and nobody where another site has taken over.
 
 use super::Router;
-use crate::ask::Ask;
+use crate::peer_request::PeerRequest;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::standby::SiteState;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
@@ -25,9 +25,9 @@ impl Router {
     }
 
     /// Why nobody can change the books on this site; nothing where they can.
-    pub(crate) fn serves_nobody(&self) -> Option<String> {
-        let by_directory = self.directory.borrow().serves_nobody();
-        by_directory.or_else(|| self.sites.fence().map(|fence| fence.words()))
+    pub(crate) fn read_only_reason(&self) -> Option<String> {
+        let by_directory = self.directory.borrow().read_only_reason();
+        by_directory.or_else(|| self.sites.fence().map(|fence| fence.message()))
     }
 
     /// Whether the fence is in effect on every shard. If it is, this node's log time is later than every write.
@@ -42,36 +42,36 @@ impl Router {
 
     /// The leader and every other reachable replica must reject an empty write.
     async fn rejects_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
-        let probe = Ask::Cross(Bytes::new());
-        let probes = holders.iter().map(|node| self.ask_node(NodeId(*node), group, &probe));
+        let probe = PeerRequest::CrossShard(Bytes::new());
+        let probes = holders.iter().map(|node| self.request_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();
         for (node, response) in holders.iter().zip(responses) {
             match response {
-                Err(ServeFault::Forbidden(_)) => fenced.push(NodeId(*node)),
-                Err(ServeFault::Unavailable(_)) => {}
+                Err(ServeError::Forbidden(_)) => fenced.push(NodeId(*node)),
+                Err(ServeError::Unavailable(_)) => {}
                 Ok(_) | Err(_) => return false,
             }
         }
         // The pulse is ordered after all writes in flight, and its response carries the leader's log time.
-        let pulse = Ask::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
-        self.ask(group, &pulse, deadline).await.is_ok_and(|response| fenced.contains(&response.leader))
+        let pulse = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+        self.request(group, &pulse, deadline).await.is_ok_and(|response| fenced.contains(&response.leader))
     }
 
     /// Refuses what would change the books. Time passes all the same.
-    pub(super) fn takes(&self, question: &Ask) -> Result<(), ServeFault> {
-        let changes = if let Ask::Submit(command) = question {
+    pub(super) fn check_writable(&self, request: &PeerRequest) -> Result<(), ServeError> {
+        let is_write = if let PeerRequest::Submit(command) = request {
             command.kind != PULSE
         } else {
-            matches!(question, Ask::Cross(_) | Ask::Batch(_))
+            matches!(request, PeerRequest::CrossShard(_) | PeerRequest::Batch(_))
         };
-        if !changes {
+        if !is_write {
             return Ok(());
         }
-        match self.serves_nobody() {
+        match self.read_only_reason() {
             // Who pays meanwhile waits, and is served by this site.
-            Some(reason) if self.directory.borrow().is_taking_over() => Err(ServeFault::Unavailable(reason)),
-            Some(reason) => Err(ServeFault::Forbidden(reason)),
+            Some(reason) if self.directory.borrow().is_taking_over() => Err(ServeError::Unavailable(reason)),
+            Some(reason) => Err(ServeError::Forbidden(reason)),
             None => Ok(()),
         }
     }

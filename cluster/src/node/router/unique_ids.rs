@@ -14,9 +14,9 @@
 //! **Limit.** Shards are those of this node's directory. One that it has not heard of yet has none but its parent's ids for that moment.
 
 use super::Router;
-use crate::ask::{Ask, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::entry_batch::PackedCommand;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::new_ids::{self, IdKind, IdState, NewId};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
@@ -29,96 +29,96 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long other shards have to answer, and to settle what they have announced.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two askings.
-const PAUSE: Duration = Duration::from_millis(2);
+const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 impl Router {
     /// Puts a command into the log of a shard that this node leads.
-    pub(super) async fn submit_here(
+    pub(super) async fn submit_locally(
         &self,
         proposer: &Proposer,
         command: PackedCommand,
-    ) -> Result<Bytes, ServeFault> {
+    ) -> Result<Bytes, ServeError> {
         let directory = self.directory();
-        let is_shared = directory.shards.len() > 1 && directory.behaviour >= Behaviour::FIFTH.get();
-        let mut ids = if is_shared { new_ids::made_by(&command) } else { Vec::new() };
+        let needs_check = directory.shards.len() > 1 && directory.behaviour >= Behaviour::FIFTH.get();
+        let mut ids = if needs_check { new_ids::created_by(&command) } else { Vec::new() };
         if ids.is_empty() {
             return proposer.submit(command).await;
         }
         let group = proposer.group();
-        let begun = group.status();
-        if !begun.leads {
-            return Err(ServeFault::NotLeader(begun.leader));
+        let initial_status = group.status();
+        if !initial_status.is_leader {
+            return Err(ServeError::NotLeader(initial_status.leader));
         }
-        let new = group.peek(move |machine| {
-            ids.retain(|(id_kind, id)| !id_kind.is_in(machine.shard().book(), *id));
+        let unused_ids = group.read_local(move |machine| {
+            ids.retain(|(id_kind, id)| !id_kind.exists_in(machine.shard().book(), *id));
             ids
         });
-        let ids = new.await?;
+        let ids = unused_ids.await?;
         if ids.is_empty() {
             return proposer.submit(command).await;
         }
-        let questions = questions_about(&ids);
+        let queries = id_queries(&ids);
         let announcement = proposer.announced().announce(ids);
-        self.wait_until_free(group.id(), &questions).await?;
-        let now = group.status();
-        if !now.leads || now.term != begun.term {
-            return Err(ServeFault::NotLeader(now.leader));
+        self.wait_until_free(group.id(), &queries).await?;
+        let status = group.status();
+        if !status.is_leader || status.term != initial_status.term {
+            return Err(ServeError::NotLeader(status.leader));
         }
         proposer.submit_announced(command, Some(announcement)).await
     }
 
     /// Ends well once all shards but this one say that the ids are free.
-    async fn wait_until_free(&self, own: GroupId, questions: &[Ask]) -> Result<(), ServeFault> {
-        let deadline = Instant::now() + PATIENCE;
+    async fn wait_until_free(&self, local_group: GroupId, queries: &[PeerRequest]) -> Result<(), ServeError> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let directory = self.directory();
-            let others = directory.shards.iter().filter(|shard| shard.group != own.0);
-            let mut asking = Vec::new();
+            let others = directory.shards.iter().filter(|shard| shard.group != local_group.0);
+            let mut checks = Vec::new();
             for other in others {
-                asking.extend(
-                    questions.iter().map(|asked| self.is_free(own, GroupId(other.group), asked, deadline)),
+                checks.extend(
+                    queries.iter().map(|query| self.is_free(local_group, GroupId(other.group), query, deadline)),
                 );
             }
-            let are_free = try_join_all(asking).await?;
+            let are_free = try_join_all(checks).await?;
             if !are_free.contains(&false) && self.directory().shards.len() == directory.shards.len() {
                 return Ok(());
             }
-            if Instant::now() + PAUSE >= deadline {
-                return Err(ServeFault::Busy);
+            if Instant::now() + RETRY_DELAY >= deadline {
+                return Err(ServeError::Busy);
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
     /// `false` where it is worth waiting for the other shard.
     async fn is_free(
         &self,
-        own: GroupId,
+        local_group: GroupId,
         other: GroupId,
-        question: &Ask,
+        query: &PeerRequest,
         deadline: Instant,
-    ) -> Result<bool, ServeFault> {
-        match IdState::decode(&self.ask(other, question, deadline).await?.bytes) {
+    ) -> Result<bool, ServeError> {
+        match IdState::decode(&self.request(other, query, deadline).await?.bytes) {
             Some(IdState::Free) => Ok(true),
-            Some(IdState::Announced) if own.0 < other.0 => Ok(false),
-            Some(IdState::Announced | IdState::Taken) => Err(ServeFault::Busy),
-            None => Err(ServeFault::Unavailable("a shard's answer cannot be read".to_owned())),
+            Some(IdState::Announced) if local_group.0 < other.0 => Ok(false),
+            Some(IdState::Announced | IdState::Taken) => Err(ServeError::Busy),
+            None => Err(ServeError::Unavailable("a shard's answer cannot be read".to_owned())),
         }
     }
 }
 
 /// One for each kind of id among them.
-fn questions_about(ids: &[NewId]) -> Vec<Ask> {
+fn id_queries(ids: &[NewId]) -> Vec<PeerRequest> {
     let mut by_kind: BTreeMap<IdKind, wire::Ids> = BTreeMap::new();
     for (id_kind, id) in ids {
         by_kind.entry(*id_kind).or_default().ids.push(records::halves(*id).unwrap_or_default());
     }
-    let question = |(id_kind, ids)| match id_kind {
+    let query = |(id_kind, ids)| match id_kind {
         IdKind::Loan => ShardQuestion::LoanIdState(ids),
         IdKind::Receivable => ShardQuestion::ReceivableIdState(ids),
         IdKind::Decision => ShardQuestion::DecisionIdState(ids),
     };
-    by_kind.into_iter().map(question).map(Ask::Read).collect()
+    by_kind.into_iter().map(query).map(PeerRequest::Read).collect()
 }

@@ -5,13 +5,13 @@
 //! leader writes it after it has verified that every shard rejects writes. It holds a log time later than every write, so a standby that has
 //! reached that time has lost nothing.
 
-use super::{SiteState, folder_of};
+use super::{SiteState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::node::log_archive;
 use crate::node::router::Router;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
-use fen_store::log_archive::{self as files, ArchiveFault};
+use fen_store::log_archive::{self as files, ArchiveError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
@@ -22,31 +22,31 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that starts waits for an archive that hangs.
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the directory may take to write it down.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// After so long what was under way when the directory heard of the fence has its answer, on every node.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
 
 const FENCE: &str = "fence";
 const STOPPED: &str = "stopped";
 
-pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveFault> {
+pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveError> {
     let Some(bytes) = log_archive::read_file(disk, path)? else { return Ok(None) };
-    let unreadable =
-        |error| ArchiveFault::Disk { file: path.display().to_string(), source: io::Error::other(error) };
-    serde_json::from_slice(&bytes).map(Some).map_err(unreadable)
+    let malformed =
+        |error| ArchiveError::Io { file: path.display().to_string(), source: io::Error::other(error) };
+    serde_json::from_slice(&bytes).map(Some).map_err(malformed)
 }
 
 pub(super) fn write(
     disk: &dyn Disk,
     path: &Path,
-    what: &impl Serialize,
+    value: &impl Serialize,
     writer: u64,
-) -> Result<(), ArchiveFault> {
-    let mut bytes = serde_json::to_vec(what).expect("plain data");
+) -> Result<(), ArchiveError> {
+    let mut bytes = serde_json::to_vec(value).expect("plain data");
     bytes.push(b'\n');
     files::put(disk, path, &bytes, writer)
 }
@@ -57,17 +57,17 @@ pub(super) fn put(
     cluster: u128,
     fence: &SiteFence,
     writer: u64,
-) -> Result<SiteFence, ArchiveFault> {
-    let path = folder_of(cluster).join(FENCE);
-    match read::<SiteFence>(disk, &path)?.filter(|known| !known.site.is_empty()) {
-        Some(known) => Ok(known),
+) -> Result<SiteFence, ArchiveError> {
+    let path = cluster_dir(cluster).join(FENCE);
+    match read::<SiteFence>(disk, &path)?.filter(|existing| !existing.site.is_empty()) {
+        Some(existing) => Ok(existing),
         None => write(disk, &path, fence, writer).map(|()| fence.clone()),
     }
 }
 
 /// Up to which log time a cluster that is shut out has done anything, where it has said so.
-pub(super) fn stopped_at(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveFault> {
-    read(disk, &folder_of(cluster).join(STOPPED))
+pub(super) fn stopped_at(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
+    read(disk, &cluster_dir(cluster).join(STOPPED))
 }
 
 /// See the module. Cheap to clone.
@@ -94,70 +94,70 @@ impl FenceWatch {
     }
 
     /// Looks once, before anybody is served.
-    pub(crate) async fn look_first(&self) {
-        if tokio::time::timeout(FIRST_LOOK, self.look()).await.is_err() {
+    pub(crate) async fn check_at_startup(&self) {
+        if tokio::time::timeout(INITIAL_CHECK_TIMEOUT, self.check()).await.is_err() {
             tracing::warn!(
                 "the log archive does not answer: whether another site takes this one's place is not known yet"
             );
         }
     }
 
-    async fn look(&self) {
+    async fn check(&self) {
         let Some(disk) = self.archive.clone().filter(|_| self.state().fence().is_none()) else { return };
-        let path = folder_of(self.cluster).join(FENCE);
+        let path = cluster_dir(self.cluster).join(FENCE);
         // An archive that is away is told of by who writes to it.
-        if let Ok(Ok(Some(fence))) = self.executor.aside(move || read::<SiteFence>(&*disk, &path)).await {
-            tracing::error!(reason = fence.words(), "this node serves nobody from now on");
-            self.state().hear(fence);
+        if let Ok(Ok(Some(fence))) = self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await {
+            tracing::error!(reason = fence.message(), "this node serves nobody from now on");
+            self.state().set_fence(fence);
         }
     }
 
     /// Works until the node stops.
-    pub(crate) async fn work(self) {
+    pub(crate) async fn run(self) {
         let mut fenced_since = None;
         loop {
-            self.look().await;
+            self.check().await;
             let directory = self.router.directory();
             if let Some(fence) =
-                self.state().fence().filter(|_| directory.is_founded() && directory.fence.is_none())
+                self.state().fence().filter(|_| directory.is_initialised() && directory.fence.is_none())
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));
-                if let Err(fault) = self.router.change(&change, Instant::now() + PATIENCE).await {
-                    tracing::warn!(%fault, "the directory has yet to hear that another site takes this one's place");
+                if let Err(error) = self.router.change(&change, Instant::now() + TIMEOUT).await {
+                    tracing::warn!(fault = %error, "the directory has yet to hear that another site takes this one's place");
                 }
             }
             if directory.fence.is_some() {
                 let since = *fenced_since.get_or_insert_with(Instant::now);
                 if self.state().stopped_at() == 0 && since.elapsed() > SETTLED_AFTER {
-                    self.note_stop().await;
+                    self.record_stop_time().await;
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Writes down up to when this site has done anything; once, under any leader.
-    async fn note_stop(&self) {
+    async fn record_stop_time(&self) {
         if !self.state().is_fence_confirmed() {
-            if !self.router.all_shards_reject_writes(Instant::now() + PATIENCE).await {
+            if !self.router.all_shards_reject_writes(Instant::now() + TIMEOUT).await {
                 return;
             }
             self.state().is_fence_confirmed.store(true, Ordering::Relaxed);
         }
         let Some(disk) = self.archive.clone() else { return };
-        let leads = self.router.directory_group().is_some_and(|group| group.status().leads);
+        let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
         let (cluster, writer) = (self.cluster, self.router.node().0);
         let now = self.router.clocks().log_time().latest();
-        let noted = self.executor.aside(move || {
-            let known = stopped_at(&*disk, cluster)?;
-            if known.is_none() && leads {
-                write(&*disk, &folder_of(cluster).join(STOPPED), &now, writer)?;
-                return Ok::<_, ArchiveFault>(Some(now));
+        let recorded = self.executor.run_blocking(move || {
+            let existing = stopped_at(&*disk, cluster)?;
+            if existing.is_none() && leads {
+                write(&*disk, &cluster_dir(cluster).join(STOPPED), &now, writer)?;
+                return Ok::<_, ArchiveError>(Some(now));
             }
-            Ok(known)
+            Ok(existing)
         });
-        if let Ok(Ok(Some(at))) = noted.await {
-            self.state().stopped_at.store(at, Ordering::Relaxed);
+        if let Ok(Ok(Some(stop_time))) = recorded.await {
+            self.state().stopped_at.store(stop_time, Ordering::Relaxed);
         }
     }
 }

@@ -11,18 +11,18 @@ use super::progress::{self, Progress};
 use super::promotion::{Decision, Evidence};
 use super::source_log::SourceLog;
 use super::{SiteState, fence};
-use crate::ask::Ask;
+use crate::peer_request::PeerRequest;
 use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
 use crate::entry_batch::followed;
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::node::log_archive;
 use crate::node::router::Router;
 use crate::shard::machine::followed::FollowedEntries;
 use data_encoding::HEXLOWER;
-use fen_api::standing::name;
-use fen_raft::{Committed, EntryBatch, Executor, GroupId};
+use fen_api::cluster_status::name;
+use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
 use fen_store::disk::{Disk, RealDisk};
-use fen_store::log_archive::{ArchiveFault, Owner};
+use fen_store::log_archive::{ArchiveError, LogOwner};
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,19 +30,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Between two rounds.
-const ROUND: Duration = Duration::from_millis(300);
+const ROUND_INTERVAL: Duration = Duration::from_millis(300);
 /// After a round that has failed.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a shard may take over its part of a round.
-const ROUND_PATIENCE: Duration = Duration::from_secs(30);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
 /// So much log time is followed in one round, so that a standby that is far behind shows how it comes nearer.
-const ROUND_NS: u64 = 60_000_000_000;
+const ROUND_SPAN_NS_MAX: u64 = 60_000_000_000;
 /// Entries are sent to a shard's leader in pieces of about this size.
 const PIECE_BYTES: usize = 512 << 10;
 /// Changes of the directory in one entry of its log.
 const CHANGES_BYTES: usize = 256 << 10;
 /// So long a file that is missing may be on its way.
-const HOLE_PATIENCE: Duration = Duration::from_secs(30);
+const GAP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two progress reports to the primary.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -58,11 +58,11 @@ pub(crate) struct Follower {
     /// Without any, everything is looked up anew.
     logs: SourceLogs,
     /// When something new came last.
-    moved_at: Instant,
+    advanced_at: Instant,
     /// When this node wrote the fence, or failed to.
     fenced_at: Option<Instant>,
     /// Why the fence could not be written.
-    fence_fault: String,
+    fence_error: String,
     /// The latest log time seen in the archive, and when it last advanced.
     newest: (u64, Instant),
     /// Why the archive cannot be applied to its end, according to the last read.
@@ -76,7 +76,7 @@ pub(crate) struct Follower {
 /// What all groups have up to a moment.
 struct Round {
     until: u64,
-    parts: BTreeMap<u32, Vec<Committed>>,
+    parts: BTreeMap<u32, Vec<CommittedEntry>>,
 }
 
 impl Follower {
@@ -86,9 +86,9 @@ impl Follower {
             executor,
             archive,
             logs: SourceLogs::new(),
-            moved_at: Instant::now(),
+            advanced_at: Instant::now(),
             fenced_at: None,
-            fence_fault: String::new(),
+            fence_error: String::new(),
             newest: (0, Instant::now()),
             obstacle: None,
             promotion_blocked: None,
@@ -101,33 +101,33 @@ impl Follower {
     }
 
     /// Works until the node stops.
-    pub(crate) async fn work(mut self) {
+    pub(crate) async fn run(mut self) {
         let mut changes = self.router.directory_changes();
         loop {
             let directory = changes.borrow_and_update().clone();
-            let leads = self.router.directory_group().is_some_and(|group| group.status().leads);
-            let fault = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
-                let fault = self.round(standby, &directory).await.err().unwrap_or_default();
-                self.report(standby, &fault).await;
-                fault
+            let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
+            let error = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
+                let error = self.run_round(standby, &directory).await.err().unwrap_or_default();
+                self.report(standby, &error).await;
+                error
             } else {
                 self.logs.clear();
                 (self.fenced_at, self.obstacle, self.promotion_blocked) = (None, None, None);
                 String::new()
             };
-            if !fault.is_empty() {
+            if !error.is_empty() {
                 self.logs.clear();
-                if fault != self.state().fault() {
-                    tracing::error!(%fault, "the other site cannot be followed");
+                if error != self.state().error() {
+                    tracing::error!(fault = %error, "the other site cannot be followed");
                 }
             }
-            let pause = if fault.is_empty() { ROUND } else { PAUSE };
-            self.state().set_fault(fault);
+            let delay = if error.is_empty() { ROUND_INTERVAL } else { RETRY_DELAY };
+            self.state().set_error(error);
             let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
             let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
             self.state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
             if directory.standby.is_some() {
-                tokio::time::sleep(pause).await;
+                tokio::time::sleep(delay).await;
             } else if changes.changed().await.is_err() {
                 return;
             }
@@ -141,38 +141,38 @@ impl Follower {
     }
 
     /// One round; in words, why it failed.
-    async fn round(&mut self, standby: &Standby, directory: &Directory) -> Result<(), String> {
+    async fn run_round(&mut self, standby: &Standby, directory: &Directory) -> Result<(), String> {
         let (disk, cluster) = self.source(standby)?;
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
         // Who was taking over before has come so far.
-        if is_promoted && self.places(directory).await?.values().any(|(place, _)| *place == 0) {
-            self.shut_out(&disk, cluster, standby, term).await?;
+        if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0) {
+            self.fence_other_site(&disk, cluster, standby, term).await?;
             let stopped_at = self.stopped_at(&disk, cluster).await;
             return self.take_over(standby, directory, stopped_at).await;
         }
         if self.logs.is_empty() {
-            let log = |(group, place): (&u32, &u64)| {
-                (*group, SourceLog::behind(Owner { cluster, group: *group }, *place, standby.reached))
+            let log = |(group, position): (&u32, &u64)| {
+                (*group, SourceLog::after(LogOwner { cluster, group: *group }, *position, standby.reached))
             };
             self.logs = standby.places.iter().map(log).collect();
         }
-        let read = self.read(&disk, standby).await;
+        let read_round = self.read_round(&disk, standby).await;
         // The fence is irreversible, so it waits while the takeover is known to lose data.
         if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
-            self.shut_out(&disk, cluster, standby, term).await?;
+            self.fence_other_site(&disk, cluster, standby, term).await?;
         }
-        let entered = if let Ok(Some(round)) = &read {
-            self.enter(round, standby, directory).await?;
-            self.moved_at = Instant::now();
+        let entered = if let Ok(Some(run_round)) = &read_round {
+            self.apply_round(run_round, standby, directory).await?;
+            self.advanced_at = Instant::now();
             true
         } else {
             false
         };
         if !is_promoted {
-            return read.map(drop);
+            return read_round.map(drop);
         }
         let stopped_at = self.stopped_at(&disk, cluster).await;
-        let interval = self.aside(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
+        let interval = self.run_blocking(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
         let evidence = Evidence {
             reached: standby.reached,
             newest: self.newest.0,
@@ -181,26 +181,26 @@ impl Follower {
             archive_interval: interval,
             since_fence: self.fenced_at.map_or(Duration::ZERO, |at| at.elapsed()),
             since_activity: self.newest.1.elapsed(),
-            since_progress: self.moved_at.elapsed(),
+            since_progress: self.advanced_at.elapsed(),
         };
         let decision = evidence.decide(standby.accepts_data_loss);
         self.promotion_blocked = None;
         match decision {
             // After new entries `standby` is out of date; the next round decides again.
             Decision::TakeOver if !entered => {
-                self.shut_out(&self.source(standby)?.0, cluster, standby, term).await?;
+                self.fence_other_site(&self.source(standby)?.0, cluster, standby, term).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
             Decision::Blocked(reason) => self.promotion_blocked = Some(reason),
             Decision::TakeOver | Decision::Wait => {}
         }
-        read.map(drop)
+        read_round.map(drop)
     }
 
     /// The primary's confirmation of the fence, if it has arrived.
     async fn stopped_at(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
         let disk = disk.clone();
-        self.aside(move || fence::stopped_at(&*disk, cluster)).await.ok().flatten()
+        self.run_blocking(move || fence::stopped_at(&*disk, cluster)).await.ok().flatten()
     }
 
     /// Reports progress to the primary through its archive.
@@ -212,28 +212,28 @@ impl Follower {
         self.reported_at = Instant::now();
         let progress = Progress {
             site: standby.site.clone(),
-            written_at: self.router.clocks().shown(),
+            written_at: self.router.clocks().system_time(),
             reached: standby.reached,
             error: error.to_owned(),
             data_loss: self.obstacle.clone().unwrap_or_default(),
         };
         let writer = self.router.node().0;
         // A read-only archive can still be followed; `fen cluster fence` then needs the standby's address.
-        if let Err(error) = self.aside(move || progress::write(&*disk, cluster, &progress, writer)).await {
+        if let Err(error) = self.run_blocking(move || progress::write(&*disk, cluster, &progress, writer)).await {
             tracing::debug!(%error, "cannot report the standby's progress to the primary");
         }
     }
 
-    async fn aside<T: Send + 'static>(
+    async fn run_blocking<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, ArchiveFault> + Send + 'static,
+        run: impl FnOnce() -> Result<T, ArchiveError> + Send + 'static,
     ) -> Result<T, String> {
-        let done = self.executor.aside(work).await.map_err(|error| error.to_string())?;
-        done.map_err(|fault| fault.to_string())
+        let result = self.executor.run_blocking(run).await.map_err(|error| error.to_string())?;
+        result.map_err(|error| error.to_string())
     }
 
     /// The other site's nodes read in their archive that they serve nobody any more.
-    async fn shut_out(
+    async fn fence_other_site(
         &mut self,
         disk: &Arc<dyn Disk>,
         cluster: u128,
@@ -243,16 +243,16 @@ impl Follower {
         if self.fenced_at.is_some() {
             return Ok(());
         }
-        let own = SiteFence { site: standby.site.clone(), term };
-        let (disk, fence, writer) = (disk.clone(), own.clone(), self.router.node().0);
-        match self.aside(move || fence::put(&*disk, cluster, &fence, writer)).await {
-            Ok(known) if known.site != own.site => {
-                return Err(format!("site {} has taken over already: this one stays as it is", known.site));
+        let new_fence = SiteFence { site: standby.site.clone(), term };
+        let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
+        match self.run_blocking(move || fence::put(&*disk, cluster, &fence, writer)).await {
+            Ok(existing) if existing.site != new_fence.site => {
+                return Err(format!("site {} has taken over already: this one stays as it is", existing.site));
             }
-            Ok(_own) => self.fence_fault.clear(),
-            Err(fault) => {
-                tracing::error!(%fault, "the other site cannot be shut out by its archive: fen cluster fence, there");
-                self.fence_fault = fault;
+            Ok(_fence) => self.fence_error.clear(),
+            Err(error) => {
+                tracing::error!(fault = %error, "the other site cannot be shut out by its archive: fen cluster fence, there");
+                self.fence_error = error;
             }
         }
         self.fenced_at = Some(Instant::now());
@@ -260,33 +260,33 @@ impl Follower {
     }
 
     /// Where every shard is in the log that it follows, and where its feed ends.
-    async fn places(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
-        let asking = directory.shards.iter().map(async |shard| {
-            Ok::<_, String>((shard.group, self.tell(shard.group, FollowedEntries::default()).await?))
+    async fn shard_positions(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
+        let requests = directory.shards.iter().map(async |shard| {
+            Ok::<_, String>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
         });
-        Ok(try_join_all(asking).await?.into_iter().collect())
+        Ok(try_join_all(requests).await?.into_iter().collect())
     }
 
     /// Has a shard's leader enter something; where the shard is then, and its feed.
-    async fn tell(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), String> {
-        let question = Ask::Follow(entries.encode());
-        let answered = self.router.ask(GroupId(group), &question, Instant::now() + ROUND_PATIENCE).await;
-        let answered = answered.map_err(|fault| format!("shard {group}: {fault}"))?;
-        let (place, feed) = answered.bytes.split_first_chunk().ok_or("a shard's answer cannot be read")?;
-        Ok((u64::from_le_bytes(*place), String::from_utf8_lossy(feed).into_owned()))
+    async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), String> {
+        let request = PeerRequest::Follow(entries.encode());
+        let response = self.router.request(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
+        let response = response.map_err(|error| format!("shard {group}: {error}"))?;
+        let (position, feed) = response.bytes.split_first_chunk().ok_or("a shard's answer cannot be read")?;
+        Ok((u64::from_le_bytes(*position), String::from_utf8_lossy(feed).into_owned()))
     }
 
     /// What has come of all logs up to one moment; nothing where none is later than before.
-    async fn read(&mut self, disk: &Arc<dyn Disk>, standby: &Standby) -> Result<Option<Round>, String> {
+    async fn read_round(&mut self, disk: &Arc<dyn Disk>, standby: &Standby) -> Result<Option<Round>, String> {
         let (mut logs, disk) = (std::mem::take(&mut self.logs), disk.clone());
         let reached = standby.reached;
-        let read = move || {
+        let read_round = move || {
             for log in logs.values_mut() {
-                log.read_on(&*disk)?;
+                log.read_new(&*disk)?;
             }
-            let known = logs.values().map(SourceLog::known).min().unwrap_or(0);
-            let mut until = known.saturating_sub(1).min(reached.saturating_add(ROUND_NS));
-            let adds_shard = |entry: &Committed| {
+            let complete_until = logs.values().map(SourceLog::complete_until).min().unwrap_or(0);
+            let mut until = complete_until.saturating_sub(1).min(reached.saturating_add(ROUND_SPAN_NS_MAX));
+            let adds_shard = |entry: &CommittedEntry| {
                 let change =
                     entry.entry_batch().map(|entry_batch| DirectoryChange::decode(&entry_batch.body));
                 change.is_some_and(|change| change.is_ok_and(|change| change.adds_shard()))
@@ -301,12 +301,12 @@ impl Follower {
                 BTreeMap::new()
             };
             // Only where nothing came is it worth a look at the folders.
-            let has_any = !parts.is_empty() || logs.values().any(|log| log.is_in(&*disk));
+            let has_any = !parts.is_empty() || logs.values().any(|log| log.exists_in(&*disk));
             Ok((logs, until, parts, (is_split, is_at_split), has_any))
         };
-        let read = self.aside(read).await;
-        self.obstacle = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
-        let (logs, until, parts, (is_split, is_at_split), has_any) = read?;
+        let read_round = self.run_blocking(read_round).await;
+        self.obstacle = read_round.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
+        let (logs, until, parts, (is_split, is_at_split), has_any) = read_round?;
         self.logs = logs;
         let newest = self.logs.values().map(SourceLog::newest).max().unwrap_or(0);
         if newest > self.newest.0 {
@@ -337,7 +337,7 @@ impl Follower {
         }
         let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing()?)));
         if let Some((group, entry)) =
-            missing.filter(|_| parts.is_empty() && self.moved_at.elapsed() > HOLE_PATIENCE)
+            missing.filter(|_| parts.is_empty() && self.advanced_at.elapsed() > GAP_TIMEOUT)
         {
             return Err(format!(
                 "entry {entry} of {} is missing in the archive, and later ones are there. Unless its copy is late, the other site's \
@@ -349,68 +349,68 @@ impl Follower {
     }
 
     /// Enters a round: every shard's part, then the directory's.
-    async fn enter(&self, round: &Round, standby: &Standby, directory: &Directory) -> Result<(), String> {
+    async fn apply_round(&self, run_round: &Round, standby: &Standby, directory: &Directory) -> Result<(), String> {
         let shards = directory.shards.iter().map(|shard| shard.group);
-        let entering = shards.map(async |group| {
-            let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
-            let wanted = self.logs.get(&group).map_or(0, SourceLog::given_out);
-            let mut place = 0;
-            for piece in pieces(part) {
-                (place, _) = self.tell(group, piece).await?;
+        let appends = shards.map(async |group| {
+            let part = run_round.parts.get(&group).map_or(&[][..], Vec::as_slice);
+            let expected = self.logs.get(&group).map_or(0, SourceLog::last_released);
+            let mut position = 0;
+            for chunk in split_into_chunks(part) {
+                (position, _) = self.append(group, chunk).await?;
             }
-            if place == wanted {
-                return Ok((group, place));
+            if position == expected {
+                return Ok((group, position));
             }
             Err(format!(
-                "shard {group}: it has entry {place} of the log that it follows, and is to have {wanted}"
+                "shard {group}: it has entry {position} of the log that it follows, and is to have {expected}"
             ))
         });
-        let places = try_join_all(entering).await?.into_iter().collect();
-        let part = round.parts.get(&0).map_or(&[][..], Vec::as_slice);
-        self.change_directory(part, (round.until, places), standby).await
+        let shard_positions = try_join_all(appends).await?.into_iter().collect();
+        let part = run_round.parts.get(&0).map_or(&[][..], Vec::as_slice);
+        self.change_directory(part, (run_round.until, shard_positions), standby).await
     }
 
     /// The directory is last: that it has reached a moment means that all have.
     async fn change_directory(
         &self,
-        part: &[Committed],
-        (until, places): (u64, BTreeMap<u32, u64>),
+        part: &[CommittedEntry],
+        (until, shard_positions): (u64, BTreeMap<u32, u64>),
         standby: &Standby,
     ) -> Result<(), String> {
         let (mut after, mut rest) = (standby.places.get(&0).copied().unwrap_or(0), part);
         loop {
             let mut bytes = 0;
-            let fits = |entry: &&Committed| {
+            let fits = |entry: &&CommittedEntry| {
                 bytes += 2 * entry.body.len();
                 bytes <= CHANGES_BYTES
             };
             let count = rest.iter().take_while(fits).count().max(1).min(rest.len());
-            let (some, later) = rest.split_at(count);
-            let changes = some.iter().filter_map(Committed::entry_batch);
+            let (batch, remaining) = rest.split_at(count);
+            let changes = batch.iter().filter_map(CommittedEntry::entry_batch);
             let changes = changes.filter(|entry_batch| entry_batch.body.first() != Some(&IDLE));
             let entry = |entry_batch: EntryBatch| FollowedEntry {
-                stamp: entry_batch.stamp,
+                stamp: entry_batch.timestamp,
                 body: HEXLOWER.encode(&entry_batch.body),
             };
             let entries = changes.map(entry).collect();
-            let through = some.last().map_or(after, |entry| entry.place.index);
-            let is_last = later.is_empty();
-            let (reached, mut places) =
-                if is_last { (until, places.clone()) } else { (standby.reached, BTreeMap::new()) };
-            places.insert(0, through);
-            self.change(SiteChange::Followed { after, places, reached, entries }).await?;
+            let through = batch.last().map_or(after, |entry| entry.position.index);
+            let is_last = remaining.is_empty();
+            let (reached, mut shard_positions) =
+                if is_last { (until, shard_positions.clone()) } else { (standby.reached, BTreeMap::new()) };
+            shard_positions.insert(0, through);
+            self.change(SiteChange::Followed { after, places: shard_positions, reached, entries }).await?;
             if is_last {
                 return Ok(());
             }
-            (after, rest) = (through, later);
+            (after, rest) = (through, remaining);
         }
     }
 
     async fn change(&self, change: SiteChange) -> Result<(), String> {
         let change = DirectoryChange::Site(Box::new(change));
-        let changed: Result<(), ServeFault> =
-            self.router.change(&change, Instant::now() + ROUND_PATIENCE).await;
-        changed.map_err(|fault| format!("directory: {fault}"))
+        let changed: Result<(), ServeError> =
+            self.router.change(&change, Instant::now() + ROUND_TIMEOUT).await;
+        changed.map_err(|error| format!("directory: {error}"))
     }
 
     /// All shards serve from now on, and then the directory says so.
@@ -420,43 +420,43 @@ impl Follower {
         directory: &Directory,
         stopped_at: Option<u64>,
     ) -> Result<(), String> {
-        let places = self.places(directory).await?;
-        for (group, (place, _)) in &places {
-            if *place != 0 && standby.places.get(group) != Some(place) {
+        let shard_positions = self.shard_positions(directory).await?;
+        for (group, (position, _)) in &shard_positions {
+            if *position != 0 && standby.places.get(group) != Some(position) {
                 return Err(format!(
                     "shard {group} has more of the other site's log than the others: its archive has to be there for a moment longer"
                 ));
             }
         }
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
-        try_join_all(directory.shards.iter().map(|shard| self.tell(shard.group, end()))).await?;
-        let feeds = places.iter().map(|(group, (_, feed))| format!("{group}:{feed}"));
+        try_join_all(directory.shards.iter().map(|shard| self.append(shard.group, end()))).await?;
+        let feeds = shard_positions.iter().map(|(group, (_, feed))| format!("{group}:{feed}"));
         let feed = feeds.collect::<Vec<_>>().join(",");
-        let fence_fault = match stopped_at {
+        let fence_error = match stopped_at {
             Some(_) => String::new(),
-            None if self.fence_fault.is_empty() => "it has not confirmed the fence".to_owned(),
-            None => format!("the fence could not be written to its log archive: {}", self.fence_fault),
+            None if self.fence_error.is_empty() => "it has not confirmed the fence".to_owned(),
+            None => format!("the fence could not be written to its log archive: {}", self.fence_error),
         };
-        self.change(SiteChange::TakenOver { feed, fence_fault, stopped_at }).await?;
+        self.change(SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at }).await?;
         tracing::warn!(site = standby.site, "this site has taken over");
         Ok(())
     }
 }
 
 /// A shard's part in pieces for the way to its leader; at least one, which finds out where the shard is.
-fn pieces(part: &[Committed]) -> Vec<FollowedEntries> {
-    let (mut pieces, mut bytes) = (vec![FollowedEntries::default()], 0);
+fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
+    let (mut split_into_chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
     for entry in part {
         let entry_batch = entry.entry_batch();
-        let body = followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.place.index);
+        let body = followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
         if bytes + body.len() > PIECE_BYTES && bytes > 0 {
-            pieces.push(FollowedEntries::default());
+            split_into_chunks.push(FollowedEntries::default());
             bytes = 0;
         }
         bytes += body.len();
-        if let Some(piece) = pieces.last_mut() {
-            piece.entries.push(EntryBatch { stamp: entry.stamp, body });
+        if let Some(chunk) = split_into_chunks.last_mut() {
+            chunk.entries.push(EntryBatch { timestamp: entry.timestamp, body });
         }
     }
-    pieces
+    split_into_chunks
 }

@@ -3,13 +3,13 @@
 //! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover. They arrive only if
 //! both sites share the archive. A copy in one direction carries none.
 
-use super::{fence, folder_of};
+use super::{fence, cluster_dir};
 use crate::node::log_archive;
 use crate::node::router::Router;
 use data_encoding::HEXLOWER;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
-use fen_store::log_archive::ArchiveFault;
+use fen_store::log_archive::ArchiveError;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,19 +45,19 @@ pub(super) fn write(
     cluster: u128,
     progress: &Progress,
     writer: u64,
-) -> Result<(), ArchiveFault> {
-    if log_archive::list(disk, &folder_of(cluster))?.is_empty() {
+) -> Result<(), ArchiveError> {
+    if log_archive::list(disk, &cluster_dir(cluster))?.is_empty() {
         return Ok(());
     }
-    let folder = folder_of(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
+    let folder = cluster_dir(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
     disk.create_dir(&folder)
-        .map_err(|source| ArchiveFault::Disk { file: folder.display().to_string(), source })?;
+        .map_err(|source| ArchiveError::Io { file: folder.display().to_string(), source })?;
     fence::write(disk, &folder.join(PROGRESS), progress, writer)
 }
 
 /// All readable reports. An unreadable one confirms nothing, like a missing one.
 fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<Progress> {
-    let folder = folder_of(cluster).join(STANDBYS);
+    let folder = cluster_dir(cluster).join(STANDBYS);
     let sites = log_archive::list(disk, &folder).unwrap_or_default();
     sites.iter().filter_map(|site| fence::read(disk, &folder.join(site).join(PROGRESS)).ok()?).collect()
 }
@@ -72,7 +72,7 @@ pub(super) async fn collect(
     let Some(archive) = archive else { return };
     loop {
         let disk = archive.clone();
-        let reports = executor.aside(move || read_all(&*disk, cluster)).await;
+        let reports = executor.run_blocking(move || read_all(&*disk, cluster)).await;
         router.sites().set_standbys(reports.unwrap_or_default());
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -4,30 +4,30 @@
 //! is up to it. Files may come late, in any order, and be merged meanwhile: then they are read in a later round.
 
 use crate::log_time::Cut;
-use crate::node::log_archive::{self, Chain, Reached, folder_of, log_time_of};
-use fen_raft::{Committed, GroupId};
+use crate::node::log_archive::{self, Chain, ArchivePosition, group_dir, log_time_of};
+use fen_raft::{CommittedEntry, GroupId};
 use fen_store::disk::Disk;
-use fen_store::log_archive::{ArchiveFault, Owner, Stretch, shelf_of};
+use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, directory_of};
 use std::collections::VecDeque;
 use std::io;
 
 /// What is read ahead of the other groups' logs.
-const AHEAD_BYTES_MAX: usize = 64 << 20;
+const READ_AHEAD_BYTES_MAX: usize = 64 << 20;
 
 /// See the module.
 pub(super) struct SourceLog {
-    owner: Owner,
+    owner: LogOwner,
     /// Entries that were read and not given out.
-    waiting: VecDeque<Committed>,
-    waiting_bytes: usize,
+    buffered: VecDeque<CommittedEntry>,
+    buffered_bytes: usize,
     /// The next entry to be read.
     next: u64,
     /// The latest log time of what was given out.
     latest: u64,
     /// Up to here nothing is missing.
-    known: u64,
+    complete_until: u64,
     /// Whether the archive tells of later entries than it has without a hole.
-    has_hole: bool,
+    has_gap: bool,
     /// Verifies that the files continue what the standby has applied.
     chain: Chain,
     /// Whether the file with the entry before `next` has been read.
@@ -42,15 +42,15 @@ pub(super) struct SourceLog {
 
 impl SourceLog {
     /// Behind an entry, up to which all logs have reached this log time.
-    pub(super) fn behind(owner: Owner, last: u64, reached: u64) -> Self {
+    pub(super) fn after(owner: LogOwner, last: u64, reached: u64) -> Self {
         Self {
             owner,
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
+            buffered: VecDeque::new(),
+            buffered_bytes: 0,
             next: last + 1,
             latest: reached,
-            known: 0,
-            has_hole: false,
+            complete_until: 0,
+            has_gap: false,
             chain: Chain::after(GroupId(owner.group), last, reached),
             has_read_files: false,
             newest: 0,
@@ -60,18 +60,18 @@ impl SourceLog {
     }
 
     /// The last entry that was given out.
-    pub(super) fn given_out(&self) -> u64 {
-        self.next - 1 - self.waiting.len() as u64
+    pub(super) fn last_released(&self) -> u64 {
+        self.next - 1 - self.buffered.len() as u64
     }
 
     /// The log time before which every entry is known.
-    pub(super) fn known(&self) -> u64 {
-        self.known
+    pub(super) fn complete_until(&self) -> u64 {
+        self.complete_until
     }
 
     /// The entry that was missing when it was read last, though the other site had archived later ones.
     pub(super) fn missing(&self) -> Option<u64> {
-        self.has_hole.then_some(self.next)
+        self.has_gap.then_some(self.next)
     }
 
     /// The missing entry, if a later file exists. Without one, the end of the log is merely late.
@@ -93,36 +93,36 @@ impl SourceLog {
         GroupId(self.owner.group)
     }
 
-    fn time_of(&self, entry: &Committed) -> u64 {
+    fn time_of(&self, entry: &CommittedEntry) -> u64 {
         entry.entry_batch().map_or(0, |entry_batch| log_time_of(self.group(), &entry_batch))
     }
 
     /// Reads what has come.
-    pub(super) fn read_on(&mut self, disk: &dyn Disk) -> Result<(), ArchiveFault> {
+    pub(super) fn read_new(&mut self, disk: &dyn Disk) -> Result<(), ArchiveError> {
         // Before the files, so that it says nothing of files that come meanwhile.
-        let reached = Reached::read(disk, self.owner)?;
+        let reached = ArchivePosition::read(disk, self.owner)?;
         self.blocked = None;
         if !self.has_read_files
             && let Some(file) = self.file_with(disk, self.next - 1)?
         {
             self.append(disk, &file)?;
         }
-        while self.blocked.is_none() && self.waiting_bytes < AHEAD_BYTES_MAX {
+        while self.blocked.is_none() && self.buffered_bytes < READ_AHEAD_BYTES_MAX {
             let Some(file) = self.file_with(disk, self.next)? else { break };
             self.append(disk, &file)?;
         }
-        self.newest = self.newest.max(self.known).max(reached.map_or(0, |reached| reached.time));
-        let is_at_end = self.blocked.is_none() && self.waiting_bytes < AHEAD_BYTES_MAX;
-        self.has_hole = is_at_end && reached.is_some_and(|reached| reached.next > self.next);
-        self.has_later_file = match reached.filter(|_| self.has_hole) {
+        self.newest = self.newest.max(self.complete_until).max(reached.map_or(0, |reached| reached.time));
+        let is_at_end = self.blocked.is_none() && self.buffered_bytes < READ_AHEAD_BYTES_MAX;
+        self.has_gap = is_at_end && reached.is_some_and(|reached| reached.next > self.next);
+        self.has_later_file = match reached.filter(|_| self.has_gap) {
             Some(reached) => {
                 self.file_with(disk, reached.next - 1)?.is_some_and(|file| file.first > self.next)
             }
             None => false,
         };
-        let applies = |reached: &Reached| reached.applies_at(self.next, self.has_read_files);
+        let applies = |reached: &ArchivePosition| reached.applies_at(self.next, self.has_read_files);
         if let Some(reached) = reached.filter(applies).filter(|_| self.blocked.is_none()) {
-            self.known = self.known.max(reached.time);
+            self.complete_until = self.complete_until.max(reached.time);
         }
         if is_at_end && log_archive::has_diverged(disk, self.owner, self.next)? {
             self.blocked = Some(
@@ -134,11 +134,11 @@ impl SourceLog {
     }
 
     /// Queues the new entries of a file, or records why that is impossible.
-    fn append(&mut self, disk: &dyn Disk, file: &Stretch) -> Result<(), ArchiveFault> {
+    fn append(&mut self, disk: &dyn Disk, file: &LogRange) -> Result<(), ArchiveError> {
         let read = match log_archive::read(disk, self.owner, file) {
             Ok(read) => read,
-            Err(ArchiveFault::Disk { file, source }) if source.kind() == io::ErrorKind::NotFound => {
-                return Err(ArchiveFault::Disk { file, source });
+            Err(ArchiveError::Io { file, source }) if source.kind() == io::ErrorKind::NotFound => {
+                return Err(ArchiveError::Io { file, source });
             }
             // A file without new entries is read only to verify the history.
             Err(_) if file.last < self.next => return Ok(()),
@@ -153,43 +153,43 @@ impl SourceLog {
         }
         self.has_read_files = true;
         for entry in read.entries {
-            if entry.place.index == self.next {
-                self.known = self.known.max(self.time_of(&entry));
+            if entry.position.index == self.next {
+                self.complete_until = self.complete_until.max(self.time_of(&entry));
                 self.next += 1;
-                self.waiting_bytes += entry.body.len();
-                self.waiting.push_back(entry);
+                self.buffered_bytes += entry.body.len();
+                self.buffered.push_back(entry);
             }
         }
         Ok(())
     }
 
     /// Whether the archive has anything of it, new or old.
-    pub(super) fn is_in(&self, disk: &dyn Disk) -> bool {
-        disk.list(&folder_of(self.owner)).is_ok_and(|names| !names.is_empty())
+    pub(super) fn exists_in(&self, disk: &dyn Disk) -> bool {
+        disk.list(&group_dir(self.owner)).is_ok_and(|names| !names.is_empty())
     }
 
     /// The file that holds an entry.
-    fn file_with(&self, disk: &dyn Disk, index: u64) -> Result<Option<Stretch>, ArchiveFault> {
-        let shelf = folder_of(self.owner).join(shelf_of(index));
-        let names = log_archive::list(disk, &shelf)?;
-        let places = names.iter().filter_map(|name| Stretch::places(name));
-        let holding = places.filter(|(first, last)| (*first..=*last).contains(&index));
-        let furthest = holding.max_by_key(|(_, last)| *last);
-        Ok(furthest.map(|(first, last)| Stretch { first, last, time: 0, bytes: 0 }))
+    fn file_with(&self, disk: &dyn Disk, index: u64) -> Result<Option<LogRange>, ArchiveError> {
+        let subdirectory = group_dir(self.owner).join(directory_of(index));
+        let names = log_archive::list(disk, &subdirectory)?;
+        let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
+        let containing = ranges.filter(|(first, last)| (*first..=*last).contains(&index));
+        let furthest = containing.max_by_key(|(_, last)| *last);
+        Ok(furthest.map(|(first, last)| LogRange { first, last, time: 0, bytes: 0 }))
     }
 
     /// The log time of the first entry that waits and is such a one.
-    pub(super) fn first_time(&self, is_one: impl Fn(&Committed) -> bool) -> Option<u64> {
-        self.waiting.iter().find(|entry| is_one(entry)).map(|entry| self.time_of(entry))
+    pub(super) fn first_time(&self, predicate: impl Fn(&CommittedEntry) -> bool) -> Option<u64> {
+        self.buffered.iter().find(|entry| predicate(entry)).map(|entry| self.time_of(entry))
     }
 
     /// Gives out what belongs to a moment.
-    pub(super) fn take(&mut self, until: u64) -> Vec<Committed> {
+    pub(super) fn take(&mut self, until: u64) -> Vec<CommittedEntry> {
         let mut cut = Cut::new(until, self.latest);
         let mut latest = self.latest;
-        let taken = self.waiting.iter().take_while(|entry| {
+        let taken = self.buffered.iter().take_while(|entry| {
             let time = self.time_of(entry);
-            let is_taken = cut.takes(time);
+            let is_taken = cut.includes(time);
             if is_taken {
                 latest = latest.max(time);
             }
@@ -197,8 +197,8 @@ impl SourceLog {
         });
         let count = taken.count();
         self.latest = latest;
-        let taken: Vec<Committed> = self.waiting.drain(..count).collect();
-        self.waiting_bytes -= taken.iter().map(|entry| entry.body.len()).sum::<usize>();
+        let taken: Vec<CommittedEntry> = self.buffered.drain(..count).collect();
+        self.buffered_bytes -= taken.iter().map(|entry| entry.body.len()).sum::<usize>();
         taken
     }
 }
@@ -211,87 +211,87 @@ mod tests {
     use fen_store::disk::MemoryDisk;
     use fen_store::log_archive as files;
 
-    const OWNER: Owner = Owner { cluster: 7, group: 2 };
+    const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     /// A file of entries that bear these log times.
-    fn keep(disk: &MemoryDisk, first: u64, times: &[u64]) {
+    fn write_file(disk: &MemoryDisk, first: u64, times: &[u64]) {
         let bodies: Vec<_> = times.iter().map(|time| Packer::default().finish_at(*time)).collect();
-        let entry = |(index, (body, time))| files::Entry { index, term: 1, kind: 2, stamp: 5, time, body };
+        let entry = |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
         let entries: Vec<_> = (first..)
             .zip(bodies.iter().map(|body| &body[..]).zip(times.iter().copied()))
             .map(entry)
             .collect();
-        let (stretch, bytes) = files::encode(OWNER, &entries);
-        let path = path_of(OWNER, &stretch);
+        let (range, bytes) = files::encode(OWNER, &entries);
+        let path = path_of(OWNER, &range);
         disk.create_dir(path.parent().unwrap()).unwrap();
         files::put(disk, &path, &bytes, 1).unwrap();
     }
 
-    fn indexes(entries: &[Committed]) -> Vec<u64> {
-        entries.iter().map(|entry| entry.place.index).collect()
+    fn indexes(entries: &[CommittedEntry]) -> Vec<u64> {
+        entries.iter().map(|entry| entry.position.index).collect()
     }
 
     #[test]
-    fn a_log_is_given_out_moment_by_moment_and_a_file_that_comes_late_is_waited_for() {
+    fn entries_are_released_by_time_and_late_files_are_awaited() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::behind(OWNER, 4, 20);
-        log.read_on(&disk).unwrap();
-        assert_eq!((log.known(), log.given_out(), log.is_in(&disk)), (0, 4, false));
-        keep(&disk, 3, &[10, 20, 30, 45, 40, 50]);
-        keep(&disk, 12, &[90]);
-        log.read_on(&disk).unwrap();
-        assert_eq!((log.known(), indexes(&log.take(40)), log.given_out()), (50, vec![5], 5));
-        assert!(log.is_in(&disk));
+        let mut log = SourceLog::after(OWNER, 4, 20);
+        log.read_new(&disk).unwrap();
+        assert_eq!((log.complete_until(), log.last_released(), log.exists_in(&disk)), (0, 4, false));
+        write_file(&disk, 3, &[10, 20, 30, 45, 40, 50]);
+        write_file(&disk, 12, &[90]);
+        log.read_new(&disk).unwrap();
+        assert_eq!((log.complete_until(), indexes(&log.take(40)), log.last_released()), (50, vec![5], 5));
+        assert!(log.exists_in(&disk));
         // The third counts as late as the second, behind which it is.
         assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
-        Reached { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
-        log.read_on(&disk).unwrap();
-        assert_eq!((log.known(), log.missing()), (50, Some(9)), "entries 9 to 11 have not come");
-        keep(&disk, 9, &[60, 70, 75]);
-        log.read_on(&disk).unwrap();
-        assert_eq!((log.known(), indexes(&log.take(89)), log.given_out()), (90, vec![8, 9, 10, 11], 11));
+        ArchivePosition { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
+        log.read_new(&disk).unwrap();
+        assert_eq!((log.complete_until(), log.missing()), (50, Some(9)), "entries 9 to 11 have not come");
+        write_file(&disk, 9, &[60, 70, 75]);
+        log.read_new(&disk).unwrap();
+        assert_eq!((log.complete_until(), indexes(&log.take(89)), log.last_released()), (90, vec![8, 9, 10, 11], 11));
         assert_eq!(log.missing(), None);
     }
 
     #[test]
     fn a_gap_is_distinguished_from_a_late_last_file() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::behind(OWNER, 4, 20);
-        keep(&disk, 5, &[30]);
-        Reached { next: 8, time: 60 }.write(&disk, OWNER, 1).unwrap();
-        log.read_on(&disk).unwrap();
+        let mut log = SourceLog::after(OWNER, 4, 20);
+        write_file(&disk, 5, &[30]);
+        ArchivePosition { next: 8, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        log.read_new(&disk).unwrap();
         assert_eq!((log.missing(), log.gap(), log.newest()), (Some(6), None, 60));
-        keep(&disk, 7, &[50]);
-        log.read_on(&disk).unwrap();
+        write_file(&disk, 7, &[50]);
+        log.read_new(&disk).unwrap();
         assert_eq!(log.gap(), Some(6));
     }
 
     #[test]
     fn entries_before_a_corrupt_file_are_still_returned() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::behind(OWNER, 4, 20);
-        keep(&disk, 5, &[30]);
-        keep(&disk, 6, &[40]);
-        let path = path_of(OWNER, &Stretch { first: 6, last: 6, time: 0, bytes: 0 });
+        let mut log = SourceLog::after(OWNER, 4, 20);
+        write_file(&disk, 5, &[30]);
+        write_file(&disk, 6, &[40]);
+        let path = path_of(OWNER, &LogRange { first: 6, last: 6, time: 0, bytes: 0 });
         assert!(disk.flip(&path, 100, 1));
-        log.read_on(&disk).unwrap();
+        log.read_new(&disk).unwrap();
         assert!(log.blocked().is_some());
-        assert_eq!((log.known(), indexes(&log.take(99))), (30, vec![5]));
+        assert_eq!((log.complete_until(), indexes(&log.take(99))), (30, vec![5]));
         assert!(disk.flip(&path, 100, 1));
-        log.read_on(&disk).unwrap();
-        assert_eq!((log.blocked(), log.known()), (None, 40));
+        log.read_new(&disk).unwrap();
+        assert_eq!((log.blocked(), log.complete_until()), (None, 40));
     }
 
     #[test]
     fn an_archive_of_another_history_is_not_followed() {
         let disk = MemoryDisk::new();
         // The standby has entry 4 by time 20. In this archive, entry 4 was written later.
-        let mut log = SourceLog::behind(OWNER, 4, 20);
-        keep(&disk, 3, &[10, 25]);
-        keep(&disk, 5, &[30]);
-        Reached { next: 6, time: 60 }.write(&disk, OWNER, 1).unwrap();
-        log.read_on(&disk).unwrap();
+        let mut log = SourceLog::after(OWNER, 4, 20);
+        write_file(&disk, 3, &[10, 25]);
+        write_file(&disk, 5, &[30]);
+        ArchivePosition { next: 6, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        log.read_new(&disk).unwrap();
         assert!(log.blocked().is_some());
-        assert_eq!((log.known(), indexes(&log.take(99))), (0, vec![]));
+        assert_eq!((log.complete_until(), indexes(&log.take(99))), (0, vec![]));
     }
 }

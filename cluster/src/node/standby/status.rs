@@ -12,8 +12,8 @@ impl NodeContext {
         Some(wire::StandbyStatus {
             site: standby.site.clone(),
             cluster: standby.cluster.clone(),
-            behind_ms: self.router.clocks().shown().saturating_sub(standby.reached) / 1_000_000,
-            fault: self.router.sites().fault(),
+            behind_ms: self.router.clocks().system_time().saturating_sub(standby.reached) / 1_000_000,
+            fault: self.router.sites().error(),
             is_taking_over: standby.promoted_at.is_some(),
             reached: standby.reached,
             data_loss: self.router.sites().data_loss(),
@@ -22,7 +22,7 @@ impl NodeContext {
 
     /// The standbys that report their progress through this site's archive.
     pub(crate) fn standby_reports(&self) -> Vec<wire::StandbyStatus> {
-        let now = self.router.clocks().shown();
+        let now = self.router.clocks().system_time();
         let status = |progress: Progress| wire::StandbyStatus {
             site: progress.site,
             cluster: self.cluster.clone(),
@@ -54,8 +54,8 @@ impl NodeContext {
 }
 
 /// Where this site has taken another one's place.
-pub(crate) fn takeover_status(takeover: &Takeover, term: u64) -> wire::TakeoverStatus {
-    let Takeover { site, cluster, at, feed, fence_fault, stopped_at } = takeover.clone();
+pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::TakeoverStatus {
+    let Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at } = failover.clone();
     let (is_fence_confirmed, is_lossless) = (stopped_at.is_some(), stopped_at.is_some_and(|stop| at >= stop));
-    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault, is_fence_confirmed, is_lossless }
+    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault: fence_error, is_fence_confirmed, is_lossless }
 }

@@ -1,10 +1,10 @@
 //! Whether a shard that was split from another may take a command: not where it concerns a customer whom the other one
 //! serves, or is about to. The caller gets `Busy` and retries, and by then the directory has told every node where.
 
-use super::{ShardBooks, broken};
-use crate::shard::crossing::orders::{self, LegEnd, kind};
+use super::{ShardLedger, invalid_entry};
+use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
 use crate::shard::slot_ownership::SlotOwnership;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
 use fen_book::home::{Home, Path, home, path};
@@ -14,23 +14,23 @@ use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transf
 use std::io;
 
 /// The whole answer to a command that another shard is to be asked for.
-pub const ELSEWHERE: &[u8] = &[0xff];
+pub const WRONG_SHARD: &[u8] = &[0xff];
 
 /// A shard that may hold customers of another one.
 struct SlotGuard<'a> {
-    books: &'a ShardBooks,
+    ledger: &'a ShardLedger,
     slot_ownership: &'a SlotOwnership,
 }
 
-impl ShardBooks {
+impl ShardLedger {
     /// Whether everybody whom a command concerns is served here.
     pub(super) fn admits(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         let Some(slot_ownership) = &self.slot_ownership else { return Ok(true) };
         if slot_ownership.shard != self.number {
             return Ok(false);
         }
-        let porter = SlotGuard { books: self, slot_ownership };
-        porter.admits(number, body).map_err(broken)
+        let guard = SlotGuard { ledger: self, slot_ownership };
+        guard.admits(number, body).map_err(invalid_entry)
     }
 }
 
@@ -38,20 +38,20 @@ impl SlotGuard<'_> {
     fn admits(&self, number: u16, body: &[u8]) -> Result<bool, String> {
         Ok(match number {
             book::CREATE_ACCOUNTS => {
-                orders::read::<Account>(body)?.iter().all(|account| self.admits_opening(account.id))
+                steps::read::<Account>(body)?.iter().all(|account| self.admits_opening(account.id))
             }
-            book::OPEN_ACCOUNTS => orders::read::<AccountOpening>(body)?.iter().all(|opening| {
+            book::OPEN_ACCOUNTS => steps::read::<AccountOpening>(body)?.iter().all(|opening| {
                 self.admits_opening(opening.account.id)
-                    && self.slot_ownership.takes(opening.contra_account_id)
+                    && self.slot_ownership.accepts_writes(opening.contra_account_id)
             }),
-            book::SET_LIMITS => orders::read::<LimitChange>(body)?
+            book::SET_LIMITS => steps::read::<LimitChange>(body)?
                 .iter()
-                .all(|change| self.slot_ownership.takes(change.account_id)),
+                .all(|change| self.slot_ownership.accepts_writes(change.account_id)),
             book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES | kind::OUT => {
-                orders::read::<Transfer>(body)?.iter().all(|event| self.admits_transfer(event))
+                steps::read::<Transfer>(body)?.iter().all(|event| self.admits_transfer(event))
             }
             book::END_CHAINS => {
-                orders::read::<ChainEnd>(body)?.iter().all(|end| self.decides_chain(end.pending_id))
+                steps::read::<ChainEnd>(body)?.iter().all(|end| self.owns_chain(end.pending_id))
             }
             book::LOANS => match LoanCommand::decode(body) {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
@@ -67,17 +67,17 @@ impl SlotGuard<'_> {
                     orders.iter().all(|order| self.admits_agreement(order))
                 }
                 Ok(AgreementCommand::Lend(loans)) => loans.iter().all(|loan| {
-                    self.slot_ownership.takes(loan.account_id()) && self.admits_loan(&loan.order)
+                    self.slot_ownership.accepts_writes(loan.account_id()) && self.admits_loan(&loan.order)
                 }),
                 Err(_) => true,
             },
-            kind::IN | kind::GIVE_UP => {
-                let (_, legs) = orders::read_with_ends::<Transfer>(body)?;
-                legs.iter().all(|leg| self.slot_ownership.takes(leg.credit_account_id))
+            kind::IN | kind::ABANDON => {
+                let (_, legs) = steps::decode_step::<Transfer>(body)?;
+                legs.iter().all(|leg| self.slot_ownership.accepts_writes(leg.credit_account_id))
             }
             kind::END => {
-                let (_, ends) = orders::read_with_ends::<LegEnd>(body)?;
-                ends.iter().all(|end| self.decides(step_id(end.id, Step::Leg)))
+                let (_, ends) = steps::decode_step::<LegEnd>(body)?;
+                ends.iter().all(|end| self.owns_pending(step_id(end.id, Step::Leg)))
             }
             // Time passes for all; and the other steps of a crossing look at what they find.
             _other => true,
@@ -85,51 +85,51 @@ impl SlotGuard<'_> {
     }
 
     fn admits_agreement(&self, order: &AgreementOrder) -> bool {
-        let AgreementAct::Receivable(claim) = &order.act else {
-            return self.slot_ownership.takes(order.account_id);
+        let AgreementAction::Receivable(claim) = &order.act else {
+            return self.slot_ownership.accepts_writes(order.account_id);
         };
         // An order need not name who owes the claim.
-        let debtor = self.books.shard.book().receivables().debtor_of(claim.receivable_id);
+        let debtor = self.ledger.shard.book().receivables().debtor_of(claim.receivable_id);
         let is_leaving = |account: &AccountId| {
             self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(*account))
         };
         // A sale pays within these books where it can: not into or out of accounts of which another shard has the copy that counts.
-        self.slot_ownership.takes(debtor.unwrap_or(order.account_id))
+        self.slot_ownership.accepts_writes(debtor.unwrap_or(order.account_id))
             && !claim.act.holders().iter().any(is_leaving)
     }
 
     /// The copy of the books must not lack an account of the bank's own.
     fn admits_opening(&self, account: AccountId) -> bool {
-        self.slot_ownership.takes(account)
+        self.slot_ownership.accepts_writes(account)
             && (home(account) != Home::Everywhere || self.slot_ownership.leaving.is_none())
     }
 
     fn admits_transfer(&self, event: &Transfer) -> bool {
         match path(event) {
-            Path::Within(slot) => self.slot_ownership.takes_slot(slot),
+            Path::Within(slot) => self.slot_ownership.accepts_writes_in_slot(slot),
             Path::Between(payer, payee) => {
-                self.slot_ownership.takes_slot(payer)
-                    && (orders::crossing_of(event).is_some() || self.slot_ownership.takes_slot(payee))
+                self.slot_ownership.accepts_writes_in_slot(payer)
+                    && (steps::unmark_cross_shard(event).is_some() || self.slot_ownership.accepts_writes_in_slot(payee))
             }
-            Path::WithPending => self.decides(event.pending_id),
+            Path::WithPending => self.owns_pending(event.pending_id),
         }
     }
 
     /// Whether a reservation, if it is open, is decided here; one that was carried over as well.
-    fn decides(&self, id: TransferId) -> bool {
-        let pendings = self.books.shard.book().pendings();
+    fn owns_pending(&self, id: TransferId) -> bool {
+        let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
         open.is_none_or(|pending| pendings.decides(pending))
     }
 
-    fn decides_chain(&self, id: TransferId) -> bool {
-        let pendings = self.books.shard.book().pendings();
-        let Some(one) = pendings.get(id) else { return true };
-        pendings.of_chain(one.chain).all(|member| pendings.decides(member))
+    fn owns_chain(&self, id: TransferId) -> bool {
+        let pendings = self.ledger.shard.book().pendings();
+        let Some(pending) = pendings.get(id) else { return true };
+        pendings.of_chain(pending.chain).all(|linked| pendings.decides(linked))
     }
 
     fn admits_loan(&self, order: &LoanOrder) -> bool {
-        let book = self.books.shard.book();
+        let book = self.ledger.shard.book();
         let (loans, accounts) = (book.loans(), book.accounts());
         let loan = if order.loan_id == 0 {
             let event = order.act.event().and_then(|event| loans.order(event, accounts));
@@ -137,10 +137,10 @@ impl SlotGuard<'_> {
         } else {
             order.loan_id
         };
-        let named = order.act.account().unwrap_or(AccountId::ZERO);
+        let account_id = order.act.account().unwrap_or(AccountId::ZERO);
         let is_leaving =
-            self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(named));
+            self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(account_id));
         // An account that another shard serves for good is not found here, and the order is told so.
-        !is_leaving && self.slot_ownership.takes(loans.whose(loan, accounts).unwrap_or(named))
+        !is_leaving && self.slot_ownership.accepts_writes(loans.whose(loan, accounts).unwrap_or(account_id))
     }
 }

@@ -7,21 +7,21 @@
 //! **Invariants.** What is refused changes nothing. Steps between shards follow from what was judged where it was asked for.
 //! Tested here, and by the simulator, in which grants change while clients pay.
 
-use super::{ELSEWHERE, ShardBooks, broken};
+use super::{WRONG_SHARD, ShardLedger, invalid_entry};
 use crate::command_subjects::{
-    CommandFacts, CommandJudge, MovedAmount, Of, OrderDetails, ReservationDetails, amount_of_order, customer,
-    moved_by_agreements, moved_by_ends, moved_by_orders, moved_by_records, of_act,
+    CommandFacts, CommandAuthoriser, MovedAmount, LedgerAndProduct, OrderDetails, ReservationDetails, amount_of_order, customer,
+    moved_by_agreements, moved_by_ends, moved_by_orders, moved_by_records, classify_loan_event,
 };
-use crate::shard::crossing::orders::{self, ORDERED, kind};
+use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED, kind};
 use bytes::Bytes;
-use fen_access::allowed_sums::SumOrder;
+use fen_access::allowed_sums::SumCommand;
 use fen_access::day_sums::SumKind;
 use fen_access::role::Permission;
-use fen_access::shard_grants::{Askers, Update};
-use fen_access::{Operation, Principal, Refusal, ShardGrants};
+use fen_access::shard_grants::{Requesters, Update};
+use fen_access::{Operation, Principal, Rejection, ShardGrants};
 use fen_api::records::unpack_results;
 use fen_api::wire;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::callers::NAME_MAX;
 use fen_book::clearing::{Step, step_id};
@@ -31,40 +31,40 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
-use fen_book::receivables::order::ReceivableAct;
+use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Transfer, TransferId};
 use prost::Message as _;
 use std::collections::BTreeMap;
 use std::io;
 
 /// The behaviour from which on shards judge.
-pub(crate) const SINCE: u16 = 3;
+pub(crate) const AUTHORIZATION_SINCE: u16 = 3;
 
 /// The behaviour from which on all that moves money counts: see [`crate::command_subjects`].
-const CORRECTED: u16 = Behaviour::FIFTH.get();
+const FULL_COUNTING_SINCE: u16 = Behaviour::FIFTH.get();
 
-pub(crate) const NANOSECONDS_A_DAY: u64 = 86_400_000_000_000;
+pub(crate) const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// What the answer to a command begins with that was refused as a whole; words follow. No other answer does whose length is one
 /// more than a multiple of [`ANSWER_UNIT`].
 const FORBIDDEN: u8 = 0xfe;
-const ANSWER_UNIT: usize = 16;
+const RESPONSE_ALIGNMENT: usize = 16;
 
 /// Who asks for the commands behind it, as an entry of the log says it: how many changes of the directory's grants were known
 /// where it was judged, then the name as history has it. Nothing at all is the cluster itself.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Asker {
-    pub(crate) grants: u32,
+pub(crate) struct CallerEntry {
+    pub(crate) grants_version: u32,
     pub(crate) name: String,
 }
 
-impl Asker {
-    pub(crate) fn encode(grants: u32, name: &str) -> Bytes {
-        if name.is_empty() { Bytes::new() } else { [&grants.to_le_bytes(), name.as_bytes()].concat().into() }
+impl CallerEntry {
+    pub(crate) fn encode(grants_version: u32, name: &str) -> Bytes {
+        if name.is_empty() { Bytes::new() } else { [&grants_version.to_le_bytes(), name.as_bytes()].concat().into() }
     }
 
     pub(super) fn decode(body: &[u8]) -> Result<Self, String> {
-        let Some((grants, name)) = body.split_first_chunk::<4>() else {
+        let Some((grants_version, name)) = body.split_first_chunk::<4>() else {
             return if body.is_empty() {
                 Ok(Self::default())
             } else {
@@ -73,27 +73,27 @@ impl Asker {
         };
         let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= NAME_MAX);
         let name = name.ok_or("a caller whose name cannot be read")?;
-        Ok(Self { grants: u32::from_le_bytes(*grants), name })
+        Ok(Self { grants_version: u32::from_le_bytes(*grants_version), name })
     }
 }
 
 /// The answer that refuses.
-pub(crate) fn forbidden(refusal: &Refusal) -> Bytes {
-    let mut answer = vec![FORBIDDEN];
-    answer.extend_from_slice(refusal.to_string().as_bytes());
-    let padded = (answer.len() - 1).next_multiple_of(ANSWER_UNIT) + 1;
-    answer.resize(padded, b' ');
-    answer.into()
+pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
+    let mut response = vec![FORBIDDEN];
+    response.extend_from_slice(rejection.to_string().as_bytes());
+    let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
+    response.resize(padded, b' ');
+    response.into()
 }
 
 /// Why a command was refused, where an answer says that it was.
-pub fn refusal_in(answer: &[u8]) -> Option<String> {
-    let (first, words) = answer.split_first()?;
-    let is_one = *first == FORBIDDEN && !words.is_empty() && words.len().is_multiple_of(ANSWER_UNIT);
-    is_one.then(|| String::from_utf8_lossy(words).trim_end().to_owned())
+pub fn parse_rejection(response: &[u8]) -> Option<String> {
+    let (first, message) = response.split_first()?;
+    let is_rejection = *first == FORBIDDEN && !message.is_empty() && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
+    is_rejection.then(|| String::from_utf8_lossy(message).trim_end().to_owned())
 }
 
-impl ShardBooks {
+impl ShardLedger {
     /// Who may do what, as this shard's log has it.
     pub(crate) fn grants(&self) -> &ShardGrants {
         &self.grants
@@ -101,47 +101,47 @@ impl ShardBooks {
 
     /// The same with the grants of a checkpoint.
     #[must_use]
-    pub(crate) fn granting(self, grants: ShardGrants) -> Self {
+    pub(crate) fn with_grants(self, grants: ShardGrants) -> Self {
         Self { grants, ..self }
     }
 
     /// From here on somebody else asks.
-    pub(super) fn take_asker(&mut self, body: &[u8]) -> io::Result<()> {
-        self.asker = Asker::decode(body).map_err(broken)?;
-        let name = &self.asker.name;
+    pub(super) fn apply_caller(&mut self, body: &[u8]) -> io::Result<()> {
+        self.caller = CallerEntry::decode(body).map_err(invalid_entry)?;
+        let name = &self.caller.name;
         self.shard.asked_by(name);
         // Mostly it is the one before, with nobody between two entries.
-        if !name.is_empty() && *name != self.askers.0 {
-            self.askers = (name.clone(), Askers::read(name));
+        if !name.is_empty() && *name != self.parsed_caller.0 {
+            self.parsed_caller = (name.clone(), Requesters::parse(name));
         }
         Ok(())
     }
 
     /// The log has come to further grants; history tells them.
-    pub(super) fn take_grants(&mut self, proposal: u64, body: &[u8]) -> io::Result<Bytes> {
-        let update: Update = serde_json::from_slice(body).map_err(broken)?;
-        if self.grants.take(self.number, update) {
-            self.shard.tell_grants(std::str::from_utf8(body).map_err(broken)?);
+    pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
+        let update: Update = serde_json::from_slice(body).map_err(invalid_entry)?;
+        if self.grants.apply(self.number, update) {
+            self.shard.tell_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
             // So that it counts as a command: books that stand at one count are equal.
-            self.post(proposal, &Command::Pulse)?;
+            self.post(proposed_time, &Command::Pulse)?;
         }
         Ok(Bytes::new())
     }
 
     /// Somebody is allowed to move more on this day over all shards, or has moved less than that.
-    pub(super) fn take_sum_order(&mut self, proposal: u64, body: &[u8]) -> io::Result<Bytes> {
-        let order: SumOrder = serde_json::from_slice(body).map_err(broken)?;
-        let day = self.day_of_sums(proposal);
-        let reply = self.grants.take_sum_order(day, order);
+    pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
+        let order: SumCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
+        let day = self.totals_day(proposed_time);
+        let reply = self.grants.apply_sum_command(day, order);
         // So that it counts as a command: books that stand at one count are equal.
-        self.post(proposal, &Command::Pulse)?;
-        Ok(Bytes::from(serde_json::to_vec(&reply).map_err(broken)?))
+        self.post(proposed_time, &Command::Pulse)?;
+        Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry)?))
     }
 
     /// What loan events are about, as far as this shard knows: what a gateway lacks to judge them.
     pub(crate) fn details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
         let details = |order: &LoanOrder| {
-            let (ledger, product) = self.of_loan(order, of_act(&order.act).1);
+            let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
             let amount = amount_of_order(order, self).get();
             OrderDetails { ledger, product: product.to_string(), amount: amount.to_string() }
         };
@@ -154,31 +154,31 @@ impl ShardBooks {
     }
 
     /// The answer to a command that its callers may not ask for; `None` where they may.
-    pub(super) fn forbids(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
-        if !self.grants.is_closed() || self.behaviour() < SINCE {
+    pub(super) fn check_access(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
+        if !self.grants.is_closed() || self.behaviour() < AUTHORIZATION_SINCE {
             return Ok(None);
         }
         #[cfg(feature = "planted")]
-        if fen_raft::planted::is_here(fen_raft::planted::Bug::GrantsOfGateway) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::GrantsOfGateway) {
             return Ok(None);
         }
-        let ask_again = || Some(Bytes::from_static(ELSEWHERE));
-        Ok(match self.judge(number, body)? {
-            Some(_) if !self.grants.is_of(self.number) => ask_again(),
+        let retry = || Some(Bytes::from_static(WRONG_SHARD));
+        Ok(match self.authorize(number, body)? {
+            Some(_) if !self.grants.is_current_for(self.number) => retry(),
             None | Some(Ok(())) => None,
-            Some(Err(_)) if self.asker.grants > self.grants.version() => ask_again(),
-            Some(Err(Refusal::Second { .. })) if self.was_done(number, body)? => None,
-            Some(Err(refusal)) => Some(forbidden(&refusal)),
+            Some(Err(_)) if self.caller.grants_version > self.grants.version() => retry(),
+            Some(Err(Rejection::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
+            Some(Err(rejection)) => Some(forbidden(&rejection)),
         })
     }
 
     /// Whether a command may be done; `None` for what the cluster does by itself.
-    fn judge(&self, number: u16, body: &[u8]) -> io::Result<Option<Result<(), Refusal>>> {
-        let records = |judge: CommandJudge<'_>| judge.records(number, body);
+    fn authorize(&self, number: u16, body: &[u8]) -> io::Result<Option<Result<(), Rejection>>> {
+        let records = |authorize: CommandAuthoriser<'_>| authorize.check_records(number, body);
         if number == kind::OUT {
-            let events: &[Transfer] = orders::read(body).map_err(broken)?;
+            let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
             // What books have ordered, the cluster itself pays.
-            let is_ordered = events.iter().all(|event| event.flags.contains(ORDERED));
+            let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
             return Ok((!is_ordered).then(|| self.admit(records)));
         }
         if number > kind::OUT {
@@ -186,16 +186,16 @@ impl ShardBooks {
         }
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
-                Ok(LoanCommand::Orders(orders)) => Some(self.admit(|judge| judge.orders(&orders))),
+                Ok(LoanCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_loan_events(&orders))),
                 // The cluster closes days by itself too, once an operator has asked for it.
-                Ok(LoanCommand::DayEnd { .. }) if !self.asker.name.is_empty() => {
-                    Some(self.admit(|judge| judge.holders.judge(judge.who, Operation::CloseDay).map(|_| ())))
+                Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
+                    Some(self.admit(|authorize| authorize.holders.check_role(authorize.principal, Operation::CloseDay).map(|_| ())))
                 }
                 // Products come from the directory. What cannot be read does nothing.
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
             });
         }
-        Ok(match Command::of_log(number, body).map_err(broken)? {
+        Ok(match Command::of_log(number, body).map_err(invalid_entry)? {
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)
             | Command::CreateTransfersWithBalances(_)
@@ -204,13 +204,13 @@ impl ShardBooks {
             | Command::EndChains(_) => Some(self.admit(records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // No gateway lets a client settle.
-                Ok(AgreementCommand::Orders(orders)) if orders.iter().all(settles) => None,
-                Ok(AgreementCommand::Orders(orders)) => Some(self.admit(|judge| judge.agreements(&orders))),
-                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|judge| {
+                Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
+                Ok(AgreementCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_agreements(&orders))),
+                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authorize| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
-                    judge.agreements(&decisions)?;
+                    authorize.check_agreements(&decisions)?;
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
-                    judge.orders(&orders)
+                    authorize.check_loan_events(&orders)
                 })),
                 // Products come from the directory.
                 Ok(AgreementCommand::PutProduct(_)) | Err(_) => None,
@@ -224,45 +224,45 @@ impl ShardBooks {
         })
     }
 
-    fn admit(&self, judge: impl Fn(CommandJudge<'_>) -> Result<(), Refusal>) -> Result<(), Refusal> {
-        let nobody = Askers::default();
-        let askers = if self.asker.name.is_empty() { &nobody } else { &self.askers.1 };
+    fn admit(&self, check: impl Fn(CommandAuthoriser<'_>) -> Result<(), Rejection>) -> Result<(), Rejection> {
+        let anonymous = Requesters::default();
+        let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
         let behaviour = Behaviour::new(self.behaviour());
-        self.grants.admit(askers, |holders, who, eyes| {
-            judge(CommandJudge { holders, who, eyes, facts: self, behaviour })
+        self.grants.authorize(callers, |holders, principal, eyes| {
+            check(CommandAuthoriser { holders, principal, approval: eyes, facts: self, behaviour })
         })
     }
 
     /// The day that sums are of: the bank's, or before its first one that of the log's time, which a leader's clock takes on.
-    pub(crate) fn day_of_sums(&self, proposed: u64) -> i32 {
+    pub(crate) fn totals_day(&self, proposed: u64) -> i32 {
         let book = self.shard.book();
         let time = || book.clock().get().max(proposed);
-        let by_clock = || i32::try_from(time() / NANOSECONDS_A_DAY).unwrap_or(i32::MAX);
+        let by_clock = || i32::try_from(time() / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
         book.loans().business_date().map_or_else(by_clock, BusinessDate::get)
     }
 
     /// What a command would move, event by event, where it counts to somebody's sum of the day, or sets a customer's limits.
-    pub(super) fn counts(&self, number: u16, body: &[u8]) -> Counts {
-        let mut counts = Counts::default();
-        if self.asker.name.is_empty() || !self.grants.is_closed() || self.behaviour() < CORRECTED {
-            return counts;
+    pub(super) fn usage_of(&self, number: u16, body: &[u8]) -> CommandUsage {
+        let mut usage_of = CommandUsage::default();
+        if self.caller.name.is_empty() || !self.grants.is_closed() || self.behaviour() < FULL_COUNTING_SINCE {
+            return usage_of;
         }
-        let has_sum = self.grants.answers_for(&self.askers.1).is_some();
+        let has_daily_limit = self.grants.accountable_person(&self.parsed_caller.1).is_some();
         match number {
-            book::LOANS if has_sum => {
+            book::LOANS if has_daily_limit => {
                 if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
-                    counts.moved = each(moved_by_orders(&orders, self));
+                    usage_of.moved = indexed(moved_by_orders(&orders, self));
                 }
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
-                    counts.moved =
-                        if has_sum { each(moved_by_agreements(&orders, self)) } else { Vec::new() };
-                    counts.limits = orders.iter().filter_map(|order| self.limits_of(order)).collect();
+                    usage_of.moved =
+                        if has_daily_limit { indexed(moved_by_agreements(&orders, self)) } else { Vec::new() };
+                    usage_of.limits = orders.iter().filter_map(|order| self.limits_of(order)).collect();
                 }
-                Ok(AgreementCommand::Lend(loans)) if has_sum => {
+                Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
                     let orders: Vec<LoanOrder> = loans.into_iter().map(|loan| loan.order).collect();
-                    counts.moved = each(moved_by_orders(&orders, self));
+                    usage_of.moved = indexed(moved_by_orders(&orders, self));
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
@@ -270,39 +270,39 @@ impl ShardBooks {
             | book::CREATE_TRANSFERS
             | book::CREATE_TRANSFERS_WITH_BALANCES
             | book::OPEN_ACCOUNTS
-                if has_sum =>
+                if has_daily_limit =>
             {
-                counts.moved = each(moved_by_records(number, body, self));
+                usage_of.moved = indexed(moved_by_records(number, body, self));
             }
-            book::END_CHAINS if has_sum => counts.moved = moved_by_ends(body, self),
+            book::END_CHAINS if has_daily_limit => usage_of.moved = moved_by_ends(body, self),
             _moves_nothing => {}
         }
-        counts
+        usage_of
     }
 
     /// Whose limits an order sets, and whether they are a teller's own from then on: of a customer who had none, or a teller's.
     fn limits_of(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
-        let AgreementAct::SetCustomer(_) = &order.act else { return None };
-        let (who, customer) = (self.askers.1.who.as_ref()?, customer(order.account_id));
-        let lends = self.grants.holders().get(who).is_some_and(|powers| powers.may(Permission::Lend));
+        let AgreementAction::SetCustomer(_) = &order.act else { return None };
+        let (principal, customer) = (self.parsed_caller.1.requester.as_ref()?, customer(order.account_id));
+        let can_lend = self.grants.holders().get(principal).is_some_and(|permissions| permissions.has_permission(Permission::Lend));
         let had_none = self.record_of_customer(order.account_id).is_none();
-        Some((customer, !lends && (had_none || self.grants.is_limited_by_teller(customer))))
+        Some((customer, !can_lend && (had_none || self.grants.is_limited_by_teller(customer))))
     }
 
     /// Counts what was done of it. What was known already was counted then.
-    pub(super) fn count(&mut self, counts: Counts, number: u16, answer: &[u8]) {
-        for (customer, by_teller) in counts.limits {
+    pub(super) fn record_usage(&mut self, usage_of: CommandUsage, number: u16, response: &[u8]) {
+        for (customer, by_teller) in usage_of.limits {
             if self.grants.is_limited_by_teller(customer) != by_teller {
-                self.grants.note_limits(customer, by_teller);
+                self.grants.record_limits(customer, by_teller);
             }
         }
-        if counts.moved.is_empty() {
+        if usage_of.moved.is_empty() {
             return;
         }
-        let Some(person) = self.grants.answers_for(&self.askers.1).cloned() else { return };
-        let (day, done) = (self.day_of_sums(self.proposed), done_events(number, answer));
-        for (place, (ledger, kind, amount)) in counts.moved {
-            if done.get(place) == Some(&true) {
+        let Some(person) = self.grants.accountable_person(&self.parsed_caller.1).cloned() else { return };
+        let (day, done) = (self.totals_day(self.proposed_time), applied_events(number, response));
+        for (index, (ledger, kind, amount)) in usage_of.moved {
+            if done.get(index) == Some(&true) {
                 self.grants.moved_mut().add(&person, day, (ledger, kind), amount);
             }
         }
@@ -314,14 +314,14 @@ impl ShardBooks {
     }
 
     /// Whether all that a command asks for was done before: then it is answered as it was, whatever its sums come to by now.
-    fn was_done(&self, number: u16, body: &[u8]) -> io::Result<bool> {
-        if self.behaviour() < CORRECTED {
+    fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
+        if self.behaviour() < FULL_COUNTING_SINCE {
             return Ok(false);
         }
         match number {
             kind::OUT | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
-                for event in orders::read::<Transfer>(body).map_err(broken)? {
-                    if self.crossings.get(event.id).is_none() && self.find(event.id)?.is_none() {
+                for event in steps::read::<Transfer>(body).map_err(invalid_entry)? {
+                    if self.cross_shard_transfers.get(event.id).is_none() && self.find(event.id)?.is_none() {
                         return Ok(false);
                     }
                 }
@@ -339,32 +339,32 @@ impl ShardBooks {
 }
 
 /// Whether each event of a command was done just then, by its answer.
-fn done_events(number: u16, answer: &[u8]) -> Vec<bool> {
+fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
     let is_created = |name: &str| name == "created";
     match number {
         kind::OUT => {
-            let results = orders::results(answer).unwrap_or_default();
-            let is_new = |word| !matches!(word, orders::Word::UnderWayBefore | orders::Word::Known);
-            results.into_iter().map(|(result, word)| result.status == 0 && is_new(word)).collect()
+            let results = steps::results(response).unwrap_or_default();
+            let is_new = |progress| !matches!(progress, steps::Disposition::AlreadyInFlight | steps::Disposition::Known);
+            results.into_iter().map(|(result, progress)| result.status == 0 && is_new(progress)).collect()
         }
         book::CREATE_TRANSFERS => {
-            let results = unpack_results(answer).unwrap_or_default();
+            let results = unpack_results(response).unwrap_or_default();
             results.into_iter().map(|result| result.status == 0).collect()
         }
         book::CREATE_TRANSFERS_WITH_BALANCES => {
-            let receipts = wire::Receipts::decode(answer).unwrap_or_default().receipts;
+            let receipts = wire::Receipts::decode(response).unwrap_or_default().receipts;
             receipts.iter().map(|receipt| is_created(&receipt.name)).collect()
         }
         book::OPEN_ACCOUNTS => {
-            let openings = wire::Openings::decode(answer).unwrap_or_default().openings;
+            let openings = wire::Openings::decode(response).unwrap_or_default().openings;
             openings.iter().map(|opening| is_created(&opening.name)).collect()
         }
         book::END_CHAINS => {
-            let results = wire::ChainResults::decode(answer).unwrap_or_default().results;
+            let results = wire::ChainResults::decode(response).unwrap_or_default().results;
             results.iter().map(|result| is_created(&result.name)).collect()
         }
         _of_results => {
-            let results = wire::LoanReply::decode(answer).unwrap_or_default().results;
+            let results = wire::LoanReply::decode(response).unwrap_or_default().results;
             results.iter().map(|result| is_created(&result.name)).collect()
         }
     }
@@ -372,7 +372,7 @@ fn done_events(number: u16, answer: &[u8]) -> Vec<bool> {
 
 /// What a command would change of what is kept beside the books about who did it.
 #[derive(Default)]
-pub(super) struct Counts {
+pub(super) struct CommandUsage {
     /// Each amount with the place of its event.
     moved: Vec<(usize, MovedAmount)>,
     /// Customers whose limits it sets, and whether they are a teller's own from then on.
@@ -380,19 +380,19 @@ pub(super) struct Counts {
 }
 
 /// One amount for each event.
-fn each(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
+fn indexed(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
     moved.into_iter().enumerate().collect()
 }
 
 /// The currency and the amount of an open reservation.
-fn kept(open: &Pending) -> (LedgerCode, Amount) {
+fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
     (open.transfer.ledger, open.transfer.amount)
 }
 
-impl CommandFacts for ShardBooks {
-    fn of_loan(&self, order: &LoanOrder, named: ProductId) -> Of {
+impl CommandFacts for ShardLedger {
+    fn loan_ledger_and_product(&self, order: &LoanOrder, specified_product: ProductId) -> LedgerAndProduct {
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
-        let product = if named == 0 {
+        let product = if specified_product == 0 {
             let event = || order.act.event().and_then(|event| loans.order(event, accounts));
             let id = if order.loan_id == 0 {
                 event().map_or(0, |(event, _)| event.loan_id)
@@ -401,10 +401,10 @@ impl CommandFacts for ShardBooks {
             };
             loans.loan(id, accounts).map(|loan| loans.product_of(&loan).id)
         } else {
-            Some(named)
+            Some(specified_product)
         };
-        let known = product.and_then(|product| loans.product(product));
-        known.map_or((0, named), |product| (product.ledger.get(), product.id))
+        let existing = product.and_then(|product| loans.product(product));
+        existing.map_or((0, specified_product), |product| (product.ledger.get(), product.id))
     }
 
     fn moved_by(&self, order: &LoanOrder) -> Amount {
@@ -428,14 +428,14 @@ impl CommandFacts for ShardBooks {
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
         let pendings = self.shard.book().pendings();
         let open = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold)));
-        open.map_or_else(Default::default, kept)
+        open.map_or_else(Default::default, reserved_amount)
     }
 
     fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
         let pendings = self.shard.book().pendings();
         let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
         let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
-        for (ledger, amount) in pendings.of_chain(open.chain).map(kept) {
+        for (ledger, amount) in pendings.of_chain(open.chain).map(reserved_amount) {
             let sum = sums.entry(ledger).or_default();
             *sum = sum.checked_add(amount).unwrap_or(Amount::MAX);
         }
@@ -443,23 +443,23 @@ impl CommandFacts for ShardBooks {
     }
 
     fn limits_changed(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
-        let known = self.record_of_customer(account);
+        let existing = self.record_of_customer(account);
         let limits = |record: &CustomerRecord| (record.ledger, limits_of(record));
         let is_limited = |record: &&CustomerRecord| limits_of(record).iter().any(Option::is_some);
-        if known.as_ref().map(limits) == Some(limits(record)) {
+        if existing.as_ref().map(limits) == Some(limits(record)) {
             return Vec::new();
         }
-        known.iter().chain([record]).filter(is_limited).map(|record| record.ledger).collect()
+        existing.iter().chain([record]).filter(is_limited).map(|record| record.ledger).collect()
     }
 
-    fn lifts(&self, account: AccountId, record: &CustomerRecord) -> bool {
-        self.record_of_customer(account).is_some_and(|known| allows_more(&known, record))
+    fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
+        self.record_of_customer(account).is_some_and(|existing| allows_more(&existing, record))
             && !self.grants.is_limited_by_teller(customer(account))
     }
 
-    fn moved_today(&self, who: &Principal, ledger: u32, kind: SumKind) -> u128 {
-        let day = self.day_of_sums(self.proposed);
-        self.grants.moved().of(self.grants.person_behind(who), day, ledger, kind)
+    fn moved_today(&self, principal: &Principal, ledger: u32, kind: SumKind) -> u128 {
+        let day = self.totals_day(self.proposed_time);
+        self.grants.moved().of(self.grants.person_behind(principal), day, ledger, kind)
     }
 }
 
@@ -478,8 +478,8 @@ fn limits_of(record: &CustomerRecord) -> [Option<Amount>; 4] {
 }
 
 /// Whether an order says what became of a payment for a receivable.
-fn settles(order: &AgreementOrder) -> bool {
-    matches!(&order.act, AgreementAct::Receivable(order) if matches!(order.act, ReceivableAct::Settle { .. }))
+fn is_settlement(order: &AgreementOrder) -> bool {
+    matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! The steps of a transfer to another shard that the payer's shard takes: it reserves, and posts or voids as the payee's shard
 //! decides. See `crossing.rs`.
 
-use super::{ClearingAccounts, ENDS, ShardBooks, broken};
-use crate::shard::crossing::orders::{self, Verdict, Word};
-use crate::shard::crossing::outcome_board::Matter;
-use crate::shard::crossing::table::{Crossing, Stage};
+use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, Disposition};
+use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use bytes::{Bytes, BytesMut};
-use fen_api::answers;
+use fen_api::replies;
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
-use fen_book::purpose::PayeeElsewhere;
+use fen_book::purpose::RemotePayee;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, Outcome, Transfer, TransferFlags,
@@ -45,93 +45,93 @@ enum SourceStep {
 
 /// Whether marks of a crossing are to be believed: only in a command that the cluster has made.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum CrossingMarks {
-    Ours,
-    Foreign,
+pub(super) enum CrossShardFlags {
+    Trusted,
+    Untrusted,
 }
 
-impl ShardBooks {
+impl ShardLedger {
     /// Source: reserves what crosses, posts the rest, in the batch's order.
-    pub(super) fn take_out(
+    pub(super) fn apply_outgoing(
         &mut self,
         proposal: u64,
         events: &[Transfer],
-        marks: CrossingMarks,
+        trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
-        let ends_some = events.iter().any(|event| event.flags.intersects(ENDS));
-        let mut opening = BTreeSet::new();
+        let has_resolutions = events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING));
+        let mut created_in_batch = BTreeSet::new();
         let mut steps = Vec::with_capacity(events.len());
         let mut records: Vec<Transfer> = Vec::with_capacity(events.len());
         let mut payees = BTreeMap::new();
         let mut clearing = ClearingAccounts::default();
-        let mut sends = false;
+        let mut has_outgoing = false;
         for index in 0..events.len() {
-            let (step, record) = self.source_step(events, index, &opening, marks)?;
+            let (step, record) = self.source_step(events, index, &created_in_batch, trust)?;
             if let (SourceStep::Send(_) | SourceStep::Reserve(_), Some(hold)) = (step, &record) {
-                sends |= matches!(step, SourceStep::Send(_));
+                has_outgoing |= matches!(step, SourceStep::Send(_));
                 clearing.add(hold.credit_account_id, hold.ledger);
-                if ends_some {
-                    opening.insert(hold.id);
+                if has_resolutions {
+                    created_in_batch.insert(hold.id);
                 }
                 if self.has_rule(hold.debit_account_id) {
                     let (code, account) =
-                        (orders::payee_code_of(&events[index]), events[index].credit_account_id);
-                    payees.insert(hold.id, PayeeElsewhere { account, code });
+                        (steps::payee_code_of(&events[index]), events[index].credit_account_id);
+                    payees.insert(hold.id, RemotePayee { account, code });
                 }
             }
             steps.push(step);
             records.extend(record);
         }
-        let due: BTreeSet<TransferId> = match marks {
-            CrossingMarks::Ours => {
-                events.iter().filter(|event| orders::is_due(event)).map(|event| event.id).collect()
+        let due: BTreeSet<TransferId> = match trust {
+            CrossShardFlags::Trusted => {
+                events.iter().filter(|event| steps::is_due(event)).map(|event| event.id).collect()
             }
-            CrossingMarks::Foreign => BTreeSet::new(),
+            CrossShardFlags::Untrusted => BTreeSet::new(),
         };
         self.open_clearing(proposal, &clearing)?;
         if !payees.is_empty() {
             self.shard.pays_elsewhere(payees);
         }
-        if sends {
+        if has_outgoing {
             self.shard.moves_between_shards();
         }
         let outcomes = self.post_due(proposal, &records, due)?;
-        self.answer_out(events, &steps, records.iter().zip(outcomes))
+        self.outgoing_results(events, &steps, records.iter().zip(outcomes))
     }
 
     /// The results of `out`; what is under way from here on is noted.
-    fn answer_out<'a>(
+    fn outgoing_results<'a>(
         &mut self,
         events: &[Transfer],
         steps: &[SourceStep],
-        mut done: impl Iterator<Item = (&'a Transfer, Outcome<Status>)>,
+        mut outcomes: impl Iterator<Item = (&'a Transfer, Outcome<Status>)>,
     ) -> io::Result<Bytes> {
-        let mut answer = BytesMut::with_capacity(events.len() * records::RESULT_BYTES);
-        let asker = self.crossings.askers_mut().number_of(&self.asker.name);
+        let mut response = BytesMut::with_capacity(events.len() * records::RESULT_BYTES);
+        let caller = self.cross_shard_transfers.initiators_mut().intern(&self.caller.name);
         for (step, event) in steps.iter().zip(events) {
-            let waits =
+            let waiting_outcome =
                 Outcome { timestamp: self.shard.book().clock(), status: Status::PendingTransferNotFound };
-            let mut next = || done.next().ok_or_else(|| broken("each event has an outcome"));
-            let (outcome, word) = match step {
-                SourceStep::Wait(pending) if self.is_out(*pending) => (waits, Word::AskAgain),
+            let mut next = || outcomes.next().ok_or_else(|| invalid_entry("each event has an outcome"));
+            let (outcome, state) = match step {
+                SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => (waiting_outcome, Disposition::RetryAfterDecision),
                 // Decided before, or refused just now: nobody will ever tell of it.
-                SourceStep::Wait(_) => (waits, Word::AskAtOnce),
+                SourceStep::Wait(_) => (waiting_outcome, Disposition::RetryNow),
                 SourceStep::NeedsCode => {
-                    (Outcome { status: Status::PayeeNotAllowed, ..waits }, Word::NeedsCode)
+                    (Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome }, Disposition::NeedsCode)
                 }
-                SourceStep::Closed(status) => (Outcome { status: *status, ..waits }, Word::Final),
-                SourceStep::Plain => (next()?.1, Word::Final),
-                SourceStep::Send(target) => self.sent(event, (*target, asker), next()?.1)?,
-                SourceStep::Reserve(target) => self.reserved(event, *target, next()?.1)?,
+                SourceStep::Closed(status) => (Outcome { status: *status, ..waiting_outcome }, Disposition::Final),
+                SourceStep::Plain => (next()?.1, Disposition::Final),
+                SourceStep::Send(target) => self.on_sent(event, (*target, caller), next()?.1)?,
+                SourceStep::Reserve(target) => self.on_reserved(event, *target, next()?.1)?,
                 SourceStep::End => {
                     let (end, outcome) = next()?;
-                    self.ended(end, outcome)?
+                    self.on_resolved(end, outcome)?
                 }
             };
             let result = PackedResult { timestamp: outcome.timestamp, status: outcome.status.number() };
-            orders::put_result(&mut answer, result, word);
+            steps::put_result(&mut response, result, state);
         }
-        Ok(answer.freeze())
+        Ok(response.freeze())
     }
 
     /// What an event of `out` asks for, before anything is posted, and what the book is to do.
@@ -139,54 +139,54 @@ impl ShardBooks {
         &self,
         events: &[Transfer],
         index: usize,
-        opening: &BTreeSet<TransferId>,
-        marks: CrossingMarks,
+        created_in_batch: &BTreeSet<TransferId>,
+        trust: CrossShardFlags,
     ) -> io::Result<(SourceStep, Option<Transfer>)> {
-        let event = &without_marks_of_records(&events[index]);
-        if marks == CrossingMarks::Ours
-            && let Some((asked, target)) = orders::crossing_of(event)
+        let event = &without_journal_flags(&events[index]);
+        if trust == CrossShardFlags::Trusted
+            && let Some((requested, target)) = steps::unmark_cross_shard(event)
         {
-            return self.first_step(event, &asked, target);
+            return self.first_step(event, &requested, target);
         }
-        let known = if marks == CrossingMarks::Ours { orders::plain(event) } else { *event };
-        let event = &known;
-        if !event.flags.intersects(ENDS) || event.flags.has_unknown() {
+        let stripped = if trust == CrossShardFlags::Trusted { steps::plain(event) } else { *event };
+        let event = &stripped;
+        if !event.flags.intersects(RESOLVES_PENDING) || event.flags.has_unknown() {
             return Ok((SourceStep::Plain, Some(*event)));
         }
-        if self.is_leg(event.pending_id) {
+        if self.is_payee_leg(event.pending_id) {
             // Who names it hears what he would hear of any id that is not there.
-            let pending_id = self.no_reservation(event.pending_id);
+            let pending_id = self.unused_pending_id(event.pending_id);
             return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
         }
-        let event = &Transfer { pending_id: self.carried_over(event.pending_id)?, ..*event };
-        let alone = if self.is_out(event.pending_id) || opening.contains(&event.pending_id) {
+        let event = &Transfer { pending_id: self.carried_over_id(event.pending_id)?, ..*event };
+        let standalone_step = if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
             Some(SourceStep::Wait(event.pending_id))
         } else {
-            self.closed_by(event).map(SourceStep::Closed)
+            self.closed_account_status(event).map(SourceStep::Closed)
         };
-        if let Some(step) = alone {
+        if let Some(step) = standalone_step {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
             let before = index.checked_sub(1).and_then(|before| events.get(before));
             if linked(event) || before.is_some_and(linked) {
                 // A chain fails with its member, and the book alone can say so: to it, this reservation is not there.
-                let pending_id = self.no_reservation(event.pending_id);
+                let pending_id = self.unused_pending_id(event.pending_id);
                 return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
             }
             return Ok((step, None));
         }
-        let clearing = self.payee_is_elsewhere(event)?;
+        let clearing = self.remote_payee_clearing(event)?;
         let end = Transfer { credit_account_id: clearing.unwrap_or(event.credit_account_id), ..*event };
-        let is_open = self.crossings.get(event.pending_id).is_some();
+        let is_open = self.cross_shard_transfers.get(event.pending_id).is_some();
         Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
     }
 
     /// Why a reservation on both sides cannot be posted: it has closed an account, which takes nothing but its void.
-    fn closed_by(&self, end: &Transfer) -> Option<Status> {
+    fn closed_account_status(&self, end: &Transfer) -> Option<Status> {
         if self.behaviour() < ONE_RECORD_SINCE || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
             return None;
         }
-        let open = self.crossings.get(end.pending_id).filter(|open| open.stage() == Stage::Reserved)?;
-        let closes = |flag| open.asked.flags.contains(flag);
+        let open = self.cross_shard_transfers.get(end.pending_id).filter(|open| open.stage() == Stage::Reserved)?;
+        let closes = |flag| open.transfer.flags.contains(flag);
         if closes(TransferFlags::CLOSING_DEBIT) {
             return Some(Status::DebitAccountAlreadyClosed);
         }
@@ -197,26 +197,26 @@ impl ShardBooks {
     fn first_step(
         &self,
         event: &Transfer,
-        asked: &Transfer,
+        requested: &Transfer,
         target: u32,
     ) -> io::Result<(SourceStep, Option<Transfer>)> {
         let has_one_record =
-            self.behaviour() >= ONE_RECORD_SINCE && !asked.flags.contains(TransferFlags::PENDING);
+            self.behaviour() >= ONE_RECORD_SINCE && !requested.flags.contains(TransferFlags::PENDING);
         // Known from when payer and payee were one shard's: the book says so.
-        if !has_one_record && self.slot_ownership.is_some() && self.was_within(asked.id)? {
-            return Ok((SourceStep::Plain, Some(orders::plain(asked))));
+        if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local(requested.id)? {
+            return Ok((SourceStep::Plain, Some(steps::plain(requested))));
         }
-        if orders::payee_code_of(event).is_none() && self.needs_payee_code(asked) {
+        if steps::payee_code_of(event).is_none() && self.needs_payee_code(requested) {
             return Ok((SourceStep::NeedsCode, None));
         }
-        let clearing = clearing_account(self.number, target, asked.ledger);
-        Ok(match clearing.filter(|_| is_well_formed(asked)) {
+        let clearing = clearing_account(self.number, target, requested.ledger);
+        Ok(match clearing.filter(|_| is_well_formed(requested)) {
             Some(clearing) if has_one_record => {
-                (SourceStep::Send(target), Some(clearing::sent(&orders::plain(asked), clearing)))
+                (SourceStep::Send(target), Some(clearing::sent(&steps::plain(requested), clearing)))
             }
-            Some(clearing) => (SourceStep::Reserve(target), Some(hold(asked, clearing))),
+            Some(clearing) => (SourceStep::Reserve(target), Some(hold(requested, clearing))),
             // The book names what is wrong with it before it looks for the payee.
-            None => (SourceStep::Plain, Some(orders::plain(asked))),
+            None => (SourceStep::Plain, Some(steps::plain(requested))),
         })
     }
 
@@ -234,25 +234,25 @@ impl ShardBooks {
     }
 
     /// Whether it depends on the code of the payee's account who may be paid.
-    fn needs_payee_code(&self, asked: &Transfer) -> bool {
-        let payee = asked.credit_account_id;
-        self.rule_of(asked.debit_account_id)
-            .filter(|_| !orders::is_due(asked))
+    fn needs_payee_code(&self, requested: &Transfer) -> bool {
+        let payee = requested.credit_account_id;
+        self.rule_of(requested.debit_account_id)
+            .filter(|_| !steps::is_due(requested))
             .is_some_and(|rule| !rule.payee_codes.is_empty() && !rule.payees.contains(&payee))
     }
 
     /// Whether a transfer waits for its target's word.
-    fn is_out(&self, id: TransferId) -> bool {
-        self.crossings.get(id).is_some_and(|open| open.stage() == Stage::Out)
+    fn is_awaiting_decision(&self, id: TransferId) -> bool {
+        self.cross_shard_transfers.get(id).is_some_and(|open| open.stage() == Stage::Out)
     }
 
     /// Whether a transfer is known, and did not cross.
-    fn was_within(&self, id: TransferId) -> io::Result<bool> {
+    fn exists_as_local(&self, id: TransferId) -> io::Result<bool> {
         Ok(self.find(id)?.is_some_and(|record| !is_clearing(record.credit_account_id)))
     }
 
     /// The reservation that stands for another one since payer and payee are two shards'.
-    fn carried_over(&self, pending: TransferId) -> io::Result<TransferId> {
+    fn carried_over_id(&self, pending: TransferId) -> io::Result<TransferId> {
         if self.slot_ownership.is_none() || self.shard.book().pendings().get(pending).is_some() {
             return Ok(pending);
         }
@@ -261,14 +261,14 @@ impl ShardBooks {
     }
 
     /// Where a post or void names the payee of a crossing: the clearing account, which stands for him here.
-    fn payee_is_elsewhere(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
+    fn remote_payee_clearing(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
         let payee = end.credit_account_id;
-        let is_here =
+        let is_local =
             || self.slot_ownership.is_none() && self.shard.book().accounts().slot_of(payee).is_some();
-        if payee.is_zero() || is_here() {
+        if payee.is_zero() || is_local() {
             return Ok(None);
         }
-        if self.crossings.get(end.pending_id).is_some_and(|open| open.asked.credit_account_id != payee) {
+        if self.cross_shard_transfers.get(end.pending_id).is_some_and(|open| open.transfer.credit_account_id != payee) {
             return Ok(None);
         }
         let hold = self.find(end.pending_id)?;
@@ -278,91 +278,91 @@ impl ShardBooks {
     }
 
     /// After a payment to another shard was reserved, or not.
-    fn sent(
+    fn on_sent(
         &mut self,
         event: &Transfer,
-        (target, asker): (u32, u32),
+        (target, caller): (u32, u32),
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Word)> {
-        let (asked, _) = orders::crossing_of(event).ok_or_else(|| broken("what is sent has a target"))?;
+    ) -> io::Result<(Outcome<Status>, Disposition)> {
+        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("what is sent has a target"))?;
         if outcome.status == Status::Created {
-            let balances = TransferFlags::BALANCING_DEBIT;
-            let reserved = Some(asked.id).filter(|_| asked.flags.contains(balances));
-            let reserved = reserved.and_then(|id| self.shard.book().pendings().get(id));
-            let amount = reserved.map_or(asked.amount, |pending| pending.transfer.amount);
-            let asked = Transfer { amount, timestamp: outcome.timestamp, ..asked };
-            self.crossings.insert(Crossing::sent(asked, target, asker));
-            return Ok((outcome, Word::UnderWay));
+            let balancing = TransferFlags::BALANCING_DEBIT;
+            let on_reserved = Some(requested.id).filter(|_| requested.flags.contains(balancing));
+            let on_reserved = on_reserved.and_then(|id| self.shard.book().pendings().get(id));
+            let amount = on_reserved.map_or(requested.amount, |pending| pending.transfer.amount);
+            let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
+            self.cross_shard_transfers.insert(CrossShardTransfer::single_record(requested, target, caller));
+            return Ok((outcome, Disposition::InFlight));
         }
         if outcome.status == Status::Exists || outcome.status.tells_of_the_id() {
-            return self.sent_before(&asked, outcome);
+            return self.on_duplicate_send(&requested, outcome);
         }
-        Ok((outcome, Word::Final))
+        Ok((outcome, Disposition::Final))
     }
 
     /// A payment whose id is known: it is under way, or was asked for before payments had one record, or the book has said all.
     #[cold]
-    fn sent_before(&self, asked: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Word)> {
-        if let Some(open) = self.crossings.get(asked.id) {
-            let known = orders::plain(&open.asked);
-            let known = Transfer { flags: known.flags.without(TransferFlags::TO_ELSEWHERE), ..known };
-            let status = fen_book::first_difference(&orders::plain(asked), &known);
-            let word = if status.is_none() && open.stage() == Stage::Out {
-                Word::UnderWayBefore
+    fn on_duplicate_send(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
+        if let Some(open) = self.cross_shard_transfers.get(requested.id) {
+            let existing = steps::plain(&open.transfer);
+            let existing = Transfer { flags: existing.flags.without(TransferFlags::TO_ELSEWHERE), ..existing };
+            let status = fen_book::first_difference(&steps::plain(requested), &existing);
+            let state = if status.is_none() && open.stage() == Stage::Out {
+                Disposition::AlreadyInFlight
             } else {
-                Word::Final
+                Disposition::Final
             };
-            return Ok((Outcome { status: status.unwrap_or(Status::Exists), ..outcome }, word));
+            return Ok((Outcome { status: status.unwrap_or(Status::Exists), ..outcome }, state));
         }
-        let record = self.find(asked.id)?.filter(|record| {
+        let record = self.find(requested.id)?.filter(|record| {
             record.flags.contains(TransferFlags::PENDING) && is_clearing(record.credit_account_id)
         });
-        Ok(record.map_or((outcome, Word::Final), |record| {
-            match fen_book::first_difference(&hold(asked, record.credit_account_id), &record) {
-                None => (Outcome { timestamp: record.timestamp, status: Status::Exists }, Word::Known),
-                Some(status) => (Outcome { status, ..outcome }, Word::Final),
+        Ok(record.map_or((outcome, Disposition::Final), |record| {
+            match fen_book::first_difference(&hold(requested, record.credit_account_id), &record) {
+                None => (Outcome { timestamp: record.timestamp, status: Status::Exists }, Disposition::Known),
+                Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
             }
         }))
     }
 
     /// After the reservation of a crossing was tried.
-    fn reserved(
+    fn on_reserved(
         &mut self,
         event: &Transfer,
         target: u32,
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Word)> {
-        let (asked, _) = orders::crossing_of(event).ok_or_else(|| broken("what is reserved has a target"))?;
-        let asked = &asked;
+    ) -> io::Result<(Outcome<Status>, Disposition)> {
+        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("what is reserved has a target"))?;
+        let requested = &requested;
         if outcome.status == Status::Created {
-            let hold = self.find(asked.id)?.ok_or_else(|| broken("a reservation has a record"))?;
+            let hold = self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation has a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
-            self.crossings.insert(Crossing::out(Transfer { amount, timestamp, ..*asked }, target));
-            return Ok((outcome, Word::UnderWay));
+            self.cross_shard_transfers.insert(CrossShardTransfer::out(Transfer { amount, timestamp, ..*requested }, target));
+            return Ok((outcome, Disposition::InFlight));
         }
-        let outcome = self.known_before(asked, outcome)?;
+        let outcome = self.match_moved_payee(requested, outcome)?;
         if outcome.status != Status::Exists {
-            return Ok((outcome, Word::Final));
+            return Ok((outcome, Disposition::Final));
         }
-        Ok(match self.crossings.get(asked.id) {
-            None => (outcome, Word::Known),
-            Some(open) => match fen_book::first_difference(asked, &open.asked) {
-                Some(status) => (Outcome { status, ..outcome }, Word::Final),
-                None if open.stage() == Stage::Out => (outcome, Word::UnderWayBefore),
-                None => (outcome, Word::Final),
+        Ok(match self.cross_shard_transfers.get(requested.id) {
+            None => (outcome, Disposition::Known),
+            Some(open) => match fen_book::first_difference(requested, &open.transfer) {
+                Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
+                None if open.stage() == Stage::Out => (outcome, Disposition::AlreadyInFlight),
+                None => (outcome, Disposition::Final),
             },
         })
     }
 
     /// A payee may have moved to another shard since his transfer was reserved: then another clearing account stands for him,
     /// and the transfer is the same.
-    fn known_before(&self, asked: &Transfer, outcome: Outcome<Status>) -> io::Result<Outcome<Status>> {
+    fn match_moved_payee(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<Outcome<Status>> {
         if outcome.status != Status::ExistsWithDifferentCreditAccountId {
             return Ok(outcome);
         }
-        let record = self.find(asked.id)?.filter(|record| is_clearing(record.credit_account_id));
+        let record = self.find(requested.id)?.filter(|record| is_clearing(record.credit_account_id));
         Ok(record.map_or(outcome, |record| {
-            match fen_book::first_difference(&hold(asked, record.credit_account_id), &record) {
+            match fen_book::first_difference(&hold(requested, record.credit_account_id), &record) {
                 None => Outcome { timestamp: record.timestamp, status: Status::Exists },
                 Some(status) => Outcome { status, ..outcome },
             }
@@ -370,76 +370,76 @@ impl ShardBooks {
     }
 
     /// After the post or the void of a crossing's reservation was tried.
-    fn ended(&mut self, end: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Word)> {
+    fn on_resolved(&mut self, end: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-            let record = self.find(end.id)?.ok_or_else(|| broken("a post has a record"))?;
+            let record = self.find(end.id)?.ok_or_else(|| invalid_entry("a post has a record"))?;
             let stage = if posts { Stage::Posting } else { Stage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
-            self.crossings.advance(end.pending_id, stage, amount);
-            return Ok((outcome, Word::UnderWay));
+            self.cross_shard_transfers.advance(end.pending_id, stage, amount);
+            return Ok((outcome, Disposition::InFlight));
         }
-        let was_before = outcome.status == Status::Exists;
-        Ok((outcome, if was_before { Word::UnderWayBefore } else { Word::Final }))
+        let is_retry = outcome.status == Status::Exists;
+        Ok((outcome, if is_retry { Disposition::AlreadyInFlight } else { Disposition::Final }))
     }
 
     /// Source: posts or lets go of what is reserved, as the target said.
-    pub(super) fn decide(&mut self, proposal: u64, verdicts: &[Verdict]) -> io::Result<Bytes> {
+    pub(super) fn decide(&mut self, proposal: u64, target_decisions: &[LegDecision]) -> io::Result<Bytes> {
         let mut settles = Vec::new();
         let mut decisions = SentDecisions::default();
-        let mut results = Vec::with_capacity(verdicts.len());
-        for (place, verdict) in verdicts.iter().enumerate() {
-            if place.is_multiple_of(LOOK_AHEAD) {
-                let next = verdicts[place..].iter().take(LOOK_AHEAD);
-                self.crossings.look_ahead(&next.map(|verdict| verdict.id));
+        let mut results = Vec::with_capacity(target_decisions.len());
+        for (index, decision) in target_decisions.iter().enumerate() {
+            if index.is_multiple_of(LOOK_AHEAD) {
+                let next = target_decisions[index..].iter().take(LOOK_AHEAD);
+                self.cross_shard_transfers.prefetch(&next.map(|decision| decision.id));
             }
-            let open = self.crossings.get(verdict.id);
-            let open = open.filter(|open| open.stage() == Stage::Out && self.decides(open));
+            let open = self.cross_shard_transfers.get(decision.id);
+            let open = open.filter(|open| open.stage() == Stage::Out && self.owns_payer(open));
             let Some(open) = open else {
-                results.push((PackedResult { timestamp: self.shard.book().clock(), status: 0 }, Word::Known));
+                results.push((PackedResult { timestamp: self.shard.book().clock(), status: 0 }, Disposition::Known));
                 continue;
             };
-            let status = verdict.status().ok_or_else(|| broken("a verdict of a later release"))?;
-            let result = PackedResult { timestamp: open.asked.timestamp, status: status.number() };
+            let status = decision.status().ok_or_else(|| invalid_entry("a verdict of a later release"))?;
+            let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
             if open.has_one_record() {
-                let amount = if status == Status::Created { Ok(verdict.amount) } else { Err(status) };
-                decisions.add(results.len(), open.asker(), clearing::decided(&open.asked, amount));
-                self.crossings.remove(verdict.id);
+                let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
+                decisions.add(results.len(), open.initiator(), clearing::decided(&open.transfer, amount));
+                self.cross_shard_transfers.remove(decision.id);
             } else {
-                self.decide_hold(verdict, status, open.is_reservation(), &mut settles)?;
-                self.settled.push((Matter::Decision, verdict.id, result));
+                self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
+                self.settled.push((Milestone::Decision, decision.id, result));
             }
-            results.push((result, Word::Final));
+            results.push((result, Disposition::Final));
         }
         self.settle_holds(proposal, settles)?;
         self.settle_sent(proposal, &decisions, &mut results)?;
-        let mut answer = BytesMut::with_capacity(verdicts.len() * records::RESULT_BYTES);
-        for (result, word) in results {
-            orders::put_result(&mut answer, result, word);
+        let mut response = BytesMut::with_capacity(target_decisions.len() * records::RESULT_BYTES);
+        for (result, state) in results {
+            steps::put_result(&mut response, result, state);
         }
-        Ok(answer.freeze())
+        Ok(response.freeze())
     }
 
     /// What becomes of a reservation that has a record of its own.
     fn decide_hold(
         &mut self,
-        verdict: &Verdict,
+        decision: &LegDecision,
         status: Status,
         is_reservation: bool,
         settles: &mut Vec<Transfer>,
     ) -> io::Result<()> {
-        let holds = self.shard.book().pendings().get(verdict.id).is_some();
+        let is_pending = self.shard.book().pendings().get(decision.id).is_some();
         if status == Status::Created && is_reservation {
-            let stage = if holds { Stage::Reserved } else { Stage::Voiding };
-            self.crossings.advance(verdict.id, stage, Amount::ZERO);
+            let stage = if is_pending { Stage::Reserved } else { Stage::Voiding };
+            self.cross_shard_transfers.advance(decision.id, stage, Amount::ZERO);
             return Ok(());
         }
-        if holds {
-            settles.push(settle(verdict, status));
+        if is_pending {
+            settles.push(settle(decision, status));
         } else if status == Status::Created {
-            return Err(broken("what is out without a timeout stays reserved"));
+            return Err(invalid_entry("what is out without a timeout stays reserved"));
         }
-        self.crossings.remove(verdict.id);
+        self.cross_shard_transfers.remove(decision.id);
         Ok(())
     }
 
@@ -448,12 +448,12 @@ impl ShardBooks {
             .iter()
             .map(|settle| settle.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
             .collect();
-        let outcomes = self.post_ends(proposal, Step::Settle, settles)?;
+        let outcomes = self.resolve_pending(proposal, Step::Settle, settles)?;
         for (voids, outcome) in voids.into_iter().zip(outcomes) {
             // A reservation that lapses at this very moment is released all the same.
-            let lapsed = voids && outcome.status == Status::PendingTransferExpired;
-            if outcome.status != Status::Created && !lapsed {
-                return Err(broken(format!(
+            let expired = voids && outcome.status == Status::PendingTransferExpired;
+            if outcome.status != Status::Created && !expired {
+                return Err(invalid_entry(format!(
                     "a reservation against clearing cannot be ended: {}",
                     outcome.status
                 )));
@@ -467,58 +467,58 @@ impl ShardBooks {
         &mut self,
         proposal: u64,
         decisions: &SentDecisions,
-        results: &mut [(PackedResult, Word)],
+        results: &mut [(PackedResult, Disposition)],
     ) -> io::Result<()> {
         let mut first = 0;
-        for of_one in decisions.askers.chunk_by(|one, other| one == other) {
-            let last = first + of_one.len();
-            let name = self.crossings.askers().name(of_one[0]).to_owned();
+        for same_caller in decisions.callers.chunk_by(|left, right| left == right) {
+            let last = first + same_caller.len();
+            let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
             self.shard.asked_by(&name);
             self.shard.moves_between_shards();
             let events = &decisions.events[first..last];
             let outcomes = self.post_transfers(proposal, events)?;
-            for ((event, place), outcome) in events.iter().zip(&decisions.places[first..last]).zip(outcomes) {
+            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes) {
                 if outcome.status != Status::Created {
-                    return Err(broken(format!("what was sent cannot be decided: {}", outcome.status)));
+                    return Err(invalid_entry(format!("what was sent cannot be decided: {}", outcome.status)));
                 }
-                let (result, _) = &mut results[*place];
+                let (result, _) = &mut results[*index];
                 result.timestamp = outcome.timestamp;
-                self.settled.push((Matter::Decision, event.id, *result));
+                self.settled.push((Milestone::Decision, event.id, *result));
             }
             first = last;
         }
         if first > 0 {
-            self.shard.asked_by(&self.asker.name);
+            self.shard.asked_by(&self.caller.name);
         }
         Ok(())
     }
 
     /// Source: those are done.
-    pub(super) fn forget(&mut self, ids: &[TransferId]) -> Bytes {
+    pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
         for id in ids {
-            let stage = self.crossings.get(*id).map(Crossing::stage);
+            let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
             if matches!(stage, Some(Stage::Posting | Stage::Voiding)) {
-                self.crossings.remove(*id);
+                self.cross_shard_transfers.remove(*id);
                 let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };
-                self.settled.push((Matter::End, *id, result));
+                self.settled.push((Milestone::End, *id, result));
             }
         }
         Bytes::new()
     }
 
     /// Receipts and ends of chains know nothing of crossings: to them, their reservations are not there.
-    pub(super) fn keep_crossings_open(
+    pub(super) fn apply_hiding_cross_shard(
         &mut self,
         proposal: u64,
-        number: u16,
+        command_kind: u16,
         body: &[u8],
     ) -> io::Result<Bytes> {
-        let is_open = |id: TransferId| self.crossings.get(id).is_some();
+        let is_open = |id: TransferId| self.cross_shard_transfers.get(id).is_some();
         let hidden = |id: TransferId| {
-            let is_hidden = is_open(id) || is_open(step_id(id, Step::Hold)) || self.is_leg(id);
-            if is_hidden { self.no_reservation(id) } else { id }
+            let is_hidden = is_open(id) || is_open(step_id(id, Step::Hold)) || self.is_payee_leg(id);
+            if is_hidden { self.unused_pending_id(id) } else { id }
         };
-        let reply = match Command::decode(number, body).map_err(broken)? {
+        let reply = match Command::decode(command_kind, body).map_err(invalid_entry)? {
             Command::CreateTransfersWithBalances(events) => {
                 let hide = |event: &Transfer| Transfer { pending_id: hidden(event.pending_id), ..*event };
                 let events: Vec<Transfer> = events.iter().map(hide).collect();
@@ -541,9 +541,9 @@ impl ShardBooks {
             | Command::Behave(_)
             | Command::Caller(_)
             | Command::Unreadable { .. }
-            | Command::Pulse => return Err(broken("no command that ends a reservation")),
+            | Command::Pulse => return Err(invalid_entry("no command that ends a reservation")),
         };
-        Ok(answers::pack(&reply))
+        Ok(replies::pack(&reply))
     }
 }
 
@@ -551,20 +551,20 @@ impl ShardBooks {
 #[derive(Default)]
 struct SentDecisions {
     events: Vec<Transfer>,
-    askers: Vec<u32>,
-    places: Vec<usize>,
+    callers: Vec<u32>,
+    indexes: Vec<usize>,
 }
 
 impl SentDecisions {
-    fn add(&mut self, place: usize, asker: u32, event: Transfer) {
+    fn add(&mut self, index: usize, caller: u32, event: Transfer) {
         self.events.push(event);
-        self.askers.push(asker);
-        self.places.push(place);
+        self.callers.push(caller);
+        self.indexes.push(index);
     }
 }
 
 /// An event without the marks that only records of the journal bear. Any other unknown one says the same to the book.
-fn without_marks_of_records(event: &Transfer) -> Transfer {
+fn without_journal_flags(event: &Transfer) -> Transfer {
     if !event.flags.intersects(TransferFlags::ELSEWHERE) {
         return *event;
     }
@@ -573,29 +573,29 @@ fn without_marks_of_records(event: &Transfer) -> Transfer {
 }
 
 /// Whether a crossing can be reserved at all: what a book would refuse whatever the payee is, it refuses as it is.
-fn is_well_formed(asked: &Transfer) -> bool {
+fn is_well_formed(requested: &Transfer) -> bool {
     let closing = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
-    let alone = TransferFlags::LINKED.with(TransferFlags::IMPORTED).with(ENDS);
-    let reserves = asked.flags.contains(TransferFlags::PENDING);
-    !orders::plain(asked).flags.has_unknown()
-        && !asked.flags.intersects(alone)
-        && asked.pending_id.is_zero()
-        && (reserves || (asked.timeout.is_zero() && !asked.flags.intersects(closing)))
+    let unsupported_flags = TransferFlags::LINKED.with(TransferFlags::IMPORTED).with(RESOLVES_PENDING);
+    let reserves = requested.flags.contains(TransferFlags::PENDING);
+    !steps::plain(requested).flags.has_unknown()
+        && !requested.flags.intersects(unsupported_flags)
+        && requested.pending_id.is_zero()
+        && (reserves || (requested.timeout.is_zero() && !requested.flags.intersects(closing)))
 }
 
 /// The reservation on the source. What concerns the payee's account is the leg's.
-pub(super) fn hold(asked: &Transfer, clearing: AccountId) -> Transfer {
-    let payees = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
-    let flags = orders::plain(asked).flags.without(payees).with(TransferFlags::PENDING);
-    Transfer { credit_account_id: clearing, flags, ..*asked }
+pub(super) fn hold(requested: &Transfer, clearing: AccountId) -> Transfer {
+    let payee_flags = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
+    let flags = steps::plain(requested).flags.without(payee_flags).with(TransferFlags::PENDING);
+    Transfer { credit_account_id: clearing, flags, ..*requested }
 }
 
-fn settle(verdict: &Verdict, status: Status) -> Transfer {
+fn settle(decision: &LegDecision, status: Status) -> Transfer {
     let posts = status == Status::Created;
     Transfer {
-        id: step_id(verdict.id, Step::Settle),
-        pending_id: verdict.id,
-        amount: if posts { verdict.amount } else { Amount::ZERO },
+        id: step_id(decision.id, Step::Settle),
+        pending_id: decision.id,
+        amount: if posts { decision.amount } else { Amount::ZERO },
         flags: if posts {
             TransferFlags::POST_PENDING_TRANSFER
         } else {

@@ -2,19 +2,19 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
-mod acts;
+mod operations;
 
-use super::split_order::{SplitOrder, kind as split_order};
+use super::split_command::{SplitCommand, kind as split_order};
 use super::*;
-use crate::shard::crossing::orders::{LegEnd, Word, kind};
-use crate::shard::crossing::table::Stage;
+use crate::shard::cross_shard_transfer::steps::{LegEnd, Disposition, kind};
+use crate::shard::cross_shard_transfer::table::Stage;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
 use fen_book::home::{Slots, keeper};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::{AccountFlags, Amount, TimeoutSeconds};
-use fen_json::order::{ExecCommand, order};
+use fen_json::command::{ExecCommand, parse_command};
 use fen_ledger::SealedAudit;
 use fen_store::checkpoint::{PageId, PageStore};
 use fen_store::disk::{Disk, MemoryDisk};
@@ -37,8 +37,8 @@ fn customer(number: u128) -> AccountId {
 }
 
 /// A shard's number.
-fn number(place: usize) -> u32 {
-    u32::try_from(place + 1).unwrap()
+fn number(index: usize) -> u32 {
+    u32::try_from(index + 1).unwrap()
 }
 
 /// The upper half of the slots.
@@ -58,8 +58,8 @@ fn staying() -> Slots {
     slots
 }
 
-fn shard_on(disk: &Arc<dyn Disk>, folder: &str) -> (PageStore, Arc<Journal>) {
-    let (checkpoint, journal) = (Path::new(folder).join("checkpoint"), Path::new(folder).join("journal"));
+fn shard_on(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
+    let (checkpoint, journal) = (Path::new(dir).join("checkpoint"), Path::new(dir).join("journal"));
     disk.create_dir(&checkpoint).unwrap();
     disk.create_dir(&journal).unwrap();
     (
@@ -69,7 +69,7 @@ fn shard_on(disk: &Arc<dyn Disk>, folder: &str) -> (PageStore, Arc<Journal>) {
 }
 
 /// What a member of the child begins with.
-fn copy(books: &mut ShardBooks, number: u32) -> ShardBooks {
+fn copy(books: &mut ShardLedger, number: u32) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let (mut store, journal) = shard_on(&disk, "copy");
     let (header, mut pages) = books.shard_mut().freeze(SegmentNumber::FIRST);
@@ -81,34 +81,34 @@ fn copy(books: &mut ShardBooks, number: u32) -> ShardBooks {
         draft.put(PageId { table: page.table.number(), page: page.page }, &page.bytes).unwrap();
     }
     draft.finish(header.as_bytes()).unwrap();
-    let mut crossings = Crossings::default();
-    for page in books.crossings().pages() {
+    let mut crossings = CrossShardTable::default();
+    for page in books.cross_shard_transfers().pages() {
         crossings.restore(&page).unwrap();
     }
-    let mut deeds = crate::shard::slot_ownership::OwnershipPages::default();
+    let mut ownership = crate::shard::slot_ownership::OwnershipPages::default();
     for page in books.slot_ownership().unwrap().pages() {
-        deeds.take(&page).unwrap();
+        ownership.push_page(&page).unwrap();
     }
-    ShardBooks::new(
+    ShardLedger::new(
         number,
         Shard::restore(&store, journal).unwrap(),
         crossings,
-        deeds.read("the deeds").unwrap(),
+        ownership.decode("the deeds").unwrap(),
     )
 }
 
 /// One or two shards of the same bank.
 struct Bank {
-    shards: Vec<ShardBooks>,
+    shards: Vec<ShardLedger>,
     now: u64,
-    asked: BTreeMap<TransferId, Transfer>,
+    submitted: BTreeMap<TransferId, Transfer>,
 }
 
 impl Bank {
     fn new() -> Self {
         let (store, journal) = shard_on(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
-        let first = ShardBooks::new(1, Shard::restore(&store, journal).unwrap(), Crossings::default(), None);
-        let mut bank = Self { shards: vec![first], now: SECOND, asked: BTreeMap::new() };
+        let first = ShardLedger::new(1, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None);
+        let mut bank = Self { shards: vec![first], now: SECOND, submitted: BTreeMap::new() };
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let account =
             |id, flags| Account { id, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
@@ -123,9 +123,9 @@ impl Bank {
     }
 
     fn apply(&mut self, shard: usize, number: u16, body: &[u8]) -> Bytes {
-        let mut words = vec![0_u128; body.len().div_ceil(16)];
-        words.as_mut_bytes()[..body.len()].copy_from_slice(body);
-        self.shards[shard].apply(self.now, number, &words.as_bytes()[..body.len()]).unwrap()
+        let mut aligned = vec![0_u128; body.len().div_ceil(16)];
+        aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
+        self.shards[shard].apply(self.now, number, &aligned.as_bytes()[..body.len()]).unwrap()
     }
 
     /// Who serves a customer.
@@ -135,26 +135,26 @@ impl Bank {
 
     /// A transfer or the end of one, as its client hears of it in the end.
     fn pay(&mut self, event: Transfer) -> Status {
-        let of = self.asked.get(&event.pending_id).copied().unwrap_or(event);
-        let shard = usize::from(self.shards.len() > 1 && moving().has(keeper(&of).unwrap()));
-        let payee = self.home(of.credit_account_id);
-        let is_customer = fen_book::home::home(of.credit_account_id) != fen_book::home::Home::Everywhere;
-        let crosses = event.pending_id.is_zero() && is_customer && payee != shard;
-        let sent = if crosses { orders::across(&event, number(payee)) } else { event };
-        self.asked.entry(event.id).or_insert(event);
-        let answer = self.apply(shard, kind::OUT, sent.as_bytes());
-        let (result, word) = orders::results(&answer).unwrap()[0];
+        let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
+        let shard = usize::from(self.shards.len() > 1 && moving().has(keeper(&original).unwrap()));
+        let payee = self.home(original.credit_account_id);
+        let is_customer = fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
+        let is_cross_shard = event.pending_id.is_zero() && is_customer && payee != shard;
+        let sent = if is_cross_shard { steps::mark_cross_shard(&event, number(payee)) } else { event };
+        self.submitted.entry(event.id).or_insert(event);
+        let response = self.apply(shard, kind::OUT, sent.as_bytes());
+        let (result, state) = steps::results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
         let decided = self.settle();
-        match word {
-            Word::UnderWay if crosses => decided.get(&event.id).copied().unwrap(),
-            Word::Known => Status::Exists,
-            Word::Final
-            | Word::UnderWay
-            | Word::UnderWayBefore
-            | Word::AskAgain
-            | Word::AskAtOnce
-            | Word::NeedsCode => status,
+        match state {
+            Disposition::InFlight if is_cross_shard => decided.get(&event.id).copied().unwrap(),
+            Disposition::Known => Status::Exists,
+            Disposition::Final
+            | Disposition::InFlight
+            | Disposition::AlreadyInFlight
+            | Disposition::RetryAfterDecision
+            | Disposition::RetryNow
+            | Disposition::NeedsCode => status,
         }
     }
 
@@ -164,19 +164,19 @@ impl Bank {
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
             while let Some((_, open)) = self.shards[source].due_after(0, 1).first().copied() {
                 let pair = (open.source(number(source)), open.target);
-                let target = self.home(open.asked.credit_account_id);
-                let id = open.asked.id;
+                let target = self.home(open.transfer.credit_account_id);
+                let id = open.transfer.id;
                 if open.stage() == Stage::Out {
-                    let verdicts = self.apply(target, kind::IN, &orders::with_ends(pair, &[open.asked]));
-                    let answer = self.apply(source, kind::DECIDE, &verdicts);
-                    let status = orders::results(&answer).unwrap()[0].0.status;
+                    let decisions = self.apply(target, kind::IN, &steps::encode_step(pair, &[open.transfer]));
+                    let response = self.apply(source, kind::DECIDE, &decisions);
+                    let status = steps::results(&response).unwrap()[0].0.status;
                     decided.insert(id, Status::from_number(status).unwrap());
                     continue;
                 }
                 let is_post = open.stage() == Stage::Posting;
                 let end = if is_post { LegEnd::post(id, open.posted) } else { LegEnd::void(id) };
-                let answer = self.apply(target, kind::END, &orders::with_ends(pair, &[end]));
-                assert_eq!(records::unpack_results(&answer).unwrap()[0].status, 0, "a leg can be ended");
+                let response = self.apply(target, kind::END, &steps::encode_step(pair, &[end]));
+                assert_eq!(records::unpack_results(&response).unwrap()[0].status, 0, "a leg can be ended");
                 self.apply(source, kind::ENDED, id.as_bytes());
             }
         }
@@ -184,19 +184,19 @@ impl Bank {
     }
 
     /// A loan command in its JSON, on the shard of a customer, or on all.
-    fn loans(&mut self, of: Option<u128>, json: &str) -> Vec<Bytes> {
-        let order = order(&fen_json::parse(json).unwrap()).unwrap();
-        let body = if let ExecCommand::PutProducts(products) = &order {
+    fn loans(&mut self, customer_number: Option<u128>, json: &str) -> Vec<Bytes> {
+        let command = parse_command(&fen_json::parse(json).unwrap()).unwrap();
+        let body = if let ExecCommand::PutProducts(products) = &command {
             LoanCommand::PutProduct(Box::new(products[0].clone()))
-        } else if let ExecCommand::DayEnd(through) = order {
+        } else if let ExecCommand::DayEnd(through) = command {
             LoanCommand::DayEnd { through, loans_max: 0 }
-        } else if let ExecCommand::Loans(_, events) = order {
-            LoanCommand::Orders(events.into_iter().map(fen_json::loans::LoanEvent::order).collect())
+        } else if let ExecCommand::Loans(_, events) = command {
+            LoanCommand::Orders(events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect())
         } else {
             panic!("no loan command: {json}")
         };
-        let shards = of.map_or(0..self.shards.len(), |of| {
-            let home = self.home(customer(of));
+        let shards = customer_number.map_or(0..self.shards.len(), |customer_number| {
+            let home = self.home(customer(customer_number));
             home..home + 1
         });
         shards.map(|shard| self.apply(shard, book_kind::LOANS, &body.encode())).collect()
@@ -222,19 +222,19 @@ impl Bank {
 
     fn sum(&self, account: AccountId) -> [u128; 4] {
         let mut sum = [0; 4];
-        for account in self.shards.iter().flat_map(ShardBooks::accounts).filter(|told| told.id == account) {
+        for account in self.shards.iter().flat_map(ShardLedger::accounts).filter(|candidate| candidate.id == account) {
             let parts = [
                 account.debits_pending,
                 account.debits_posted,
                 account.credits_pending,
                 account.credits_posted,
             ];
-            sum.iter_mut().zip(parts).for_each(|(sum, part)| *sum += part.get());
+            sum.iter_mut().zip(parts).for_each(|(sum, split_shard)| *sum += split_shard.get());
         }
         sum
     }
 
-    fn pass(&mut self, seconds: u64) {
+    fn advance_seconds(&mut self, seconds: u64) {
         self.now += seconds * SECOND;
         for shard in 0..self.shards.len() {
             self.apply(shard, book_kind::PULSE, &[]);
@@ -243,24 +243,24 @@ impl Bank {
     }
 
     /// The second half of the customers gets a shard of its own; what happens meanwhile is asked for in between.
-    fn part(&mut self, mut meanwhile: impl FnMut(&mut Self)) {
-        let order = SplitOrder::new(2, staying(), moving());
-        self.apply(0, split_order::LET_GO, order.as_bytes());
-        meanwhile(self);
+    fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
+        let command = SplitCommand::new(2, staying(), moving());
+        self.apply(0, split_order::RELEASE, command.as_bytes());
+        between_steps(self);
         let mut child = copy(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::OUT, &[]).unwrap();
-        assert_eq!(&early[..], ELSEWHERE, "a copy takes nothing before it has taken over");
-        meanwhile(self);
-        let to_child = SplitOrder::new(1, staying(), moving());
-        for _twice in 0..2 {
-            child.part(self.now, split_order::TAKE_OVER, to_child.as_bytes()).unwrap();
-            self.apply(0, split_order::CLOSE, order.as_bytes());
+        assert_eq!(&early[..], WRONG_SHARD, "a copy takes nothing before it has taken over");
+        between_steps(self);
+        let to_child = SplitCommand::new(1, staying(), moving());
+        for _attempt in 0..2 {
+            child.apply_split_command(self.now, split_order::TAKE_OVER, to_child.as_bytes()).unwrap();
+            self.apply(0, split_order::CLOSE, command.as_bytes());
         }
         self.shards.push(child);
-        self.apply(0, split_order::GO_ON, order.as_bytes());
+        self.apply(0, split_order::RESUME, command.as_bytes());
         // What comes late of a shard split that is over changes nothing.
         let before = self.shards[0].digest();
-        self.apply(0, split_order::LET_GO, order.as_bytes());
+        self.apply(0, split_order::RELEASE, command.as_bytes());
         assert_eq!(self.shards[0].digest(), before);
     }
 }
@@ -294,38 +294,38 @@ const PRODUCT_JSON: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_r
     "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
     "rounding":{"mode":"half_even","to":"1"},"auto_debit":true}"#;
 
-fn repay(id: u128, of: u128, amount: u128) -> String {
-    format!(r#"{{"op":"repay","id":"{id}","loan_id":"{}","amount":"{amount}"}}"#, 900 + of)
+fn repay(id: u128, customer_number: u128, amount: u128) -> String {
+    format!(r#"{{"op":"repay","id":"{id}","loan_id":"{}","amount":"{amount}"}}"#, 900 + customer_number)
 }
 
 /// Does the same to a bank of one shard and to one that is split on the way.
-fn alike(whole: &mut Bank, split: &mut Bank, event: Transfer) {
-    assert_eq!(split.pay(event), whole.pay(event), "{event:?}");
+fn assert_same_result(unsplit: &mut Bank, split: &mut Bank, event: Transfer) {
+    assert_eq!(split.pay(event), unsplit.pay(event), "{event:?}");
 }
 
-fn assert_alike(whole: &Bank, split: &Bank) {
+fn assert_same_state(unsplit: &Bank, split: &Bank) {
     for number in 0..CUSTOMERS {
-        assert_eq!(split.sum(customer(number)), whole.sum(customer(number)), "customer {number}");
+        assert_eq!(split.sum(customer(number)), unsplit.sum(customer(number)), "customer {number}");
         let view = |bank: &Bank| {
             let book = bank.shards[bank.home(customer(number))].shard().book();
             let view = book.loans().view(900 + number, book.accounts());
             // What the bank collects has ids of the moment.
             view.map(|view| fen_ledger::LoanView { effects: Vec::new(), ..view })
         };
-        assert!(view(whole).is_some());
-        assert_eq!(view(split), view(whole), "the loan of customer {number}");
+        assert!(view(unsplit).is_some());
+        assert_eq!(view(split), view(unsplit), "the loan of customer {number}");
     }
-    assert_eq!(split.sum(BANK), whole.sum(BANK));
+    assert_eq!(split.sum(BANK), unsplit.sum(BANK));
     for role in Role::ALL {
         let account = control_account(PRODUCT, *role);
         let balance = |bank: &Bank| {
             let [_, debits, _, credits] = bank.sum(account).map(|sum| i128::try_from(sum).unwrap());
             debits - credits
         };
-        let odd = i128::from([Role::InterestAccrued, Role::InterestIncome].contains(role));
-        assert!((balance(split) - balance(whole)).abs() <= odd, "{}", role.name());
+        let tolerance = i128::from([Role::InterestAccrued, Role::InterestIncome].contains(role));
+        assert!((balance(split) - balance(unsplit)).abs() <= tolerance, "{}", role.name());
     }
-    for books in split.shards.iter().chain(&whole.shards) {
+    for books in split.shards.iter().chain(&unsplit.shards) {
         let shard = books.shard();
         assert_eq!(shard.audit().faults, Vec::<String>::new());
         // What members add up before they are compared serves more than one comparison.
@@ -338,14 +338,14 @@ fn assert_alike(whole: &Bank, split: &Bank) {
 }
 
 #[test]
-fn two_shards_that_were_one_tell_what_one_would() {
-    let (mut whole, mut split) = (Bank::new(), Bank::new());
+fn split_shards_match_an_unsplit_ledger() {
+    let (mut unsplit, mut split) = (Bank::new(), Bank::new());
     let (moves, stays): (Vec<u128>, Vec<u128>) =
         (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
     assert!(moves.len() > 2 && stays.len() > 2, "{moves:?} {stays:?}");
     let [f, g] = [moves[0], moves[1]].map(customer);
     let [s, t] = [stays[0], stays[1]].map(customer);
-    whole.lend();
+    unsplit.lend();
     split.lend();
     // Reserved before: between all kinds of parties, some for a while only.
     let reserved = [
@@ -363,24 +363,24 @@ fn two_shards_that_were_one_tell_what_one_would() {
         pay(12, s, f, 2),
     ];
     for event in reserved {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
     let mut id = 10_000;
-    split.part(|bank| {
+    split.split_shard(|bank| {
         id += 10;
         for event in [pay(id, f, s, 1), pay(id, f, BANK, 1), pay(id, s, f, 1), end(id, 1, None)] {
-            let answer = bank.apply(0, kind::OUT, event.as_bytes());
-            assert_eq!(&answer[..], ELSEWHERE, "who moves waits: {event:?}");
+            let response = bank.apply(0, kind::OUT, event.as_bytes());
+            assert_eq!(&response[..], WRONG_SHARD, "who moves waits: {event:?}");
         }
-        assert_eq!(&bank.loans(Some(moves[0]), &repay(id, moves[0], 5))[0][..], ELSEWHERE);
-        alike(&mut whole, bank, pay(id + 1, s, t, 1));
-        alike(&mut whole, bank, pay(id + 2, BANK, t, 1));
+        assert_eq!(&bank.loans(Some(moves[0]), &repay(id, moves[0], 5))[0][..], WRONG_SHARD);
+        assert_same_result(&mut unsplit, bank, pay(id + 1, s, t, 1));
+        assert_same_result(&mut unsplit, bank, pay(id + 2, BANK, t, 1));
     });
-    assert_alike(&whole, &split);
+    assert_same_state(&unsplit, &split);
 
     // Known ids are known, whichever shards serve payer and payee by now.
     for event in reserved {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
     let ends = [
         end(21, 1, Some(7)),
@@ -392,28 +392,28 @@ fn two_shards_that_were_one_tell_what_one_would() {
         end(30, 10, None),
     ];
     for event in ends.into_iter().chain(ends) {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
     for event in
         [pay(41, f, t, 3), pay(42, t, g, 4), pay(43, f, BANK, 5), pay(44, BANK, s, 6), pay(45, f, s, 1 << 60)]
     {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
-    assert_alike(&whole, &split);
-    whole.pass(60);
-    split.pass(60);
-    alike(&mut whole, &mut split, end(51, 7, Some(70)));
-    assert_alike(&whole, &split);
+    assert_same_state(&unsplit, &split);
+    unsplit.advance_seconds(60);
+    split.advance_seconds(60);
+    assert_same_result(&mut unsplit, &mut split, end(51, 7, Some(70)));
+    assert_same_state(&unsplit, &split);
 
     // Loans are repaid where they went, days are closed on both, and other borrowers come.
     for (day, number) in ["2026-01-21", "2026-02-03", "2026-02-28"].into_iter().zip(0_u128..) {
-        for bank in [&mut whole, &mut split] {
-            for of in [moves[0], stays[0]] {
-                bank.loans(Some(of), &repay(5_000 + 100 * number + of, of, 1_500));
+        for bank in [&mut unsplit, &mut split] {
+            for customer_number in [moves[0], stays[0]] {
+                bank.loans(Some(customer_number), &repay(5_000 + 100 * number + customer_number, customer_number, 1_500));
             }
             bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
         }
-        assert_alike(&whole, &split);
+        assert_same_state(&unsplit, &split);
     }
     // What the parent's part of a pool has, the child cannot spend a second time.
     assert_eq!(split.pay(pay(61, POOL, f, 400)), Status::ExceedsCredits);
@@ -421,9 +421,9 @@ fn two_shards_that_were_one_tell_what_one_would() {
 }
 
 #[test]
-fn a_shard_that_is_given_up_leaves_its_customers_where_they_were() {
-    let (mut whole, mut split) = (Bank::new(), Bank::new());
-    whole.lend();
+fn aborted_split_leaves_customers_on_the_parent() {
+    let (mut unsplit, mut split) = (Bank::new(), Bank::new());
+    unsplit.lend();
     split.lend();
     let (moves, stays): (Vec<u128>, Vec<u128>) =
         (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
@@ -431,30 +431,30 @@ fn a_shard_that_is_given_up_leaves_its_customers_where_they_were() {
     let reserved =
         [reserve(0, pay(1, f, s, 10)), reserve(50, pay(2, s, f, 20)), reserve(0, pay(3, f, BANK, 30))];
     for event in reserved {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
-    let order = SplitOrder::new(2, staying(), moving());
-    split.apply(0, split_order::LET_GO, order.as_bytes());
-    split.apply(0, split_order::GO_ON, order.as_bytes());
+    let command = SplitCommand::new(2, staying(), moving());
+    split.apply(0, split_order::RELEASE, command.as_bytes());
+    split.apply(0, split_order::RESUME, command.as_bytes());
     for event in
         reserved.into_iter().chain([pay(4, f, s, 1), pay(5, s, f, 2), end(6, 1, Some(4)), end(7, 3, None)])
     {
-        alike(&mut whole, &mut split, event);
+        assert_same_result(&mut unsplit, &mut split, event);
     }
-    whole.pass(60);
-    split.pass(60);
-    assert_alike(&whole, &split);
+    unsplit.advance_seconds(60);
+    split.advance_seconds(60);
+    assert_same_state(&unsplit, &split);
 }
 
 #[test]
-fn a_reservation_between_shards_that_lapses_with_a_split_ends_on_both_sides_though_nobody_pays() {
+fn reservation_expiring_during_split_is_released_on_both_shards() {
     let (moves, stays): (Vec<u128>, Vec<u128>) =
         (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
     let (f, s) = (customer(moves[0]), customer(stays[0]));
     for (payer, payee) in [(f, s), (s, f)] {
         let mut bank = Bank::new();
         assert_eq!(bank.pay(reserve(3, pay(1, payer, payee, 10))), Status::Created);
-        bank.part(|bank| bank.now += 5 * SECOND);
+        bank.split_shard(|bank| bank.now += 5 * SECOND);
         // As leaders do: time is made to pass only where the books ask for it.
         for shard in 0..bank.shards.len() {
             if bank.shards[shard].next_expiry().is_some_and(|at| at <= bank.now) {
@@ -463,36 +463,36 @@ fn a_reservation_between_shards_that_lapses_with_a_split_ends_on_both_sides_thou
         }
         bank.settle();
         assert!(
-            bank.shards.iter().all(|shard| shard.crossings().is_empty() && shard.next_expiry().is_none())
+            bank.shards.iter().all(|shard| shard.cross_shard_transfers().is_empty() && shard.next_expiry().is_none())
         );
         assert_eq!([bank.sum(payer), bank.sum(payee)], [[0, 0, 0, 100_000]; 2]);
     }
 }
 
 #[test]
-fn stamps_that_ran_ahead_find_back_to_real_time_and_never_go_back() {
+fn timestamps_that_ran_ahead_converge_monotonically() {
     let mut bank = Bank::new();
     bank.apply(0, kind::BEHAVE, &time::SINCE.to_le_bytes());
     let clock = |bank: &Bank| bank.shards[0].shard().book().clock().get();
-    bank.pass(1);
-    let begun = bank.now;
+    bank.advance_seconds(1);
+    let started = bank.now;
     // For a moment somebody leads whose clock is an hour ahead.
-    bank.pass(3_600);
-    bank.now = begun;
+    bank.advance_seconds(3_600);
+    bank.now = started;
     let held = |bank: &Bank| bank.sum(customer(1))[2];
     assert_eq!(bank.pay(reserve(5, pay(900, BANK, customer(1), 10))), Status::Created);
     assert_eq!(held(&bank), 10);
     let mut last = clock(&bank);
     for _second in 0..11 {
-        bank.pass(1);
+        bank.advance_seconds(1);
         assert!(clock(&bank) > last, "time goes on");
         last = clock(&bank);
     }
     assert_eq!(held(&bank), 0, "a reservation of five seconds is not held for an hour");
     while clock(&bank) > bank.now + SECOND {
-        bank.pass(60);
+        bank.advance_seconds(60);
         assert!(clock(&bank) > last, "time goes on");
         last = clock(&bank);
     }
-    assert!(bank.now - begun < 2 * 3_700 * SECOND, "an hour is made up for within two");
+    assert!(bank.now - started < 2 * 3_700 * SECOND, "an hour is made up for within two");
 }

@@ -18,26 +18,26 @@ pub(super) const NOT_IN_DIGEST_SINCE: u16 = 5;
 
 /// See the module.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct ClockSlew {
     /// What was proposed last, in nanoseconds since 1970; nought before the first.
     pub(crate) proposed: u64,
 }
 
-impl Pace {
+impl ClockSlew {
     /// The books' next time, where they have `clock` and a leader proposes its own.
     pub(super) fn next(&mut self, clock: u64, proposal: u64) -> u64 {
         // Before the first proposal nobody knows how much time has passed. One that goes back is another leader's.
-        let passed = if self.proposed == 0 { 0 } else { proposal.saturating_sub(self.proposed) };
+        let elapsed = if self.proposed == 0 { 0 } else { proposal.saturating_sub(self.proposed) };
         self.proposed = proposal;
-        proposal.max(clock.saturating_add(passed / 2))
+        proposal.max(clock.saturating_add(elapsed / 2))
     }
 
     /// What a leader's clock shows when the books, which have `clock` now, come to `then`.
-    pub(super) fn shown_at(self, clock: u64, then: u64) -> u64 {
+    pub(super) fn wall_time_at(self, clock: u64, target: u64) -> u64 {
         let ahead = if self.proposed == 0 { 0 } else { clock.saturating_sub(self.proposed) };
-        let left = then.saturating_sub(clock);
+        let remaining = target.saturating_sub(clock);
         // Where they meet before, time goes on as it does everywhere.
-        if left >= ahead { then } else { self.proposed.saturating_add(left.saturating_mul(2)) }
+        if remaining >= ahead { target } else { self.proposed.saturating_add(remaining.saturating_mul(2)) }
     }
 }
 
@@ -49,35 +49,35 @@ mod tests {
     const HOUR: u64 = 3_600 * SECOND;
 
     #[test]
-    fn books_that_are_ahead_are_met_and_never_stand_still() {
+    fn ledger_time_converges_without_stopping() {
         let start = 1_000 * HOUR;
-        let mut pace = Pace::default();
-        let mut clock = pace.next(start, start);
+        let mut slew = ClockSlew::default();
+        let mut clock = slew.next(start, start);
         // For a moment somebody leads whose clock is an hour ahead.
-        clock = pace.next(clock, start + HOUR + SECOND);
+        clock = slew.next(clock, start + HOUR + SECOND);
         assert_eq!(clock, start + HOUR + SECOND);
         let mut now = start + 2 * SECOND;
-        clock = pace.next(clock, now);
+        clock = slew.next(clock, now);
         let reserved_at = clock;
-        let lapses = pace.shown_at(clock, reserved_at + 5 * SECOND);
-        assert_eq!(lapses, now + 10 * SECOND, "late by its own length, and not by an hour");
+        let expires_at = slew.wall_time_at(clock, reserved_at + 5 * SECOND);
+        assert_eq!(expires_at, now + 10 * SECOND, "late by its own length, and not by an hour");
         while clock > now {
             now += SECOND;
-            let next = pace.next(clock, now);
+            let next = slew.next(clock, now);
             assert!(next > clock, "it never stands still");
             clock = next;
         }
         assert!(now - start < 2 * HOUR + 10 * SECOND, "an hour is made up for within two");
-        assert_eq!(pace.next(clock, now + SECOND), now + SECOND, "from then on it is real time");
-        assert_eq!(pace.shown_at(now, now + SECOND), now + SECOND);
+        assert_eq!(slew.next(clock, now + SECOND), now + SECOND, "from then on it is real time");
+        assert_eq!(slew.wall_time_at(now, now + SECOND), now + SECOND);
     }
 
     #[test]
-    fn a_leader_whose_clock_is_behind_gives_no_time_away() {
-        let mut pace = Pace::default();
-        let clock = pace.next(0, 100 * SECOND);
-        assert_eq!(pace.next(clock, 40 * SECOND), clock);
-        assert_eq!(pace.next(clock, 42 * SECOND), clock + SECOND);
-        assert_eq!(pace.shown_at(clock, clock + 90 * SECOND), clock + 90 * SECOND, "met before then");
+    fn lagging_leader_clock_does_not_move_time_backwards() {
+        let mut slew = ClockSlew::default();
+        let clock = slew.next(0, 100 * SECOND);
+        assert_eq!(slew.next(clock, 40 * SECOND), clock);
+        assert_eq!(slew.next(clock, 42 * SECOND), clock + SECOND);
+        assert_eq!(slew.wall_time_at(clock, clock + 90 * SECOND), clock + 90 * SECOND, "met before then");
     }
 }

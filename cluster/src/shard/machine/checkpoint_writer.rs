@@ -7,7 +7,7 @@ use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, u
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
 use fen_ledger::shard::{CheckpointHeader, Shard};
-use fen_raft::{Executor, Helper, Mark};
+use fen_raft::{Executor, BackgroundWorker, SnapshotMark};
 use fen_store::checkpoint::{Generation, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -21,22 +21,22 @@ const STEPS_MAX: usize = 4;
 
 /// See the module.
 pub(super) struct CheckpointWriter {
-    writer: Helper<Job>,
-    may_wait: bool,
-    under_way: Option<UnderWay>,
+    writer: BackgroundWorker<Job>,
+    may_block: bool,
+    in_progress: Option<InProgress>,
 }
 
 /// A checkpoint for the writer.
 struct Job {
     header: Vec<u8>,
     chunk: u32,
-    beside: Vec<(PageId, Vec<u8>)>,
+    extra_pages: Vec<(PageId, Vec<u8>)>,
     work: Receiver<CheckpointWork>,
     done: Sender<io::Result<Arc<Generation>>>,
 }
 
-struct UnderWay {
-    mark: Mark,
+struct InProgress {
+    meta: SnapshotMark,
     chunk: u32,
     /// Until the writer has all pages.
     pages: Option<Sender<CheckpointWork>>,
@@ -49,18 +49,18 @@ struct UnderWay {
 
 /// A checkpoint that is in force.
 pub(super) struct DurableCheckpoint {
-    pub(super) mark: Mark,
+    pub(super) meta: SnapshotMark,
     pub(super) chunk: u32,
     pub(super) generation: Arc<Generation>,
 }
 
 /// How far it is.
 pub(super) enum CheckpointStep {
-    Kept(DurableCheckpoint),
+    Durable(DurableCheckpoint),
     /// There is more to hand over.
     More,
     /// The writer is busy.
-    Waits,
+    Waiting,
 }
 
 impl CheckpointWriter {
@@ -70,23 +70,23 @@ impl CheckpointWriter {
         mut store: PageStore,
         journal: Arc<Journal>,
         sealed: Receiver<u32>,
-        room: DiskSpace,
+        disk_space: DiskSpace,
     ) -> io::Result<Self> {
         let work = move |job: Job| {
-            let order = checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.beside };
-            let written = checkpoint::write(&mut store, &order, &job.work, (&journal, &sealed), &room);
-            let done = match written {
+            let request = checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
+            let written = checkpoint::write(&mut store, &request, &job.work, (&journal, &sealed), &disk_space);
+            let result = match written {
                 Ok(true) => Ok(store.current()),
                 Ok(false) => Err(io::Error::other(
                     "the checkpoint was given up: its machine stops, or the disk is full",
                 )),
-                Err(fault) => Err(io::Error::other(fault)),
+                Err(error) => Err(io::Error::other(error)),
             };
             // The machine has gone; the checkpoint stays.
-            drop(job.done.send(done));
+            drop(job.done.send(result));
         };
-        let writer = executor.helper("fen-checkpoint", 1, work)?;
-        Ok(Self { writer, may_wait: executor.may_wait_aside(), under_way: None })
+        let writer = executor.spawn_background("fen-checkpoint", 1, work)?;
+        Ok(Self { writer, may_block: executor.may_block_on_workers(), in_progress: None })
     }
 
     /// Begins a checkpoint of a shard that was frozen with this header and these first pages; `header` is what goes to
@@ -95,57 +95,57 @@ impl CheckpointWriter {
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
-        beside: Vec<(PageId, Vec<u8>)>,
-        mark: Mark,
+        extra_pages: Vec<(PageId, Vec<u8>)>,
+        meta: SnapshotMark,
     ) -> io::Result<()> {
-        let (hand_over, work) = if self.may_wait { bounded(STEPS_MAX) } else { unbounded() };
-        let (tell, done) = bounded(1);
+        let (page_sender, work) = if self.may_block { bounded(STEPS_MAX) } else { unbounded() };
+        let (done_sender, done) = bounded(1);
         let chunk = frozen.book.chunk;
-        let job = Job { header, chunk, beside, work, done: tell };
-        let job = if self.may_wait {
+        let job = Job { header, chunk, extra_pages, work, done: done_sender };
+        let job = if self.may_block {
             self.writer.send(job)?;
             None
         } else {
             Some(Box::new(job))
         };
         let next = Some(CheckpointWork::Pages(pages));
-        self.under_way = Some(UnderWay { mark, chunk, pages: Some(hand_over), next, job, done });
+        self.in_progress = Some(InProgress { meta, chunk, pages: Some(page_sender), next, job, done });
         Ok(())
     }
 
     /// Hands over some more pages, or hears that all is in force.
-    pub(super) fn go_on(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
-        let Some(under_way) = &mut self.under_way else {
+    pub(super) fn step(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
+        let Some(in_progress) = &mut self.in_progress else {
             return Err(io::Error::other("no checkpoint is under way"));
         };
-        if let Some(pages) = &under_way.pages {
-            let next = under_way.next.take().unwrap_or_else(|| {
+        if let Some(pages) = &in_progress.pages {
+            let next = in_progress.next.take().unwrap_or_else(|| {
                 shard.take_frozen(PAGES_PER_STEP).map_or(CheckpointWork::End, CheckpointWork::Pages)
             });
             let is_last = matches!(next, CheckpointWork::End);
             match pages.try_send(next) {
-                Ok(()) if is_last => under_way.pages = None,
+                Ok(()) if is_last => in_progress.pages = None,
                 Ok(()) => return Ok(CheckpointStep::More),
                 Err(TrySendError::Full(next)) => {
-                    under_way.next = Some(next);
-                    return Ok(CheckpointStep::Waits);
+                    in_progress.next = Some(next);
+                    return Ok(CheckpointStep::Waiting);
                 }
                 // The writer has failed, and says why below.
-                Err(TrySendError::Disconnected(_)) => under_way.pages = None,
+                Err(TrySendError::Disconnected(_)) => in_progress.pages = None,
             }
         }
-        if let Some(job) = under_way.job.take() {
+        if let Some(job) = in_progress.job.take() {
             self.writer.send(*job)?;
         }
-        match under_way.done.try_recv() {
+        match in_progress.done.try_recv() {
             Ok(generation) => {
                 let generation = generation?;
-                let kept =
-                    DurableCheckpoint { mark: under_way.mark.clone(), chunk: under_way.chunk, generation };
-                self.under_way = None;
-                Ok(CheckpointStep::Kept(kept))
+                let durable =
+                    DurableCheckpoint { meta: in_progress.meta.clone(), chunk: in_progress.chunk, generation };
+                self.in_progress = None;
+                Ok(CheckpointStep::Durable(durable))
             }
-            Err(TryRecvError::Empty) => Ok(CheckpointStep::Waits),
+            Err(TryRecvError::Empty) => Ok(CheckpointStep::Waiting),
             Err(TryRecvError::Disconnected) => Err(io::Error::other("the checkpoint's thread has stopped")),
         }
     }

@@ -4,9 +4,9 @@
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
-use fen_raft::{Executor, Helper};
+use fen_raft::{Executor, BackgroundWorker};
 use fen_store::disk_space::DiskSpace;
-use fen_store::journal::{Journal, JournalFault};
+use fen_store::journal::{Journal, JournalError};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use std::time::Duration;
 /// Full chunks that may wait; the machine waits with one more.
 const CHUNKS_MAX: usize = 2;
 /// How often a machine that waits looks whether the disk is full.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// See the module.
 pub(super) struct Sealer {
-    chunks: Helper<Arc<Chunk>>,
+    chunks: BackgroundWorker<Arc<Chunk>>,
     sealed: Receiver<Result<u32, String>>,
     /// What was heard of sealed chunks, and not asked for yet.
-    heard: VecDeque<Result<u32, String>>,
+    results: VecDeque<Result<u32, String>>,
     /// Chunks that were handed over, and of which nothing was heard yet.
-    handed_over: usize,
+    in_flight: usize,
     /// Chunks that are still to be handed over. While the disk is full there can be as many as the log had room for.
-    waiting: VecDeque<Arc<Chunk>>,
-    room: DiskSpace,
+    backlog: VecDeque<Arc<Chunk>>,
+    disk_space: DiskSpace,
     /// The chunk at which the checkpoint in force begins; index runs are merged up to it.
-    settled: Arc<AtomicU32>,
+    checkpoint_chunk: Arc<AtomicU32>,
 }
 
 impl Sealer {
@@ -38,98 +38,98 @@ impl Sealer {
     pub(super) fn start(
         executor: &Executor,
         journal: Arc<Journal>,
-        settled: u32,
-        room: DiskSpace,
+        checkpoint_chunk: u32,
+        disk_space: DiskSpace,
     ) -> io::Result<(Self, Receiver<u32>)> {
-        let settled = Arc::new(AtomicU32::new(settled));
+        let checkpoint_chunk = Arc::new(AtomicU32::new(checkpoint_chunk));
         let (done, sealed) = unbounded();
-        let seen = room.clone();
-        let mut merger = merger(executor, journal.clone(), settled.clone(), done.clone())?;
-        let (bell, rung): (Sender<u32>, Receiver<u32>) = bounded(1);
+        let space_handle = disk_space.clone();
+        let mut merger = start_merger(executor, journal.clone(), checkpoint_chunk.clone(), done.clone())?;
+        let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
         let work = move |chunk: Arc<Chunk>| {
             let number = chunk.number;
-            let result = room.until_room(JournalFault::is_full, || seal(&journal, &chunk));
+            let result = disk_space.retry_while_full(JournalError::is_full, || seal(&journal, &chunk));
             let result = match result {
-                Some(result) => result.map(|()| number).map_err(|fault| fault.to_string()),
+                Some(result) => result.map(|()| number).map_err(|error| error.to_string()),
                 None => Err("the disk is full: a segment of the journal cannot be written".to_owned()),
             };
             // The machine has gone; what is sealed stays sealed. One ring is enough for all that came before it.
-            drop((done.send(result), bell.try_send(number)));
+            drop((done.send(result), notify_sender.try_send(number)));
             merger.offer(());
         };
-        let chunks = executor.helper("fen-seal", CHUNKS_MAX, work)?;
-        let (heard, waiting) = (VecDeque::new(), VecDeque::new());
-        Ok((Self { chunks, sealed, heard, handed_over: 0, waiting, room: seen, settled }, rung))
+        let chunks = executor.spawn_background("fen-seal", CHUNKS_MAX, work)?;
+        let (results, backlog) = (VecDeque::new(), VecDeque::new());
+        Ok((Self { chunks, sealed, results, in_flight: 0, backlog, disk_space: space_handle, checkpoint_chunk }, notify_receiver))
     }
 
     /// Has a chunk sealed. Waits while as many as agreed wait already, unless the disk is full.
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
-        self.waiting.push_back(chunk);
-        self.hand_over()?;
-        while !self.waiting.is_empty() && !self.room.is_short() {
-            match self.sealed.recv_timeout(LOOK_EVERY) {
-                Ok(sealed) => self.hear(sealed),
+        self.backlog.push_back(chunk);
+        self.submit_backlog()?;
+        while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
+            match self.sealed.recv_timeout(POLL_INTERVAL) {
+                Ok(sealed) => self.record_result(sealed),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(io::Error::other("the thread that seals has stopped"));
                 }
             }
-            self.hand_over()?;
+            self.submit_backlog()?;
         }
         Ok(())
     }
 
     /// Hands over as many as find a place: one is worked on, the others wait.
-    fn hand_over(&mut self) -> io::Result<()> {
-        while self.handed_over <= CHUNKS_MAX {
-            let Some(chunk) = self.waiting.pop_front() else { break };
+    fn submit_backlog(&mut self) -> io::Result<()> {
+        while self.in_flight <= CHUNKS_MAX {
+            let Some(chunk) = self.backlog.pop_front() else { break };
             self.chunks.send(chunk)?;
-            self.handed_over += 1;
+            self.in_flight += 1;
         }
         Ok(())
     }
 
-    fn hear(&mut self, sealed: Result<u32, String>) {
-        self.handed_over = self.handed_over.saturating_sub(1);
-        self.heard.push_back(sealed);
+    fn record_result(&mut self, sealed: Result<u32, String>) {
+        self.in_flight = self.in_flight.saturating_sub(1);
+        self.results.push_back(sealed);
     }
 
     /// A chunk that was sealed meanwhile.
-    pub(super) fn sealed_now(&mut self) -> io::Result<Option<u32>> {
+    pub(super) fn poll_sealed(&mut self) -> io::Result<Option<u32>> {
         while let Ok(sealed) = self.sealed.try_recv() {
-            self.hear(sealed);
+            self.record_result(sealed);
         }
-        self.hand_over()?;
-        self.heard.pop_front().transpose().map_err(io::Error::other)
+        self.submit_backlog()?;
+        self.results.pop_front().transpose().map_err(io::Error::other)
     }
 
     /// A checkpoint is in force that begins at this chunk.
-    pub(super) fn settle(&self, chunk: u32) {
-        self.settled.store(chunk, Ordering::Release);
+    pub(super) fn set_checkpoint_chunk(&self, chunk: u32) {
+        self.checkpoint_chunk.store(chunk, Ordering::Release);
     }
 }
 
 /// Merges index runs whenever it is called. Merging can wait until there is room: it is tried again behind the next chunk.
-fn merger(
+fn start_merger(
     executor: &Executor,
     journal: Arc<Journal>,
-    settled: Arc<AtomicU32>,
+    checkpoint_chunk: Arc<AtomicU32>,
     done: Sender<Result<u32, String>>,
-) -> io::Result<Helper<()>> {
+) -> io::Result<BackgroundWorker<()>> {
     let merge = move |()| {
         loop {
-            match journal.merge_once(settled.load(Ordering::Acquire)) {
+            match journal.merge_once(checkpoint_chunk.load(Ordering::Acquire)) {
                 Ok(true) => {}
                 Ok(false) => return,
-                Err(fault) if fault.is_full() => return,
-                Err(fault) => return drop(done.send(Err(fault.to_string()))),
+                Err(error) if error.is_full() => return,
+                Err(error) => return drop(done.send(Err(error.to_string()))),
             }
         }
     };
-    executor.helper("fen-merge", 1, merge)
+    executor.spawn_background("fen-merge", 1, merge)
 }
 
-fn seal(journal: &Journal, chunk: &Chunk) -> Result<(), JournalFault> {
+fn seal(journal: &Journal, chunk: &Chunk) -> Result<(), JournalError> {
     // After a restart the log is replayed from the checkpoint, and what was sealed since is sealed already.
     if journal.chunks() <= chunk.number {
         journal.seal(chunk, &touched_ids(chunk))?;

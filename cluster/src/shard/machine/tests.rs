@@ -4,14 +4,14 @@
 
 use super::*;
 use crate::entry_batch::Packer;
-use crate::shard::crossing::orders::{self, Verdict};
-use crate::shard::crossing::outcome_board::Matter;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision};
+use crate::shard::cross_shard_transfer::outcome_board::Milestone;
 use crate::shard::kind;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
 };
 use fen_net::Release;
-use fen_raft::Pace;
+use fen_raft::LatencyModel;
 use fen_store::disk::{Disk, MemoryDisk};
 use std::time::Duration;
 
@@ -41,10 +41,10 @@ pub(crate) fn pay(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer
 }
 
 /// Nobody waits for anybody.
-struct AtOnce;
+struct NoDelay;
 
-impl Pace for AtOnce {
-    fn before_job(&self, _worker: &str) -> Duration {
+impl LatencyModel for NoDelay {
+    fn job_delay(&self, _worker: &str) -> Duration {
         Duration::ZERO
     }
 }
@@ -52,9 +52,9 @@ impl Pace for AtOnce {
 /// An empty shard without threads.
 pub(crate) fn machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let vault = ShardFolder::open(disk, PathBuf::from("shards/1")).unwrap();
-    let executor = Executor::Tasks(Arc::new(AtOnce));
-    ShardMachine::open(1, Release::THIS.behaviour, executor, vault, &DiskSpace::default()).unwrap()
+    let shard_folder = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
+    let executor = Executor::Tasks(Arc::new(NoDelay));
+    ShardMachine::open(1, Release::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default()).unwrap()
 }
 
 /// An entry of its log with one command.
@@ -62,21 +62,21 @@ pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u
     let mut packer = Packer::default();
     packer.add(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
     let time = 1_780_000_000_000_000_000 + index;
-    let entry_batch = EntryBatch { stamp: time, body: packer.finish_at(time) };
-    machine.apply(LogPlace { term: 1, index }, &entry_batch, Audience::Nobody).unwrap();
+    let entry_batch = EntryBatch { timestamp: time, body: packer.finish_at(time) };
+    machine.apply(LogPosition { term: 1, index }, &entry_batch, Recipient::Discard).unwrap();
 }
 
 #[test]
-fn who_waits_for_a_payment_to_another_shard_hears_of_it_whichever_node_has_settled_it() {
+fn waiter_is_notified_whichever_node_settles_the_payment() {
     let mut machine = machine();
     apply(&mut machine, 1, kind::CREATE_ACCOUNTS, [account(customer(5))].as_bytes());
     let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
-    let listener = machine.board().listen(&[(payment.id, Matter::Decision)]);
-    apply(&mut machine, 2, orders::kind::OUT, orders::across(&payment, 2).as_bytes());
-    assert_eq!(listener.heard(), [], "it is under way");
-    let verdict = Verdict::new(payment.id, CreateTransferStatus::Created, payment.amount);
-    apply(&mut machine, 3, orders::kind::DECIDE, verdict.as_bytes());
-    let told: Vec<(usize, u16)> =
-        listener.heard().into_iter().map(|(place, result)| (place, result.status)).collect();
-    assert_eq!(told, [(0, CreateTransferStatus::Created.number())]);
+    let listener = machine.board().listen(&[(payment.id, Milestone::Decision)]);
+    apply(&mut machine, 2, steps::kind::OUT, steps::mark_cross_shard(&payment, 2).as_bytes());
+    assert_eq!(listener.try_recv(), [], "it is under way");
+    let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);
+    apply(&mut machine, 3, steps::kind::DECIDE, decision.as_bytes());
+    let outcomes: Vec<(usize, u16)> =
+        listener.try_recv().into_iter().map(|(index, result)| (index, result.status)).collect();
+    assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);
 }

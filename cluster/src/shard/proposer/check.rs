@@ -1,11 +1,11 @@
 //! What may enter a shard's log: commands that every member can read, within their limits.
 
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
-use crate::fault::ServeFault;
-use crate::shard::books::split_order::{self, SplitOrder};
-use crate::shard::crossing::orders::{self, LegEnd, STEP_MAX, Verdict};
-use crate::shard::kind::{self, RecordBytes};
-use fen_access::allowed_sums::SumOrder;
+use crate::error::ServeError;
+use crate::shard::books::split_command::{self, SplitCommand};
+use crate::shard::cross_shard_transfer::steps::{self, LegEnd, STEP_MAX, LegDecision};
+use crate::shard::kind::{self, BodyLayout};
+use fen_access::allowed_sums::SumCommand;
 use fen_access::shard_grants::Update;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::clearing_account;
@@ -14,50 +14,50 @@ use fen_book::non_money::BODY_MAX;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Nothing enters the log that the machine could not read.
-pub(super) fn check(command: &PackedCommand) -> Result<(), ServeFault> {
-    if orders::kind::is_a_step(command.kind) {
-        return check_step(command).map_err(ServeFault::Refused);
+pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
+    if steps::kind::is_step(command.kind) {
+        return check_step(command).map_err(ServeError::Rejected);
     }
-    if split_order::kind::is_a_split_order(command.kind) {
-        let is_whole = command.body.len() == size_of::<SplitOrder>();
-        let garbled = || ServeFault::Refused("a shard split that cannot be read".to_owned());
-        return if is_whole { Ok(()) } else { Err(garbled()) };
+    if split_command::kind::is_split_command(command.kind) {
+        let has_valid_size = command.body.len() == size_of::<SplitCommand>();
+        let malformed = || ServeError::Rejected("a shard split that cannot be read".to_owned());
+        return if has_valid_size { Ok(()) } else { Err(malformed()) };
     }
-    let refused = |reason: String| Err(ServeFault::Refused(reason));
-    if command.kind == orders::kind::GRANTS {
-        let is_one =
+    let reject = |reason: String| Err(ServeError::Rejected(reason));
+    if command.kind == steps::kind::GRANTS {
+        let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<Update>(&command.body).is_ok();
-        return if is_one { Ok(()) } else { refused("grants that cannot be read".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("grants that cannot be read".to_owned()) };
     }
-    if command.kind == orders::kind::DAY_SUM {
-        let is_one =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<SumOrder>(&command.body).is_ok();
-        return if is_one { Ok(()) } else { refused("a sum of a day that cannot be read".to_owned()) };
+    if command.kind == steps::kind::DAY_SUM {
+        let is_valid =
+            command.body.len() <= BODY_MAX && serde_json::from_slice::<SumCommand>(&command.body).is_ok();
+        return if is_valid { Ok(()) } else { reject("a sum of a day that cannot be read".to_owned()) };
     }
-    if command.kind == orders::kind::BEHAVE {
-        return if command.body.len() == 2 { Ok(()) } else { refused("a version has two bytes".to_owned()) };
+    if command.kind == steps::kind::BEHAVE {
+        return if command.body.len() == 2 { Ok(()) } else { reject("a version has two bytes".to_owned()) };
     }
-    let Some(record_bytes) = kind::record_bytes(command.kind) else {
-        return refused(format!("command {} is not known to this release", command.kind));
+    let Some(record_bytes) = kind::body_layout(command.kind) else {
+        return reject(format!("command {} is not known to this release", command.kind));
     };
     if command.body.len() > BODY_BYTES_MAX {
-        return refused(format!(
+        return reject(format!(
             "{} bytes; the most in one command are {BODY_BYTES_MAX}",
             command.body.len()
         ));
     }
     match record_bytes {
-        RecordBytes::Any if command.kind == kind::AGREEMENTS => {
-            AgreementCommand::decode(&command.body).map(drop).map_err(ServeFault::Refused)
+        BodyLayout::Opaque if command.kind == kind::AGREEMENTS => {
+            AgreementCommand::decode(&command.body).map(drop).map_err(ServeError::Rejected)
         }
-        RecordBytes::Any => LoanCommand::check(&command.body).map_err(ServeFault::Refused),
-        RecordBytes::Each { bytes, most } => {
+        BodyLayout::Opaque => LoanCommand::check(&command.body).map_err(ServeError::Rejected),
+        BodyLayout::Fixed { bytes, count_max: max } => {
             let records = command.body.len() / bytes.max(1);
             if command.body.len() != records * bytes {
-                return refused(format!("{} bytes are not a whole number of records", command.body.len()));
+                return reject(format!("{} bytes are not a whole number of records", command.body.len()));
             }
-            if records > most {
-                return refused(format!("{records} events; the most in one command are {most}"));
+            if records > max {
+                return reject(format!("{records} events; the most in one command are {max}"));
             }
             Ok(())
         }
@@ -66,31 +66,31 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeFault> {
 
 /// As [`check`], for what shards ask of each other.
 fn check_step(command: &PackedCommand) -> Result<(), String> {
-    let garbled = || "a step between shards that cannot be read".to_owned();
-    let ((source, target), rest) = (orders::ends(&command.body), command.body.get(orders::HEAD_BYTES..));
-    let (steps, most) = match command.kind {
-        orders::kind::OUT => {
-            let events = orders::each::<Transfer>(&command.body).ok_or_else(garbled)?;
+    let malformed = || "a step between shards that cannot be read".to_owned();
+    let ((source, target), rest) = (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
+    let (steps, max) = match command.kind {
+        steps::kind::OUT => {
+            let events = steps::each::<Transfer>(&command.body).ok_or_else(malformed)?;
             (events.len(), EVENTS_MAX)
         }
-        orders::kind::IN | orders::kind::GIVE_UP => {
-            let mut legs = rest.and_then(orders::each::<Transfer>).ok_or_else(garbled)?;
+        steps::kind::IN | steps::kind::ABANDON => {
+            let mut legs = rest.and_then(steps::each::<Transfer>).ok_or_else(malformed)?;
             let count = legs.len();
             if legs.any(|leg| clearing_account(source, target, leg.ledger).is_none()) {
-                return Err(garbled());
+                return Err(malformed());
             }
             (count, STEP_MAX)
         }
-        orders::kind::DECIDE => {
-            let mut verdicts = orders::each::<Verdict>(&command.body).ok_or_else(garbled)?;
+        steps::kind::DECIDE => {
+            let mut verdicts = steps::each::<LegDecision>(&command.body).ok_or_else(malformed)?;
             let count = verdicts.len();
             if verdicts.any(|verdict| verdict.status().is_none()) {
-                return Err(garbled());
+                return Err(malformed());
             }
             (count, STEP_MAX)
         }
-        orders::kind::END => (rest.and_then(orders::each::<LegEnd>).ok_or_else(garbled)?.len(), STEP_MAX),
-        _ended => (orders::each::<TransferId>(&command.body).ok_or_else(garbled)?.len(), STEP_MAX),
+        steps::kind::END => (rest.and_then(steps::each::<LegEnd>).ok_or_else(malformed)?.len(), STEP_MAX),
+        _ended => (steps::each::<TransferId>(&command.body).ok_or_else(malformed)?.len(), STEP_MAX),
     };
-    if steps > most { Err(format!("{steps} steps; the most in one command are {most}")) } else { Ok(()) }
+    if steps > max { Err(format!("{steps} steps; the most in one command are {max}")) } else { Ok(()) }
 }

@@ -4,9 +4,9 @@
 //! the book is held against it all.
 
 use super::{ShardReader, encoded, totals, totals_message};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::ShardMachine;
-use crate::shard::books::ShardBooks;
+use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
 use fen_ledger::{Audit, LIVES, LedgerTotals, SealedAudit};
@@ -17,142 +17,142 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// How long is waited for an entry behind which somebody wants to look.
-const ENTRY_PATIENCE: Duration = Duration::from_secs(2);
+const ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// So long at least what was added up is kept for the audits that follow: it takes some memory for each account.
-const KEPT_FOR: Duration = Duration::from_mins(1);
+const CACHE_TTL_MIN: Duration = Duration::from_mins(1);
 
 type SharedSealedAudit = Arc<Mutex<SealedAudit>>;
 
 /// Sealed history that was added up.
 struct SealedTotals {
     sealed: SharedSealedAudit,
-    since: Instant,
-    took: Duration,
+    computed_at: Instant,
+    compute_time: Duration,
     /// Whether an audit was made with them: the next one reads every file again.
-    are_used: bool,
+    is_used: bool,
 }
 
 impl SealedTotals {
     /// Whether they wait for other members that are still at it: who waits for all of them asks again.
-    fn hold(&self) -> bool {
-        !self.are_used && self.are_kept()
+    fn is_reusable(&self) -> bool {
+        !self.is_used && self.is_fresh()
     }
 
     /// What took long is kept as long.
-    fn are_kept(&self) -> bool {
-        self.since.elapsed() < self.took.max(KEPT_FOR)
+    fn is_fresh(&self) -> bool {
+        self.computed_at.elapsed() < self.compute_time.max(CACHE_TTL_MIN)
     }
 }
 
 /// The sums that a member made last.
 #[derive(Clone, Default)]
-pub(crate) struct AddedUp(Arc<tokio::sync::Mutex<Option<SealedTotals>>>);
+pub(crate) struct AuditCache(Arc<tokio::sync::Mutex<Option<SealedTotals>>>);
 
-impl AddedUp {
+impl AuditCache {
     /// Lets go of them once nobody needs them any more.
-    pub(crate) fn forget_old(&self) {
-        if let Ok(mut last) = self.0.try_lock() {
-            last.take_if(|sums| !sums.are_kept());
+    pub(crate) fn evict_expired(&self) {
+        if let Ok(mut cached) = self.0.try_lock() {
+            cached.take_if(|sums| !sums.is_fresh());
         }
     }
 }
 
 impl ShardReader<'_> {
     /// Adds up sealed history for the audits that follow.
-    pub(super) async fn audit_history(&self) -> Result<Bytes, ServeFault> {
-        let added = &self.proposer.added_up().0;
+    pub(super) async fn audit_history(&self) -> Result<Bytes, ServeError> {
+        let cache = &self.proposer.audit_cache().0;
         // Who comes while another one's is under way has that.
-        let Ok(mut last) = added.try_lock() else {
-            drop(added.lock().await);
+        let Ok(mut cached) = cache.try_lock() else {
+            drop(cache.lock().await);
             return Ok(Bytes::new());
         };
-        if !last.as_ref().is_some_and(SealedTotals::hold) {
-            *last = None;
-            *last = Some(self.add_up().await?);
+        if !cached.as_ref().is_some_and(SealedTotals::is_reusable) {
+            *cached = None;
+            *cached = Some(self.compute_totals().await?);
         }
         Ok(Bytes::new())
     }
 
     /// What was added up just now, or is.
-    async fn added_up(&self) -> Result<SharedSealedAudit, ServeFault> {
-        let mut last = self.proposer.added_up().0.lock().await;
-        let sums = match last.take().filter(SealedTotals::are_kept) {
+    async fn cached_totals(&self) -> Result<SharedSealedAudit, ServeError> {
+        let mut cached = self.proposer.audit_cache().0.lock().await;
+        let sums = match cached.take().filter(SealedTotals::is_fresh) {
             Some(sums) => sums,
-            None => self.add_up().await?,
+            None => self.compute_totals().await?,
         };
-        Ok(last.insert(SealedTotals { are_used: true, ..sums }).sealed.clone())
+        Ok(cached.insert(SealedTotals { is_used: true, ..sums }).sealed.clone())
     }
 
-    async fn add_up(&self) -> Result<SealedTotals, ServeFault> {
-        let begun = Instant::now();
-        let mut sealed = self.look(|machine| SealedAudit::new(machine.shard())).await?;
+    async fn compute_totals(&self) -> Result<SealedTotals, ServeError> {
+        let started = Instant::now();
+        let mut sealed = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
-            let known = sealed.known_accounts();
-            let place = self.look(move |machine| machine.shard().audit_place(known)).await?;
-            let adding = self.proposer.executor().aside(move || {
-                let is_much = sealed.add_up(&place);
-                (sealed, is_much)
+            let known_accounts = sealed.known_accounts();
+            let position = self.read_state(move |machine| machine.shard().audit_place(known_accounts)).await?;
+            let task = self.proposer.executor().run_blocking(move || {
+                let has_more = sealed.add_up(&position);
+                (sealed, has_more)
             });
-            let (back, is_much) = adding.await.map_err(|error| ServeFault::Unavailable(error.to_string()))?;
-            if !is_much {
-                let sealed = Arc::new(Mutex::new(back));
+            let (updated, has_more) = task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+            if !has_more {
+                let sealed = Arc::new(Mutex::new(updated));
                 return Ok(SealedTotals {
                     sealed,
-                    since: Instant::now(),
-                    took: begun.elapsed(),
-                    are_used: false,
+                    computed_at: Instant::now(),
+                    compute_time: started.elapsed(),
+                    is_used: false,
                 });
             }
-            sealed = back;
+            sealed = updated;
         }
     }
 
     /// The books as they are, or as they are behind an entry of the log; where no further one comes for a while, as they are then.
-    pub(super) async fn audit(&self, behind: Option<u64>) -> Result<Bytes, ServeFault> {
-        let sealed = self.added_up().await?;
-        let audit = match behind {
-            Some(index) => self.audit_behind(index, &sealed).await?,
+    pub(super) async fn audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
+        let sealed = self.cached_totals().await?;
+        let audit = match after_index {
+            Some(index) => self.audit_after(index, &sealed).await?,
             None => None,
         };
         let audit = match audit {
             Some(audit) => audit,
-            None => self.look(move |machine| finish(machine, &sealed)).await?,
+            None => self.read_state(move |machine| finish(machine, &sealed)).await?,
         };
         if !audit.faults.is_empty() {
-            self.proposer.alarm().notify_one();
+            self.proposer.repair_signal().notify_one();
         }
         Ok(encoded(&audit))
     }
 
-    async fn audit_behind(
+    async fn audit_after(
         &self,
         index: u64,
         sealed: &SharedSealedAudit,
-    ) -> Result<Option<wire::MemberAudit>, ServeFault> {
-        let (answer, heard) = oneshot::channel();
+    ) -> Result<Option<wire::MemberAudit>, ServeError> {
+        let (sender, receiver) = oneshot::channel();
         let sealed = sealed.clone();
         // The caller may have gone.
-        let look = Box::new(move |machine: &ShardMachine| drop(answer.send(finish(machine, &sealed))));
-        let is_to_come = self.proposer.group().peek(move |machine| machine.look_behind(index, look)).await?;
-        if !is_to_come {
+        let callback = Box::new(move |machine: &ShardMachine| drop(sender.send(finish(machine, &sealed))));
+        let is_pending = self.proposer.group().read_local(move |machine| machine.read_after(index, callback)).await?;
+        if !is_pending {
             return Ok(None);
         }
-        Ok(tokio::time::timeout(ENTRY_PATIENCE, heard).await.ok().and_then(Result::ok))
+        Ok(tokio::time::timeout(ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok))
     }
 }
 
 fn finish(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAudit {
     let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
-    found(machine.books(), &audit)
+    audit_message(machine.books(), &audit)
 }
 
 /// What a member found, and which books it looked at.
-fn found(books: &ShardBooks, audit: &Audit) -> wire::MemberAudit {
+fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     let shard = books.shard();
-    let own = totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
-    let own: BTreeMap<u32, u64> = own.collect();
+    let internal_accounts = totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
+    let internal_accounts: BTreeMap<u32, u64> = internal_accounts.collect();
     let message = |(ledger, totals): (&u32, &LedgerTotals)| {
-        totals_message(*ledger, totals, own.get(ledger).copied().unwrap_or(0))
+        totals_message(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))
     };
     wire::MemberAudit {
         group: 0,
@@ -171,7 +171,7 @@ fn found(books: &ShardBooks, audit: &Audit) -> wire::MemberAudit {
 }
 
 /// Which of some loans this member finds to be other than their events say.
-pub(super) fn lives(books: &ShardBooks, first: u32) -> wire::VerifyLoansReply {
+pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);
     wire::VerifyLoansReply { next: first.saturating_add(LIVES).min(loans), faults: shard.audit_lives(first) }

@@ -1,7 +1,7 @@
 //! A shard's part of digests and proofs: what they are made from. The key that signs is the caller's.
 
 use super::{ShardReader, encoded};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{proofs, records, wire};
 use fen_book::{RecordNumber, TransferId};
@@ -13,8 +13,8 @@ fn hashes(path: &[TreeHash]) -> Vec<Vec<u8>> {
     path.iter().map(|hash| hash.bytes().to_vec()).collect()
 }
 
-fn hash(hash: Option<TreeHash>) -> Vec<u8> {
-    hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
+fn hash_bytes(hash_bytes: Option<TreeHash>) -> Vec<u8> {
+    hash_bytes.map(|hash_bytes| hash_bytes.bytes().to_vec()).unwrap_or_default()
 }
 
 fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {
@@ -26,13 +26,13 @@ fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {
 }
 
 impl ShardReader<'_> {
-    pub(super) async fn head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeFault> {
+    pub(super) async fn head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
         let content = if message.books { Content::TotalsAndBooks } else { Content::Totals };
         let head = self.history(move |past| proof::history_head(past, 0, content)).await?;
         Ok(encoded(&proofs::head_message(self.proposer.group().id().0, &head)))
     }
 
-    pub(super) async fn inclusion(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeFault> {
+    pub(super) async fn inclusion(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
         let wire::InclusionRequest { size, with_caller, is_order, .. } = message;
         let id = TransferId::new(records::wide(message.transfer_id));
         let reply = self.history(move |past| {
@@ -41,12 +41,12 @@ impl ShardReader<'_> {
             if is_order {
                 let Some(numbers) = tree.find_order(id.get())? else { return Ok(reply) };
                 let last = RecordNumber::new(numbers.end - 1);
-                let (whole, records) = (numbers.clone(), reply.records);
+                let (range, records) = (numbers.clone(), reply.records);
                 let record =
-                    tree.excerpt_of(whole, records)?.and_then(|excerpt| excerpt.records.last().copied());
+                    tree.excerpt_of(range, records)?.and_then(|excerpt| excerpt.records.last().copied());
                 reply.record = record.unwrap_or_default().as_bytes().to_vec();
                 reply.index = last.get();
-                reply.root = hash(tree.root(size)?);
+                reply.root = hash_bytes(tree.root(size)?);
                 reply.is_covered = numbers.end <= size;
                 let excerpt =
                     if with_caller { tree.excerpt(last, size)? } else { tree.excerpt_of(numbers, size)? };
@@ -56,7 +56,7 @@ impl ShardReader<'_> {
             let Some((number, record)) = tree.find(id)? else { return Ok(reply) };
             reply.record = record.as_bytes().to_vec();
             reply.index = number.get();
-            reply.root = hash(tree.root(size)?);
+            reply.root = hash_bytes(tree.root(size)?);
             if let Some(path) = tree.inclusion(number, size)? {
                 (reply.is_covered, reply.path) = (true, hashes(&path));
             }
@@ -68,11 +68,11 @@ impl ShardReader<'_> {
         Ok(encoded(&reply.await?))
     }
 
-    pub(super) async fn consistency(&self, message: wire::ConsistencyRequest) -> Result<Bytes, ServeFault> {
+    pub(super) async fn consistency(&self, message: wire::ConsistencyRequest) -> Result<Bytes, ServeError> {
         let wire::ConsistencyRequest { older, newer, .. } = message;
         let reply = self.history(move |past| {
             let mut tree = proof::record_tree(past)?;
-            let (older_root, newer_root) = (hash(tree.root(older)?), hash(tree.root(newer)?));
+            let (older_root, newer_root) = (hash_bytes(tree.root(older)?), hash_bytes(tree.root(newer)?));
             let path = tree.consistency(older, newer)?.unwrap_or_default();
             let path = hashes(&path);
             Ok(wire::ConsistencyReply { records: tree.size(), older_root, newer_root, path })

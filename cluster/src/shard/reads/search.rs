@@ -3,189 +3,189 @@
 //! Of the bank's own accounts it tells all that pass the tests of fields that never change, with its parts' balances:
 //! only the sum of all parts says whether the account is one that is searched for.
 
-use super::past::{ShardPast, since};
-use super::{ShardReader, crossed, encoded};
-use crate::fault::ServeFault;
+use super::past::{ShardHistory, restrict_period};
+use super::{ShardReader, cross_shard_turnover, encoded};
+use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{export, records, search, wire};
-use fen_book::clearing::as_asked;
+use fen_book::clearing::as_submitted;
 use fen_book::home::{Home, home};
-use fen_book::{Account, BusinessDate, RecordNumber, Stamp};
+use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
 use fen_ledger::past::Past;
 use fen_ledger::search::{Bounds, FOUND_MAX, Holders};
 use fen_ledger::{
-    AccountSearch, Answer, Direction, Fault, Period, TransferSearch, TurnoverAsked, search as searching,
+    AccountSearch, LedgerResult, Direction, LedgerError, Period, TransferSearch, TurnoverQuery, search as searching,
     turnover,
 };
-use fen_store::journal::Archived;
+use fen_store::journal::ArchiveOutcome;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::{fs, io};
 
 /// The most of the bank's own accounts that are looked at for one page.
-const OWN_MAX: usize = 65_536;
+const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 
 impl ShardReader<'_> {
-    pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeFault> {
-        let (search, period) = search::transfer_search(&message).map_err(ServeFault::Refused)?;
-        let (after, begin) = (after(&message.after)?, self.own_history().await?);
-        let find = move |past: &ShardPast<'_>| {
-            let period = since(past, period, begin)?;
-            let timestamp = behind(&searching::booked_in(past, period)?, search.direction, after);
+    pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeError> {
+        let (search, period) = search::transfer_search(&message).map_err(ServeError::Rejected)?;
+        let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
+        let find = move |past: &ShardHistory<'_>| {
+            let period = restrict_period(past, period, begin)?;
+            let timestamp = remaining_bounds(&searching::booked_in(past, period)?, search.direction, after);
             searching::transfers(past, &TransferSearch { timestamp, ..search })
         };
         let found = self.history(find).await?;
-        let known = found.transfers.iter().map(as_asked);
-        let transfers = known.map(|transfer| records::transfer_message(&transfer)).collect();
-        let faults = found.faults.iter().map(ToString::to_string).collect();
-        Ok(encoded(&wire::FoundTransfers { transfers, next: String::new(), faults }))
+        let client_view = found.transfers.iter().map(as_submitted);
+        let transfers = client_view.map(|transfer| records::transfer_message(&transfer)).collect();
+        let errors = found.faults.iter().map(ToString::to_string).collect();
+        Ok(encoded(&wire::FoundTransfers { transfers, next: String::new(), faults: errors }))
     }
 
-    pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeFault> {
-        let (search, period) = search::account_search(&message).map_err(ServeFault::Refused)?;
-        let after = after(&message.after)?;
-        let find = move |past: &ShardPast<'_>| {
+    pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeError> {
+        let (search, period) = search::account_search(&message).map_err(ServeError::Rejected)?;
+        let after = parse_cursor(&message.after)?;
+        let find = move |past: &ShardHistory<'_>| {
             let booked = searching::booked_in(past, period)?;
-            let timestamp = behind(&booked, search.direction, after);
+            let timestamp = remaining_bounds(&booked, search.direction, after);
             let customers = AccountSearch { holders: Holders::Customers, timestamp, ..search.clone() };
             let found = searching::accounts(past, &customers)?;
             // Whose customer is asked for is none of the bank's own.
-            let own = if search.customer.is_some() { Vec::new() } else { own(past, &search)? };
-            Ok((found, own, booked))
+            let internal_parts = if search.customer.is_some() { Vec::new() } else { internal_account_parts(past, &search)? };
+            Ok((found, internal_parts, booked))
         };
-        let (accounts, mut own, booked) = self.history(find).await?;
+        let (accounts, mut internal_parts, booked) = self.history(find).await?;
         let slot_ownership =
-            self.proposer.group().peek(|machine| machine.books().slot_ownership().cloned()).await?;
+            self.proposer.group().read_local(|machine| machine.books().slot_ownership().cloned()).await?;
         if let Some(slot_ownership) = slot_ownership {
-            for account in &mut own {
-                *account = slot_ownership.told(*account, Stamp::MAX);
+            for account in &mut internal_parts {
+                *account = slot_ownership.reported_account(*account, Timestamp::MAX);
             }
         }
         let is_within = |account: &Account| {
-            let stamp = account.timestamp;
-            booked.ends().is_none_or(|(min, max)| min <= stamp && stamp <= max)
+            let timestamp = account.timestamp;
+            booked.ends().is_none_or(|(min, max)| min <= timestamp && timestamp <= max)
         };
-        let own = own.iter().map(|account| wire::OwnPart {
+        let internal_parts = internal_parts.iter().map(|account| wire::OwnPart {
             account: Some(records::account_message(account)),
             is_within: is_within(account),
         });
         let accounts = accounts.iter().map(records::account_message).collect();
-        Ok(encoded(&wire::AccountsPart { accounts, own: own.collect() }))
+        Ok(encoded(&wire::AccountsPart { accounts, own: internal_parts.collect() }))
     }
 
-    pub(super) async fn turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeFault> {
-        let asked = search::turnover_asked(&message).map_err(ServeFault::Refused)?;
+    pub(super) async fn turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
+        let request = search::read_turnover_request(&message).map_err(ServeError::Rejected)?;
         // A customer's history is told by the shard that serves him.
-        let customer = asked.account_id.filter(|account| home(*account) != Home::Everywhere);
-        let begin = if customer.is_some() { Stamp::ZERO } else { self.own_history().await? };
-        let sums = move |past: &ShardPast<'_>| {
-            let asked = TurnoverAsked { period: since(past, asked.period, begin)?, ..asked };
-            let mut found = turnover::turnover(past, &asked)?;
-            crossed::leave_out_steps(past, &asked, &mut found)?;
+        let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
+        let begin = if customer.is_some() { Timestamp::ZERO } else { self.own_history_start().await? };
+        let sums = move |past: &ShardHistory<'_>| {
+            let request = TurnoverQuery { period: restrict_period(past, request.period, begin)?, ..request };
+            let mut found = turnover::turnover(past, &request)?;
+            cross_shard_turnover::exclude_internal_steps(past, &request, &mut found)?;
             Ok(found)
         };
         let sums = self.history(sums).await?;
         if let Some(customer) = customer {
-            self.still_answers(customer).await?;
+            self.check_still_served(customer).await?;
         }
         Ok(encoded(&search::turnovers_message(&sums)))
     }
 
-    pub(super) async fn export(&self, message: wire::ExportPartRequest) -> Result<Bytes, ServeFault> {
-        let (asked, mut at) = export::export_asked(&message);
-        let shard_split = self.proposer.group().peek(|machine| {
+    pub(super) async fn export(&self, message: wire::ExportPartRequest) -> Result<Bytes, ServeError> {
+        let (request, mut cursor) = export::export_request(&message);
+        let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
         });
         if let Some(shard_split) = shard_split.await? {
-            at.from = at.from.max(RecordNumber::new(shard_split.records));
+            cursor.from = cursor.from.max(RecordNumber::new(shard_split.records));
         }
-        let page = self.history(move |past| fen_ledger::export::page(past, &asked, at)).await?;
+        let page = self.history(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
         Ok(encoded(&export::export_part_message(self.proposer.group().id().0, &page)))
     }
 
-    pub(super) async fn archive(&self, before: i32, to: Option<String>) -> Result<Bytes, ServeFault> {
+    pub(super) async fn archive(&self, before: i32, to: Option<String>) -> Result<Bytes, ServeError> {
         let date = BusinessDate::new(before);
-        let links = to.map(|to| (self.proposer.archive_below(Path::new(&to)), to));
+        let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
         let moved = self.history(move |past| {
-            if let Some((Some((here, there)), to)) = &links
-                && let Err(error) = lay_archive(here, there, Path::new(to))
+            if let Some((Some((current_path, new_path)), to)) = &links
+                && let Err(error) = relocate_archive(current_path, new_path, Path::new(to))
             {
-                let fault = format!("{to}: {error}: the folder must be there, and the node may write to it");
-                return Ok(wire::MemberArchived { fault, ..wire::MemberArchived::default() });
+                let error = format!("{to}: {error}: the folder must be there, and the node may write to it");
+                return Ok(wire::MemberArchived { fault: error, ..wire::MemberArchived::default() });
             }
             let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
             let Some((before, _)) = begin.ends() else { return Ok(wire::MemberArchived::default()) };
-            let mut told = wire::MemberArchived::default();
+            let mut result = wire::MemberArchived::default();
             for number in 0..past.journal().map_or(0, fen_store::journal::Journal::chunks) {
                 match past.journal().map(|journal| journal.archive_segment(number, before)) {
-                    Some(Ok(Archived::Now)) => told.moved += 1,
-                    Some(Ok(Archived::Already)) => {}
-                    Some(Ok(Archived::TooNew)) | None => break,
-                    Some(Err(fault)) => {
-                        told.fault = fault.to_string();
+                    Some(Ok(ArchiveOutcome::Moved)) => result.moved += 1,
+                    Some(Ok(ArchiveOutcome::AlreadyArchived)) => {}
+                    Some(Ok(ArchiveOutcome::TooNew)) | None => break,
+                    Some(Err(error)) => {
+                        result.fault = error.to_string();
                         break;
                     }
                 }
             }
-            Ok(told)
+            Ok(result)
         });
         Ok(encoded(&moved.await?))
     }
 }
 
 /// Makes an archive a link to a folder elsewhere. What lies in it goes along, and is read throughout but for a moment.
-fn lay_archive(here: &Path, there: &Path, folder: &Path) -> io::Result<()> {
-    if !folder.is_dir() {
+fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
+    if !base_dir.is_dir() {
         return Err(io::Error::new(io::ErrorKind::NotFound, "no such folder on this node"));
     }
-    fs::create_dir_all(there)?;
-    let there = there.canonicalize()?;
-    match fs::symlink_metadata(here) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return symlink(&there, here),
+    fs::create_dir_all(new_path)?;
+    let new_path = new_path.canonicalize()?;
+    match fs::symlink_metadata(current_path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return symlink(&new_path, current_path),
         Err(error) => return Err(error),
-        Ok(_) if here.canonicalize().is_ok_and(|linked| linked == there) => return Ok(()),
+        Ok(_) if current_path.canonicalize().is_ok_and(|linked| linked == new_path) => return Ok(()),
         Ok(_) => {}
     }
-    for entry in fs::read_dir(here)? {
+    for entry in fs::read_dir(current_path)? {
         let entry = entry?;
-        let copy = there.join(entry.file_name());
+        let copy = new_path.join(entry.file_name());
         fs::copy(entry.path(), &copy)?;
         fs::File::open(&copy)?.sync_all()?;
     }
-    fs::File::open(&there)?.sync_all()?;
-    let before = here.with_extension("before");
-    fs::rename(here, &before)?;
-    symlink(&there, here)?;
+    fs::File::open(&new_path)?.sync_all()?;
+    let old_path = current_path.with_extension("before");
+    fs::rename(current_path, &old_path)?;
+    symlink(&new_path, current_path)?;
     // A link's files stay in the folder that it led to: that is its operator's.
-    if fs::symlink_metadata(&before)?.is_symlink() {
-        fs::remove_file(before)
+    if fs::symlink_metadata(&old_path)?.is_symlink() {
+        fs::remove_file(old_path)
     } else {
-        fs::remove_dir_all(before)
+        fs::remove_dir_all(old_path)
     }
 }
 
 /// Stamps behind this one are told; 0 is from the first.
-fn after(text: &str) -> Result<u64, ServeFault> {
+fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     if text.is_empty() {
         return Ok(0);
     }
-    text.parse().map_err(|_| ServeFault::Refused("the cursor is refused: it is not a stamp".to_owned()))
+    text.parse().map_err(|_| ServeError::Rejected("the cursor is refused: it is not a stamp".to_owned()))
 }
 
 /// What is left of the bounds.
-fn behind(booked: &Bounds<Stamp>, direction: Direction, after: u64) -> Bounds<Stamp> {
-    if after == 0 { booked.clone() } else { booked.behind(Stamp::new(after), direction) }
+fn remaining_bounds(booked: &Bounds<Timestamp>, direction: Direction, after: u64) -> Bounds<Timestamp> {
+    if after == 0 { booked.clone() } else { booked.behind(Timestamp::new(after), direction) }
 }
 
 /// This shard's parts of the bank's own accounts that may be searched for.
-fn own(past: &impl Past, search: &AccountSearch) -> Answer<Vec<Account>> {
-    let none = Bounds::default;
-    let mut asked = AccountSearch {
+fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
+    let unbounded = Bounds::default;
+    let mut request = AccountSearch {
         holders: Holders::Bank,
-        debits_pending: none(),
-        debits_posted: none(),
-        credits_pending: none(),
-        credits_posted: none(),
+        debits_pending: unbounded(),
+        debits_posted: unbounded(),
+        credits_pending: unbounded(),
+        credits_posted: unbounded(),
         timestamp: Bounds::default(),
         direction: Direction::OldestFirst,
         limit: FOUND_MAX,
@@ -193,17 +193,17 @@ fn own(past: &impl Past, search: &AccountSearch) -> Answer<Vec<Account>> {
     };
     let mut found: Vec<Account> = Vec::new();
     loop {
-        let page = searching::accounts(past, &asked)?;
+        let page = searching::accounts(past, &request)?;
         let is_last = page.len() < usize::try_from(FOUND_MAX).unwrap_or(usize::MAX);
         let last = page.last().map(|account| account.timestamp);
         found.extend(page);
         match last {
-            Some(last) if !is_last && found.len() <= OWN_MAX => {
-                asked.timestamp = Bounds::default().behind(last, Direction::OldestFirst);
+            Some(last) if !is_last && found.len() <= INTERNAL_ACCOUNTS_MAX => {
+                request.timestamp = Bounds::default().behind(last, Direction::OldestFirst);
             }
             Some(_) if !is_last => {
-                return Err(Fault::Stopped(
-                    format!("more than {OWN_MAX} of the bank's own accounts may be meant: ask for a ledger or a code")
+                return Err(LedgerError::Stopped(
+                    format!("more than {INTERNAL_ACCOUNTS_MAX} of the bank's own accounts may be meant: ask for a ledger or a code")
                         .into(),
                 ));
             }

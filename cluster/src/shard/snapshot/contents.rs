@@ -59,18 +59,18 @@ pub(crate) struct PagePart {
 }
 
 /// A page's name as one number.
-pub(crate) fn number_of(id: PageId) -> u64 {
+pub(crate) fn pack_page_id(id: PageId) -> u64 {
     u64::from(id.table) << 32 | u64::from(id.page)
 }
 
 /// The reverse of [`number_of`].
-pub(super) fn page_of(number: u64) -> Option<PageId> {
+pub(super) fn unpack_page_id(number: u64) -> Option<PageId> {
     let page = u32::try_from(number & u64::from(u32::MAX)).ok()?;
     Some(PageId { table: u16::try_from(number >> 32).ok()?, page })
 }
 
 /// How long contents are that begin with these bytes; `None` where they are too few, or none of such.
-pub(crate) fn length_of(mut head: &[u8]) -> Option<u64> {
+pub(crate) fn contents_length_of(mut head: &[u8]) -> Option<u64> {
     if head.len() < HEAD_BYTES || !head.starts_with(MAGIC) {
         return None;
     }
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contents_come_back_and_cut_or_grown_ones_do_not() {
+    fn contents_round_trip_and_wrong_lengths_are_rejected() {
         let contents = Contents {
             header: Bytes::from_static(b"head"),
             segments: vec![SegmentPart { number: 0, hash: SegmentHash::of(b"a"), size: 7 }],
@@ -171,13 +171,13 @@ mod tests {
         };
         let bytes = contents.encode();
         assert_eq!(Contents::decode(bytes.clone()), Some(contents.clone()));
-        assert_eq!(length_of(&bytes[..HEAD_BYTES]), Some(bytes.len() as u64));
+        assert_eq!(contents_length_of(&bytes[..HEAD_BYTES]), Some(bytes.len() as u64));
         for cut in 0..bytes.len() {
             assert_eq!(Contents::decode(bytes.slice(..cut)), None, "cut at {cut}");
         }
-        let grown = [&bytes[..], &[0]].concat();
-        assert_eq!(Contents::decode(Bytes::from(grown)), None);
+        let extended = [&bytes[..], &[0]].concat();
+        assert_eq!(Contents::decode(Bytes::from(extended)), None);
         let id = contents.pages[0].id;
-        assert_eq!(page_of(number_of(id)), Some(id));
+        assert_eq!(unpack_page_id(pack_page_id(id)), Some(id));
     }
 }

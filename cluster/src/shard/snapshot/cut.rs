@@ -1,8 +1,8 @@
 //! What a shard's snapshot has of money between shards, noted in the moment in which its checkpoint begins: snapshots of several
 //! shards are held against each other by it (`gateway/cut.rs`).
 
-use crate::shard::books::ShardBooks;
-use crate::shard::crossing::table::{Crossing, Stage};
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, clearing_account, is_clearing, step_id};
 use fen_book::{AccountSlot, Amount};
@@ -10,51 +10,51 @@ use fen_book::{AccountSlot, Amount};
 /// The clearing accounts of a shard. Accounts are opened in the order of their slots and never go, so each slot is looked at once.
 #[derive(Default)]
 pub(crate) struct ClearingSlots {
-    seen: u32,
-    found: Vec<AccountSlot>,
+    scanned: u32,
+    slots: Vec<AccountSlot>,
 }
 
 impl ClearingSlots {
     /// Looks at the accounts opened since the last look.
-    pub(crate) fn update(&mut self, books: &ShardBooks) {
+    pub(crate) fn update(&mut self, books: &ShardLedger) {
         let accounts = books.shard().book().accounts();
         let count = u32::try_from(accounts.len()).unwrap_or(u32::MAX);
-        let opened = (self.seen..count).map(AccountSlot::new);
-        self.found.extend(opened.filter(|slot| is_clearing(accounts.get(*slot).id)));
-        self.seen = count;
+        let opened = (self.scanned..count).map(AccountSlot::new);
+        self.slots.extend(opened.filter(|slot| is_clearing(accounts.get(*slot).id)));
+        self.scanned = count;
     }
 
     /// What the books have of money between shards.
-    pub(crate) fn cut(&self, books: &ShardBooks) -> wire::PictureCut {
+    pub(crate) fn cut(&self, books: &ShardLedger) -> wire::PictureCut {
         let accounts = books.shard().book().accounts();
-        let part = |slot: &AccountSlot| records::account_message(&books.told(*accounts.get(*slot)));
+        let part = |slot: &AccountSlot| records::account_message(&books.account_view(*accounts.get(*slot)));
         wire::PictureCut {
             // Nought says that nothing is told.
             clock: books.shard().book().clock().get().max(1),
-            accounts: self.found.iter().map(part).collect(),
-            steps: books.crossings().iter().filter_map(|crossing| step(crossing, books.number())).collect(),
+            accounts: self.slots.iter().map(part).collect(),
+            steps: books.cross_shard_transfers().iter().filter_map(|transfer| step(transfer, books.number())).collect(),
         }
     }
 }
 
 /// A step that the other side may have taken, where it moves money.
-fn step(crossing: &Crossing, here: u32) -> Option<wire::CutStep> {
-    let asked = &crossing.asked;
-    let account = clearing_account(crossing.source(here), crossing.target, asked.ledger)?;
+fn step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
+    let requested = &transfer.transfer;
+    let account = clearing_account(transfer.source(local_shard), transfer.target, requested.ledger)?;
     let account = records::halves(account.get());
-    if crossing.has_one_record() {
-        let record = records::halves(asked.id.get());
+    if transfer.has_one_record() {
+        let record = records::halves(requested.id.get());
         return Some(wire::CutStep { account, record, posted: None, leg: record });
     }
-    let (step, posted) = match crossing.stage() {
-        Stage::Out if !crossing.is_reservation() => (Step::Leg, None),
-        Stage::Posting => (Step::LegEnd, Some(crossing.posted)),
+    let (step, posted) = match transfer.stage() {
+        Stage::Out if !transfer.is_reservation() => (Step::Leg, None),
+        Stage::Posting => (Step::LegEnd, Some(transfer.posted)),
         Stage::Out | Stage::Reserved | Stage::Voiding => return None,
     };
     Some(wire::CutStep {
         account,
-        record: records::halves(step_id(asked.id, step).get()),
+        record: records::halves(step_id(requested.id, step).get()),
         posted: posted.and_then(|amount: Amount| records::halves(amount.get())),
-        leg: records::halves(step_id(asked.id, Step::Leg).get()),
+        leg: records::halves(step_id(requested.id, Step::Leg).get()),
     })
 }

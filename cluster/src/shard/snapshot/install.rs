@@ -1,13 +1,13 @@
 //! Puts a member's snapshot, which is a snapshot of its shard (`snapshot.rs`), in the place of a shard's books.
 
 use crate::shard;
-use crate::shard::shard_folder::ShardFolder;
-use crate::shard::snapshot::{Contents, HEAD_BYTES, PagePart, SegmentPart, length_of};
+use crate::shard::shard_dir::ShardDir;
+use crate::shard::snapshot::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of};
 use bytes::Bytes;
 use fen_ledger::checkpoint;
-use fen_raft::{Mark, SnapshotPart, StateSnapshotContent};
-use fen_store::checkpoint::{CheckpointFault, PAGE_BYTES};
-use fen_store::journal::{Journal, JournalFault};
+use fen_raft::{SnapshotMark, SnapshotPart, StateSnapshotContent};
+use fen_store::checkpoint::{CheckpointError, PAGE_BYTES};
+use fen_store::journal::{Journal, JournalError};
 use std::io;
 
 /// The longest contents: of a snapshot of a TiB.
@@ -15,8 +15,8 @@ const CONTENTS_BYTES_MAX: u64 = 1 << 30;
 /// The longest segment taken in.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 256 << 20;
 
-fn broken(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot of a shard: {what}"))
+fn invalid_snapshot(detail: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot of a shard: {detail}"))
 }
 
 /// Whether the disk had no room: nothing is broken.
@@ -25,70 +25,70 @@ pub(crate) fn is_full(kind: io::ErrorKind) -> bool {
 }
 
 /// A full disk stays one.
-fn of_checkpoint(fault: CheckpointFault) -> io::Error {
-    if let CheckpointFault::Full { source, .. } = fault {
+fn from_checkpoint_error(error: CheckpointError) -> io::Error {
+    if let CheckpointError::Full { source, .. } = error {
         return source;
     }
-    io::Error::other(fault)
+    io::Error::other(error)
 }
 
-fn of_journal(fault: JournalFault) -> io::Error {
-    if fault.is_full() { io::ErrorKind::StorageFull.into() } else { io::Error::other(fault) }
+fn from_journal_error(error: JournalError) -> io::Error {
+    if error.is_full() { io::ErrorKind::StorageFull.into() } else { io::Error::other(error) }
 }
 
 /// How long the contents are that a snapshot begins with.
 pub(crate) fn contents_length(head: &[u8]) -> io::Result<usize> {
-    let length = length_of(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
+    let length = contents_length_of(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
     let length = length.and_then(|length| usize::try_from(length).ok());
-    length.ok_or_else(|| broken("not of this release"))
+    length.ok_or_else(|| invalid_snapshot("not of this release"))
 }
 
 /// What a snapshot consists of, from its beginning.
 pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
-    Contents::decode(bytes).ok_or_else(|| broken("its contents cannot be read"))
+    Contents::decode(bytes).ok_or_else(|| invalid_snapshot("its contents cannot be read"))
 }
 
 /// Writes a snapshot's checkpoint into a vault that has none, durably, and adds to the journal the segments that it lacks.
 /// With a mark, the books are another group's from there on. What is not its hash's is refused.
 pub(crate) fn unpack(
     content: &dyn StateSnapshotContent,
-    into: &ShardFolder,
+    target_dir: &ShardDir,
     journal: &Journal,
-    mark: Option<&Mark>,
+    mark: Option<&SnapshotMark>,
 ) -> io::Result<()> {
     let mut head = vec![0; HEAD_BYTES];
     content.read(0, &mut head)?;
-    let mut listed = vec![0; contents_length(&head)?];
-    content.read(0, &mut listed)?;
-    let mut offset = listed.len() as u64;
-    let contents = read_contents(Bytes::from(listed))?;
+    let mut listing = vec![0; contents_length(&head)?];
+    content.read(0, &mut listing)?;
+    let mut offset = listing.len() as u64;
+    let contents = read_contents(Bytes::from(listing))?;
     let mut header = contents.header.to_vec();
     if let Some(mark) = mark {
-        shard::set_mark(&mut header, mark)?;
+        shard::set_meta(&mut header, mark)?;
     }
-    let mut store = into.store()?;
+    let mut store = target_dir.store()?;
     let tables = contents.pages.iter().map(|page| page.id.table);
-    let mut draft = checkpoint::draft(&mut store, tables).map_err(of_checkpoint)?;
+    let mut draft = checkpoint::draft(&mut store, tables).map_err(from_checkpoint_error)?;
     let mut page = vec![0; PAGE_BYTES];
     for PagePart { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::of(&page).hash != *hash {
-            return Err(broken("a page is not what its hash says"));
+            return Err(invalid_snapshot("a page is not what its hash says"));
         }
-        draft.put(*id, &page).map_err(of_checkpoint)?;
+        draft.put(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;
     }
     for SegmentPart { number, hash, size } in &contents.segments {
         if journal.segment_hash(*number) != Some(*hash) {
             if *size > SEGMENT_BYTES_MAX {
-                return Err(broken("a segment above the limit"));
+                return Err(invalid_snapshot("a segment above the limit"));
             }
             let mut segment = vec![0; usize::try_from(*size).map_err(io::Error::other)?];
             content.read(offset, &mut segment)?;
-            journal.install_segment(*number, hash, &segment).map_err(of_journal)?;
+            journal.install_segment(*number, hash, &segment).map_err(from_journal_error)?;
         }
         offset += size;
     }
-    draft.finish(&header).map_err(of_checkpoint)?;
+    draft.finish(&header).map_err(from_checkpoint_error)?;
     Ok(())
 }

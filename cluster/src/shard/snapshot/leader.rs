@@ -4,13 +4,13 @@
 //! adding up what is between shards, does not touch the snapshot that is being read for another.
 
 use super::{Snapshot, Stage};
-use crate::fault::ServeFault;
+use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use bytes::Bytes;
 use fen_api::wire::{self, PictureMove};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "planted")]
-use fen_raft::planted::{self, Bug};
+use fen_raft::mutations::{self, Bug};
 use prost::Message as _;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -19,18 +19,18 @@ use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::Instant;
 
 /// So long steps between shards wait at most.
-const STILL_FOR: Duration = Duration::from_secs(5);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// So long is waited for the steps under way.
-const STEPS_PATIENCE: Duration = Duration::from_secs(2);
+const STEPS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Between two askings for a checkpoint, while an earlier one is under way.
-const ASK_EVERY: Duration = Duration::from_millis(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a snapshot is kept that nobody reads: it keeps pages on disk.
-const KEPT_FOR: Duration = Duration::from_mins(10);
+const IDLE_RETENTION: Duration = Duration::from_mins(10);
 /// How often is looked for that.
-const LOOK_EVERY: Duration = Duration::from_secs(30);
+const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// No step is taken that another shard asks for.
-struct Still {
+struct Pause {
     snapshot: u64,
     term: u64,
     /// What was applied when this shard stood still. A snapshot has more: what came until all others did, too.
@@ -42,197 +42,197 @@ struct Still {
 struct TakenSnapshot {
     snapshot: u64,
     stage: watch::Receiver<Stage>,
-    asked_at: Instant,
+    accessed_at: Instant,
 }
 
 #[derive(Default)]
-struct UnderWay {
-    still: Option<Still>,
+struct SnapshotState {
+    pause: Option<Pause>,
     /// For whom it went on last: what is asked late for that one is over.
-    gone_on: u64,
-    kept: Option<TakenSnapshot>,
+    last_resumed: u64,
+    retained: Option<TakenSnapshot>,
 }
 
 /// Takes snapshots of one shard. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct SnapshotLeader {
     steps: Arc<RwLock<()>>,
-    under_way: Arc<Mutex<UnderWay>>,
+    state: Arc<Mutex<SnapshotState>>,
 }
 
-fn lost() -> ServeFault {
-    ServeFault::Refused(
+fn superseded() -> ServeError {
+    ServeError::Rejected(
         "this picture is not being taken here: another one was asked for, or the leader changed".to_owned(),
     )
 }
 
 impl SnapshotLeader {
     /// Lets a step pass that another shard has asked for; kept until the step is applied.
-    pub(crate) fn pass(&self) -> Result<OwnedRwLockReadGuard<()>, ServeFault> {
-        self.steps.clone().try_read_owned().map_err(|_still| ServeFault::Busy)
+    pub(crate) fn admit_step(&self) -> Result<OwnedRwLockReadGuard<()>, ServeError> {
+        self.steps.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
 
-    fn under_way(&self) -> MutexGuard<'_, UnderWay> {
-        self.under_way.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, SnapshotState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The snapshot with this number, as far as it is.
-    fn kept(&self, snapshot: u64) -> Option<watch::Receiver<Stage>> {
-        let mut under_way = self.under_way();
-        let kept = under_way.kept.as_mut().filter(|kept| kept.snapshot == snapshot)?;
-        kept.asked_at = Instant::now();
-        Some(kept.stage.clone())
+    fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<Stage>> {
+        let mut state = self.state();
+        let stage_of = state.retained.as_mut().filter(|stage_of| stage_of.snapshot == snapshot)?;
+        stage_of.accessed_at = Instant::now();
+        Some(stage_of.stage.clone())
     }
 
     /// One move, on the shard's leader.
     pub(crate) async fn serve(
         &self,
         group: &ReplicationGroup<ShardMachine>,
-        asked: wire::PictureRequest,
-    ) -> Result<Bytes, ServeFault> {
+        request: wire::PictureRequest,
+    ) -> Result<Bytes, ServeError> {
         let status = group.status();
-        if !status.leads {
-            return Err(ServeFault::NotLeader(status.leader));
+        if !status.is_leader {
+            return Err(ServeError::NotLeader(status.leader));
         }
-        match asked.r#move() {
+        match request.r#move() {
             PictureMove::Prepare => {
                 let from = group.read_index().await?;
-                let stage = begin(group, from).await?;
-                whole(stage).await?;
+                let stage = start_checkpoint(group, from).await?;
+                wait_until_complete(stage).await?;
             }
-            PictureMove::StandStill => self.stand_still(group, status.term, asked.picture).await?,
-            PictureMove::Take => self.take(group, asked.picture).await?,
+            PictureMove::StandStill => self.pause_steps(group, status.term, request.picture).await?,
+            PictureMove::Take => self.take(group, request.picture).await?,
             PictureMove::GoOn => {
                 let confirmed = group.read_index().await;
                 let status = group.status();
-                let still = {
-                    let mut under_way = self.under_way();
-                    under_way.gone_on = asked.picture;
-                    under_way.still.take_if(|still| still.snapshot == asked.picture)
+                let pause = {
+                    let mut state = self.state();
+                    state.last_resumed = request.picture;
+                    state.pause.take_if(|pause| pause.snapshot == request.picture)
                 };
-                let term = still.map(|still| still.term);
-                if confirmed.is_err() || !status.leads || term != Some(status.term) {
-                    return Err(lost());
+                let term = pause.map(|pause| pause.term);
+                if confirmed.is_err() || !status.is_leader || term != Some(status.term) {
+                    return Err(superseded());
                 }
             }
             PictureMove::Finish => {
-                let cut = whole(self.kept(asked.picture).ok_or_else(lost)?).await?;
+                let cut = wait_until_complete(self.stage_of(request.picture).ok_or_else(superseded)?).await?;
                 return Ok(Bytes::from(cut.encode_to_vec()));
             }
         }
         Ok(Bytes::new())
     }
 
-    async fn stand_still(
+    async fn pause_steps(
         &self,
         group: &ReplicationGroup<ShardMachine>,
         term: u64,
         snapshot: u64,
-    ) -> Result<(), ServeFault> {
-        let (stands, is_over) = {
-            let under_way = self.under_way();
-            let still = under_way.still.as_ref();
-            (still.is_some_and(|still| still.snapshot == snapshot), under_way.gone_on == snapshot)
+    ) -> Result<(), ServeError> {
+        let (is_paused, has_resumed) = {
+            let state = self.state();
+            let pause = state.pause.as_ref();
+            (pause.is_some_and(|pause| pause.snapshot == snapshot), state.last_resumed == snapshot)
         };
-        if stands || is_over {
-            return if stands { Ok(()) } else { Err(lost()) };
+        if is_paused || has_resumed {
+            return if is_paused { Ok(()) } else { Err(superseded()) };
         }
         // Another one's turn ends by itself, should it be forgotten.
-        let standing = tokio::time::timeout(STEPS_PATIENCE, self.steps.clone().write_owned()).await;
-        let guard = standing.map_err(|_elapsed| {
-            ServeFault::Refused(
+        let acquired = tokio::time::timeout(STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
+        let guard = acquired.map_err(|_elapsed| {
+            ServeError::Rejected(
                 "steps between shards do not come to their end: ask again in a moment".to_owned(),
             )
         })?;
         // Steps whose answer was lost with an earlier leader are applied by now, too.
         let from = group.read_index().await?;
-        self.under_way().still = Some(Still { snapshot, term, from, _guard: guard });
-        tokio::spawn(go_on_by_itself(Arc::downgrade(&self.under_way), snapshot));
+        self.state().pause = Some(Pause { snapshot, term, from, _guard: guard });
+        tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }
 
     /// Begins the snapshot: with all that is applied by now, when every shard stands still.
-    async fn take(&self, group: &ReplicationGroup<ShardMachine>, snapshot: u64) -> Result<(), ServeFault> {
-        if self.kept(snapshot).is_some() {
+    async fn take(&self, group: &ReplicationGroup<ShardMachine>, snapshot: u64) -> Result<(), ServeError> {
+        if self.stage_of(snapshot).is_some() {
             return Ok(());
         }
-        let stood_at = self.under_way().still.as_ref().map(|still| still.from).ok_or_else(lost)?;
-        let from = group.read_index().await?.max(stood_at);
+        let paused_at = self.state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded)?;
+        let from = group.read_index().await?.max(paused_at);
         #[cfg(feature = "planted")]
-        let from = if planted::is_here(Bug::SnapshotOfTwoMoments) { 0 } else { from };
-        let stage = begin(group, from).await?;
-        let mut under_way = self.under_way();
+        let from = if mutations::is_injected(Bug::InconsistentBackup) { 0 } else { from };
+        let stage = start_checkpoint(group, from).await?;
+        let mut state = self.state();
         // What begins after the others have gone on is of another moment.
-        if under_way.still.as_ref().is_none_or(|still| still.snapshot != snapshot) {
-            return Err(lost());
+        if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
+            return Err(superseded());
         }
-        under_way.kept = Some(TakenSnapshot { snapshot, stage, asked_at: Instant::now() });
-        tokio::spawn(forget(Arc::downgrade(&self.under_way), snapshot));
+        state.retained = Some(TakenSnapshot { snapshot, stage, accessed_at: Instant::now() });
+        tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }
 
     /// A piece of the snapshot; what is read takes its time.
     pub(crate) fn reader(
         &self,
-        asked: wire::BackupPieceRequest,
-    ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeFault> {
-        let stage = self.kept(asked.picture).ok_or_else(lost)?;
+        request: wire::BackupPieceRequest,
+    ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeError> {
+        let stage = self.stage_of(request.picture).ok_or_else(superseded)?;
         let snapshot: Arc<Snapshot> = match &*stage.borrow() {
-            Stage::Whole(snapshot, _cut) => snapshot.clone(),
-            Stage::Asked | Stage::Begun => return Err(lost()),
+            Stage::Complete(snapshot, _cut) => snapshot.clone(),
+            Stage::Requested | Stage::Started => return Err(superseded()),
         };
-        let what = asked.what.ok_or_else(|| ServeFault::Refused("what: nothing is asked for".to_owned()))?;
-        Ok(move || snapshot.piece(&what))
+        let selector = request.what.ok_or_else(|| ServeError::Rejected("what: nothing is asked for".to_owned()))?;
+        Ok(move || snapshot.read_chunk(&selector))
     }
 }
 
 /// Has the machine begin a checkpoint that holds the log up to `from`; one that is under way already may hold less.
-async fn begin(
+async fn start_checkpoint(
     group: &ReplicationGroup<ShardMachine>,
     from: u64,
-) -> Result<watch::Receiver<Stage>, ServeFault> {
-    let sought = group.peek(move |machine| machine.seek(from)).await?;
-    let mut stage = sought.map_err(|error| ServeFault::Unavailable(error.to_string()))?;
+) -> Result<watch::Receiver<Stage>, ServeError> {
+    let requested = group.read_local(move |machine| machine.request_checkpoint(from)).await?;
+    let mut stage = requested.map_err(|error| ServeError::Unavailable(error.to_string()))?;
     loop {
-        if !matches!(*stage.borrow(), Stage::Asked) {
+        if !matches!(*stage.borrow(), Stage::Requested) {
             return Ok(stage);
         }
-        group.make_state_snapshot().await?;
-        let begun = stage.wait_for(|stage| !matches!(stage, Stage::Asked));
-        if let Ok(Err(_gone)) = tokio::time::timeout(ASK_EVERY, begun).await {
-            return Err(lost());
+        group.trigger_snapshot().await?;
+        let started = stage.wait_for(|stage| !matches!(stage, Stage::Requested));
+        if let Ok(Err(_closed)) = tokio::time::timeout(RETRY_INTERVAL, started).await {
+            return Err(superseded());
         }
     }
 }
 
-async fn whole(mut stage: watch::Receiver<Stage>) -> Result<Arc<wire::PictureCut>, ServeFault> {
+async fn wait_until_complete(mut stage: watch::Receiver<Stage>) -> Result<Arc<wire::PictureCut>, ServeError> {
     loop {
-        if let Stage::Whole(_, cut) = &*stage.borrow_and_update() {
+        if let Stage::Complete(_, cut) = &*stage.borrow_and_update() {
             return Ok(cut.clone());
         }
-        stage.changed().await.map_err(|_gone| lost())?;
+        stage.changed().await.map_err(|_closed| superseded())?;
     }
 }
 
 /// Lets steps go on where nobody else did.
-async fn go_on_by_itself(under_way: Weak<Mutex<UnderWay>>, snapshot: u64) {
-    tokio::time::sleep(STILL_FOR).await;
-    let Some(under_way) = under_way.upgrade() else { return };
-    let mut under_way = under_way.lock().unwrap_or_else(PoisonError::into_inner);
-    if under_way.still.take_if(|still| still.snapshot == snapshot).is_some() {
-        under_way.gone_on = snapshot;
+async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
+    tokio::time::sleep(PAUSE_MAX).await;
+    let Some(state) = state.upgrade() else { return };
+    let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
+    if state.pause.take_if(|pause| pause.snapshot == snapshot).is_some() {
+        state.last_resumed = snapshot;
     }
 }
 
 /// Forgets a snapshot that nobody reads any more.
-async fn forget(under_way: Weak<Mutex<UnderWay>>, snapshot: u64) {
+async fn expire_when_idle(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        let Some(under_way) = under_way.upgrade() else { return };
-        let mut under_way = under_way.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(kept) = under_way.kept.as_ref().filter(|kept| kept.snapshot == snapshot) else { return };
-        if kept.asked_at.elapsed() > KEPT_FOR {
-            under_way.kept = None;
+        tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
+        let Some(state) = state.upgrade() else { return };
+        let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(retained) = state.retained.as_ref().filter(|retained| retained.snapshot == snapshot) else { return };
+        if retained.accessed_at.elapsed() > IDLE_RETENTION {
+            state.retained = None;
             return;
         }
     }

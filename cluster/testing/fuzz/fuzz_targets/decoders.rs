@@ -6,6 +6,6 @@ use libfuzzer_sys::fuzz_target;
 fuzz_target!(|bytes: &[u8]| {
     if let Some((first, bytes)) = bytes.split_first() {
         let decoder = &fen_fuzz::DECODERS[usize::from(*first) % fen_fuzz::DECODERS.len()];
-        (decoder.read)(bytes);
+        (decoder.decode)(bytes);
     }
 });

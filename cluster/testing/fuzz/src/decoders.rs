@@ -6,10 +6,10 @@ use fen_api::{feed, records, search, wire};
 use fen_book::batches::BatchOrder;
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Command, Transfer};
-use fen_cluster::ask::{Ask, decode_answer};
-use fen_cluster::shard::crossing::orders;
+use fen_cluster::peer_request::{PeerRequest, decode_response};
+use fen_cluster::shard::cross_shard_transfer::steps;
 use fen_cluster::{Config, entry_batch};
-use fen_net::Lane;
+use fen_net::StreamKind;
 use fen_payments::{check, open, rules::Rules};
 use fen_proof::{PublicKey, SigningKey};
 use fen_store::checkpoint::PageStore;
@@ -23,28 +23,28 @@ use std::sync::Arc;
 
 /// Every decoder.
 pub const DECODERS: &[Decoder] = &[
-    Decoder { name: "exec", read: exec, seeds: seeds::exec },
-    Decoder { name: "schedule", read: schedule, seeds: seeds::schedule },
-    Decoder { name: "settings", read: settings, seeds: seeds::settings },
-    Decoder { name: "command", read: command, seeds: seeds::command },
-    Decoder { name: "entry_batch", read: entry_batch, seeds: seeds::entry_batch },
-    Decoder { name: "ask", read: ask, seeds: seeds::ask },
-    Decoder { name: "peer", read: fen_raft::read_as_everything, seeds: seeds::command },
-    Decoder { name: "frame", read: frame, seeds: seeds::frame },
-    Decoder { name: "call", read: call, seeds: seeds::call },
-    Decoder { name: "file", read: file, seeds: seeds::file },
-    Decoder { name: "rules", read: rules, seeds: seeds::rules },
-    Decoder { name: "log", read: log, seeds: seeds::log },
-    Decoder { name: "checkpoint", read: checkpoint, seeds: seeds::checkpoint },
-    Decoder { name: "segment", read: segment, seeds: seeds::segment },
-    Decoder { name: "proof", read: proof, seeds: seeds::proof },
+    Decoder { name: "exec", decode: exec, seeds: seeds::exec },
+    Decoder { name: "schedule", decode: schedule, seeds: seeds::schedule },
+    Decoder { name: "settings", decode: settings, seeds: seeds::settings },
+    Decoder { name: "command", decode: command, seeds: seeds::command },
+    Decoder { name: "entry_batch", decode: entry_batch, seeds: seeds::entry_batch },
+    Decoder { name: "ask", decode: query, seeds: seeds::peer_request },
+    Decoder { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::command },
+    Decoder { name: "frame", decode: frame, seeds: seeds::frame },
+    Decoder { name: "call", decode: call, seeds: seeds::call },
+    Decoder { name: "file", decode: file, seeds: seeds::file },
+    Decoder { name: "rules", decode: rules, seeds: seeds::rules },
+    Decoder { name: "log", decode: log, seeds: seeds::log },
+    Decoder { name: "checkpoint", decode: checkpoint, seeds: seeds::checkpoint },
+    Decoder { name: "segment", decode: segment, seeds: seeds::segment },
+    Decoder { name: "proof", decode: proof, seeds: seeds::proof },
 ];
 
 /// A line of `fen exec`, which REST and products speak too.
 fn exec(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     if let Ok(json) = fen_json::parse(text) {
-        drop(fen_json::order::order(&json));
+        drop(fen_json::command::parse_command(&json));
     }
 }
 
@@ -76,21 +76,21 @@ fn command(bytes: &[u8]) {
 
 fn entry_batch(bytes: &[u8]) {
     drop(entry_batch::unpack(Bytes::copy_from_slice(bytes)));
-    drop(entry_batch::split_answers(Bytes::copy_from_slice(bytes)));
-    drop(orders::results(bytes));
-    drop(orders::copy::<Transfer>(bytes));
-    drop(orders::read_with_ends::<Transfer>(bytes));
+    drop(entry_batch::split_responses(Bytes::copy_from_slice(bytes)));
+    drop(steps::results(bytes));
+    drop(steps::copy::<Transfer>(bytes));
+    drop(steps::decode_step::<Transfer>(bytes));
 }
 
 /// What one node asks of another's books, and the answer.
-fn ask(bytes: &[u8]) {
-    drop(Ask::decode(Bytes::copy_from_slice(bytes)));
-    drop(decode_answer(Bytes::copy_from_slice(bytes)));
+fn query(bytes: &[u8]) {
+    drop(PeerRequest::decode(Bytes::copy_from_slice(bytes)));
+    drop(decode_response(Bytes::copy_from_slice(bytes)));
 }
 
 /// What comes in on a lane between nodes.
 fn frame(bytes: &[u8]) {
-    drop(fen_net::frames(bytes, Lane::Forward));
+    drop(fen_net::frames(bytes, StreamKind::Forward));
 }
 
 /// Messages of gRPC, and what they stand for.
@@ -107,11 +107,11 @@ fn call(bytes: &[u8]) {
     as_message(bytes, records::opening);
     as_message(bytes, records::chain_end);
     as_message(bytes, records::position);
-    as_message(bytes, feed::feed_asked);
+    as_message(bytes, feed::feed_request);
     as_message(bytes, feed::change);
     as_message(bytes, search::transfer_search);
     as_message(bytes, search::account_search);
-    as_message(bytes, search::turnover_asked);
+    as_message(bytes, search::read_turnover_request);
     drop(wire::InitRequest::decode(bytes));
     drop(records::unpack_transfers(bytes));
     drop(records::unpack_results(bytes));
@@ -134,21 +134,21 @@ fn rules(bytes: &[u8]) {
 /// A disk that holds these bytes as a file.
 fn disk(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
     let disk = Arc::new(MemoryDisk::new());
-    let folder = path.parent().map_or(Ok(()), |folder| disk.create_dir(folder));
-    let written = folder.and_then(|()| disk.create(path)).and_then(|file| file.write_at(bytes, 0));
+    let directory = path.parent().map_or(Ok(()), |directory| disk.create_dir(directory));
+    let written = directory.and_then(|()| disk.create(path)).and_then(|file| file.write_at(bytes, 0));
     assert!(written.is_ok(), "memory has room");
     disk
 }
 
 fn log(bytes: &[u8]) {
-    let disk = disk(&Path::new(seeds::FOLDER).join(seeds::LOG_FILE), bytes);
-    let folder = Path::new(seeds::FOLDER);
-    drop(Wal::open(disk, folder, &seeds::log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(())));
+    let disk = disk(&Path::new(seeds::DIR).join(seeds::LOG_FILE), bytes);
+    let directory = Path::new(seeds::DIR);
+    drop(Wal::open(disk, directory, &seeds::log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(())));
 }
 
 fn checkpoint(bytes: &[u8]) {
-    let disk = disk(&Path::new(seeds::FOLDER).join(seeds::MANIFEST_FILE), bytes);
-    if let Ok(store) = PageStore::open(disk, Path::new(seeds::FOLDER)) {
+    let disk = disk(&Path::new(seeds::DIR).join(seeds::MANIFEST_FILE), bytes);
+    if let Ok(store) = PageStore::open(disk, Path::new(seeds::DIR)) {
         drop(store.load(&mut |_, _| Ok(())));
     }
 }

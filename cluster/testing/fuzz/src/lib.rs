@@ -8,7 +8,7 @@
 //! Deliberately absent: what a sound but hostile file does to the books, which the tests of each crate try.
 
 mod decoders;
-pub mod hunt;
+pub mod fuzzer;
 mod seeds;
 
 pub use decoders::DECODERS;
@@ -18,7 +18,7 @@ pub struct Decoder {
     /// What it reads.
     pub name: &'static str,
     /// Reads any bytes.
-    pub read: fn(&[u8]),
+    pub decode: fn(&[u8]),
     /// Inputs that it takes, to begin from.
     pub seeds: fn() -> Vec<Vec<u8>>,
 }

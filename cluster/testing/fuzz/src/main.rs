@@ -1,7 +1,7 @@
 //! `fen-fuzz`: see `lib.rs`.
 
 use clap::Parser;
-use fen_fuzz::hunt::{Until, hunt};
+use fen_fuzz::fuzzer::{StopCondition, fuzz};
 use fen_fuzz::{DECODERS, Decoder};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -41,50 +41,50 @@ fn main() -> ExitCode {
 }
 
 fn run(options: &FuzzOptions) -> Result<bool, String> {
-    if let Some(folder) = &options.seeds {
-        return write_seeds(folder).map(|()| true);
+    if let Some(dir) = &options.seeds {
+        return write_seeds(dir).map(|()| true);
     }
-    let drawn = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs());
-    let seed = options.seed.unwrap_or(drawn);
-    let (mut broken, mut bytes) = (0, 0);
-    for decoder in chosen(&options.decoders)? {
-        let found = hunt(decoder, seed, Until::Time(Duration::from_secs(options.seconds)));
-        bytes += found.bytes;
-        println!("{:<11} {:>11} inputs {:>8} MB", decoder.name, found.tries, found.bytes >> 20);
-        if let Some((input, said)) = found.broken {
-            broken += 1;
-            let kept = keep(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
-            println!("  brought down: {said}\n  by {}", kept.display());
+    let time_seed = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs());
+    let seed = options.seed.unwrap_or(time_seed);
+    let (mut crash_count, mut bytes) = (0, 0);
+    for decoder in select_decoders(&options.decoders)? {
+        let result = fuzz(decoder, seed, StopCondition::Time(Duration::from_secs(options.seconds)));
+        bytes += result.bytes;
+        println!("{:<11} {:>11} inputs {:>8} MB", decoder.name, result.tries, result.bytes >> 20);
+        if let Some((input, message)) = result.crash {
+            crash_count += 1;
+            let saved_path = keep(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
+            println!("  brought down: {message}\n  by {}", saved_path.display());
         }
     }
-    println!("seed {seed}: {} MB read, {broken} decoders brought down", bytes >> 20);
-    Ok(broken == 0)
+    println!("seed {seed}: {} MB read, {crash_count} decoders brought down", bytes >> 20);
+    Ok(crash_count == 0)
 }
 
-fn chosen(names: &[String]) -> Result<Vec<&'static Decoder>, String> {
+fn select_decoders(names: &[String]) -> Result<Vec<&'static Decoder>, String> {
     if names.is_empty() {
         return Ok(DECODERS.iter().collect());
     }
-    let known = || DECODERS.iter().map(|decoder| decoder.name).collect::<Vec<_>>().join(", ");
+    let available = || DECODERS.iter().map(|decoder| decoder.name).collect::<Vec<_>>().join(", ");
     let find = |name: &String| {
         let decoder = DECODERS.iter().find(|decoder| decoder.name == name);
-        decoder.ok_or_else(|| format!("there is no decoder {name}; there are {}", known()))
+        decoder.ok_or_else(|| format!("there is no decoder {name}; there are {}", available()))
     };
     names.iter().map(find).collect()
 }
 
-fn keep(folder: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
-    let path = folder.join(name);
-    let written = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&path, input));
-    written.map(|()| path).map_err(|error| format!("{}: {error}", folder.display()))
+fn keep(dir: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
+    let path = dir.join(name);
+    let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, input));
+    written.map(|()| path).map_err(|error| format!("{}: {error}", dir.display()))
 }
 
 /// Each known input behind its decoder's number, as the target of libFuzzer reads them.
-fn write_seeds(folder: &Path) -> Result<(), String> {
-    for (number, decoder) in (0_u8..).zip(DECODERS) {
+fn write_seeds(dir: &Path) -> Result<(), String> {
+    for (decoder_index, decoder) in (0_u8..).zip(DECODERS) {
         for (index, seed) in (decoder.seeds)().into_iter().enumerate() {
-            let input: Vec<u8> = std::iter::once(number).chain(seed).collect();
-            keep(folder, &format!("{}-{index}", decoder.name), &input)?;
+            let input: Vec<u8> = std::iter::once(decoder_index).chain(seed).collect();
+            keep(dir, &format!("{}-{index}", decoder.name), &input)?;
         }
     }
     Ok(())

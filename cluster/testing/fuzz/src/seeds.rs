@@ -2,10 +2,10 @@
 
 use fen_api::wire;
 use fen_book::{
-    Account, AccountId, Amount, Book, Code, Command, EVENTS_MAX, LedgerCode, Prefetch, Stamp, Transfer,
+    Account, AccountId, Amount, Book, Code, Command, EVENTS_MAX, LedgerCode, Prefetch, Timestamp, Transfer,
     TransferId,
 };
-use fen_cluster::ask::{Ask, Members, ShardQuestion};
+use fen_cluster::peer_request::{PeerRequest, MembershipRequest, ShardQuestion};
 use fen_cluster::entry_batch::{PackedCommand, Packer};
 use fen_payments::rules::Rules;
 use fen_proof::SigningKey;
@@ -17,11 +17,11 @@ use prost::Message;
 use std::path::Path;
 use std::sync::Arc;
 
-pub(crate) const FOLDER: &str = "books";
+pub(crate) const DIR: &str = "books";
 pub(crate) const LOG_FILE: &str = "00000000000000000001.wal";
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST-00000000000000000001";
 
-const SOUND: &str = "Fen reads what it wrote";
+const VALID_SEED: &str = "Fen reads what it wrote";
 
 fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
@@ -68,15 +68,15 @@ fn transfers(first: u128, count: usize) -> Vec<Transfer> {
 }
 
 pub(crate) fn command() -> Vec<Vec<u8>> {
-    let some = transfers(1, 3);
-    let (kind, body) = Command::CreateTransfers(&some).encode();
+    let batch = transfers(1, 3);
+    let (kind, body) = Command::CreateTransfers(&batch).encode();
     let events = exec().into_iter().filter_map(|line| {
         let json = fen_json::parse(std::str::from_utf8(&line).ok()?).ok()?;
-        let fen_json::order::ExecCommand::Loans(_, events) = fen_json::order::order(&json).ok()? else {
+        let fen_json::command::ExecCommand::Loans(_, events) = fen_json::command::parse_command(&json).ok()? else {
             return None;
         };
-        let orders = events.into_iter().map(fen_json::loans::LoanEvent::order).collect();
-        Some(fen_book::loan::command::LoanCommand::Orders(orders).encode())
+        let operations = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+        Some(fen_book::loan::command::LoanCommand::Orders(operations).encode())
     });
     events.chain([[&kind.to_le_bytes(), body].concat()]).collect()
 }
@@ -94,10 +94,10 @@ pub(crate) fn frame() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn call() -> Vec<Vec<u8>> {
-    let some = transfers(1, 2);
-    let message = fen_api::records::transfer_message(&some[0]).encode_to_vec();
+    let batch = transfers(1, 2);
+    let message = fen_api::records::transfer_message(&batch[0]).encode_to_vec();
     let account = fen_api::records::account_message(&Account::default()).encode_to_vec();
-    vec![message, account, fen_api::records::pack_transfers(&some).to_vec()]
+    vec![message, account, fen_api::records::pack_transfers(&batch).to_vec()]
 }
 
 pub(crate) fn file() -> Vec<Vec<u8>> {
@@ -112,7 +112,7 @@ pub(crate) fn file() -> Vec<Vec<u8>> {
 
 pub(crate) fn rules() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../ops/examples/batch.toml");
-    assert!(Rules::parse(example).is_ok(), "{SOUND}");
+    assert!(Rules::parse(example).is_ok(), "{VALID_SEED}");
     texts(&[example])
 }
 
@@ -121,46 +121,46 @@ pub(crate) fn log_options() -> WalOptions {
 }
 
 /// A file's bytes.
-fn content(disk: &MemoryDisk, name: &str) -> Vec<u8> {
-    let file = disk.open(&Path::new(FOLDER).join(name)).expect(SOUND);
-    let mut bytes = vec![0; usize::try_from(file.size().expect(SOUND)).expect(SOUND)];
-    file.read_at(&mut bytes, 0).expect(SOUND);
+fn read_file(disk: &MemoryDisk, name: &str) -> Vec<u8> {
+    let file = disk.open(&Path::new(DIR).join(name)).expect(VALID_SEED);
+    let mut bytes = vec![0; usize::try_from(file.size().expect(VALID_SEED)).expect(VALID_SEED)];
+    file.read_at(&mut bytes, 0).expect(VALID_SEED);
     bytes
 }
 
-pub(crate) fn ask() -> Vec<Vec<u8>> {
+pub(crate) fn peer_request() -> Vec<Vec<u8>> {
     let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
-    let voters = Members::Voters(wire::NodeIds { ids: vec![1, 2, 3] });
-    let asked = [
-        Ask::Read(ShardQuestion::Transfers(ids.clone())),
-        Ask::StaleRead(ShardQuestion::Positions(ids)),
-        Ask::Members(voters),
-        Ask::Batches(wire::BatchQuery::default()),
+    let voters = MembershipRequest::SetVoters(wire::NodeIds { ids: vec![1, 2, 3] });
+    let requests = [
+        PeerRequest::Read(ShardQuestion::Transfers(ids.clone())),
+        PeerRequest::StaleRead(ShardQuestion::Positions(ids)),
+        PeerRequest::Membership(voters),
+        PeerRequest::Batches(wire::BatchQuery::default()),
     ];
-    asked.iter().map(|ask| ask.encode().to_vec()).collect()
+    requests.iter().map(|peer_request| peer_request.encode().to_vec()).collect()
 }
 
 pub(crate) fn log() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let folder = Path::new(FOLDER);
-    let opened = Wal::open(disk.clone(), folder, &log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(()));
-    let (mut log, _recovery) = opened.expect(SOUND);
+    let dir = Path::new(DIR);
+    let opened = Wal::open(disk.clone(), dir, &log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(()));
+    let (mut log, _recovery) = opened.expect(VALID_SEED);
     for (index, body) in (1..).zip(command()) {
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
-        log.append(&Entry { group, index, term: 1, kind: 1, stamp: Stamp::new(1), body: &body })
-            .expect(SOUND);
-        log.commit().expect(SOUND);
+        log.append(&Entry { group, index, term: 1, kind: 1, timestamp: Timestamp::new(1), body: &body })
+            .expect(VALID_SEED);
+        log.commit().expect(VALID_SEED);
     }
-    vec![content(&disk, LOG_FILE)]
+    vec![read_file(&disk, LOG_FILE)]
 }
 
 pub(crate) fn checkpoint() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let mut store = PageStore::open(disk.clone(), Path::new(FOLDER)).expect(SOUND);
+    let mut store = PageStore::open(disk.clone(), Path::new(DIR)).expect(VALID_SEED);
     let page = vec![7; PAGE_BYTES];
     let pages = (0..3).map(|number| (PageId { table: 1, page: number }, &page[..]));
-    store.write_checkpoint(pages, b"a header").expect(SOUND);
-    vec![content(&disk, MANIFEST_FILE)]
+    store.write_checkpoint(pages, b"a header").expect(VALID_SEED);
+    vec![read_file(&disk, MANIFEST_FILE)]
 }
 
 /// The first chunk of a small bank's journal.
@@ -169,7 +169,7 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
     let mut clock = 0;
     let mut apply = |command: &Command<'_>| {
         clock += command.stamp_count() as u64;
-        drop(book.apply(command, Stamp::new(clock), &Prefetch::nothing()));
+        drop(book.apply(command, Timestamp::new(clock), &Prefetch::nothing()));
     };
     let account = |id| Account {
         id: AccountId::new(id),
@@ -187,7 +187,7 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn key() -> SigningKey {
-    SigningKey::from_seed("fen.example/books", [7; 32]).expect(SOUND)
+    SigningKey::from_seed("fen.example/books", [7; 32]).expect(VALID_SEED)
 }
 
 pub(crate) fn proof() -> Vec<Vec<u8>> {

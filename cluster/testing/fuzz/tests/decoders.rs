@@ -3,7 +3,7 @@
 use std::process::Command;
 
 #[test]
-fn no_decoder_is_brought_down_by_changed_bytes() {
+fn mutated_inputs_crash_no_decoder() {
     let output = Command::new(env!("CARGO_BIN_EXE_fen-fuzz")).args(["--seconds", "2"]).output();
     let output = output.expect("the search starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 static STATE: AtomicU64 = AtomicU64::new(0);
 
 /// From now on everything that is drawn follows from the seed.
-pub fn fix(seed: u64) {
+pub fn set_seed(seed: u64) {
     STATE.store(seed, Ordering::SeqCst);
 }
 
@@ -28,9 +28,9 @@ pub fn fix(seed: u64) {
 unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, _flags: c_uint) -> isize {
     // SAFETY: the caller says that the buffer has room for `length` bytes, and nobody else sees it meanwhile.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
-    for piece in bytes.chunks_mut(8) {
-        let drawn = STATE.fetch_add(crate::dice::STEP, Ordering::SeqCst);
-        piece.copy_from_slice(&crate::dice::mixed(drawn).to_le_bytes()[..piece.len()]);
+    for chunk in bytes.chunks_mut(8) {
+        let state = STATE.fetch_add(crate::rng::STEP, Ordering::SeqCst);
+        chunk.copy_from_slice(&crate::rng::mix(state).to_le_bytes()[..chunk.len()]);
     }
     isize::try_from(length).unwrap_or(isize::MAX)
 }

@@ -7,21 +7,21 @@
 //!
 //! Deliberately absent: what lies above the gateway's calls (gRPC, TLS), which has tests on real sockets.
 
-pub mod chronicle;
+pub mod log_recorder;
 pub mod clients;
-pub mod dice;
+pub mod rng;
 pub mod disk;
 pub mod entropy;
 pub mod failures;
-pub mod many;
+pub mod batch;
 pub mod marks;
 pub mod oracle;
 pub mod plan;
 #[cfg(feature = "planted")]
-pub mod planted;
+pub mod mutations;
 pub mod run;
 pub mod scripts;
 pub mod sim_cluster;
 pub mod sites;
-pub mod story;
+pub mod trace;
 pub mod wire;

@@ -11,8 +11,8 @@
 //! ```
 
 use clap::Parser;
-use fen_sim::many::{Many, SeedKind};
-use fen_sim::{entropy, failures, many, marks, run, scripts, sites};
+use fen_sim::batch::{SeedBudget, SeedKind};
+use fen_sim::{entropy, failures, batch, marks, run, scripts, sites};
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -70,21 +70,21 @@ fn main() -> ExitCode {
     let options = SimOptions::parse();
     #[cfg(feature = "planted")]
     if options.planted {
-        return fen_sim::planted::run(options.jobs);
+        return fen_sim::mutations::run(options.jobs);
     }
     if options.scripts || options.failures {
         let (seed, run) =
             (options.seed.unwrap_or(0), if options.failures { failures::run } else { scripts::run });
-        entropy::fix(seed);
+        entropy::set_seed(seed);
         // A thread of its own draws its randomness anew, after the seed is set.
-        let running = std::thread::spawn(move || run(seed)).join();
-        return running.unwrap_or(ExitCode::from(1));
+        let result = std::thread::spawn(move || run(seed)).join();
+        return result.unwrap_or(ExitCode::from(1));
     }
     if let Some(seed) = options.seed {
-        return one(seed, &options);
+        return run_single_seed(seed, &options);
     }
-    let within = |minutes: u64| Many::Within(Duration::from_secs(minutes.saturating_mul(60)));
-    let Some(many) = options.seeds.map(Many::Seeds).or(options.minutes.map(within)) else {
+    let time_budget = |minutes: u64| SeedBudget::Within(Duration::from_secs(minutes.saturating_mul(60)));
+    let Some(budget) = options.seeds.map(SeedBudget::Seeds).or(options.minutes.map(time_budget)) else {
         eprintln!("a seed, --seeds or --minutes: see --help");
         return ExitCode::from(2);
     };
@@ -93,30 +93,30 @@ fn main() -> ExitCode {
         (_, true) => SeedKind::OldDisks,
         _ => SeedKind::Any,
     };
-    many::run(many, options.from, options.jobs, kind)
+    batch::run(budget, options.from, options.jobs, kind)
 }
 
-fn one(seed: u64, options: &SimOptions) -> ExitCode {
-    entropy::fix(seed);
+fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
+    entropy::set_seed(seed);
     #[cfg(feature = "planted")]
-    options.bug.and_then(|number| fen_sim::planted::ALL.get(number)).into_iter().for_each(|bug| {
-        fen_sim::planted::plant(*bug);
+    options.bug.and_then(|number| fen_sim::mutations::ALL.get(number)).into_iter().for_each(|bug| {
+        fen_sim::mutations::inject(*bug);
     });
-    marks::listen(options.log);
-    let panics = run::listen_for_panics();
+    marks::install_subscriber(options.log);
+    let panics = run::install_panic_hook();
     // A thread of its own draws its randomness anew, after the seed is set.
-    let aloud = !options.quiet;
+    let verbose = !options.quiet;
     let run = if options.sites { sites::run } else { run::run };
-    let running = std::thread::spawn(move || run(seed, aloud)).join();
+    let result = std::thread::spawn(move || run(seed, verbose)).join();
     let panic = panics.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    let mut outcome = match running {
+    let mut outcome = match result {
         Ok(outcome) => outcome,
         Err(_panicked) => {
             eprintln!("seed {seed}: {}", panic.unwrap_or_default());
             return ExitCode::from(1);
         }
     };
-    outcome.failure = outcome.failure.or(panic.map(|words| format!("a panic: {words}")));
+    outcome.failure = outcome.failure.or(panic.map(|message| format!("a panic: {message}")));
     if options.quiet {
         println!("{}", serde_json::to_string(&outcome).unwrap_or_default());
     } else {

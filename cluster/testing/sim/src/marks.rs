@@ -9,7 +9,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
 /// What nodes say in their logs, and what it is called in the summary.
-const LOGGED: &[(&str, &str)] = &[
+const LOG_MARKS: &[(&str, &str)] = &[
     ("a shard has moved away from this node", "a shard left a node"),
     ("membership", "a step from members that are to members that are wanted"),
     ("no room on the disk: another member is asked to lead", "a leader without room handed over"),
@@ -100,9 +100,9 @@ pub const MARKS: &[&str] = &[
     "two replicas were compared at one place of the log",
 ];
 
-static HEARD: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());
+static MARK_COUNTS: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());
 
-struct Listener;
+struct MarkSubscriber;
 
 struct EventMessage(String);
 
@@ -115,15 +115,15 @@ impl Visit for EventMessage {
 }
 
 /// Knows no spans: the replication library opens one at every turn, and keeping them would cost more than the simulated cluster.
-impl Subscriber for Listener {
-    fn enabled(&self, said: &Metadata<'_>) -> bool {
-        said.is_event() && said.target().starts_with("fen")
+impl Subscriber for MarkSubscriber {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.is_event() && metadata.target().starts_with("fen")
     }
     fn event(&self, event: &Event<'_>) {
         let mut message = EventMessage(String::new());
         event.record(&mut message);
-        if let Some((_, mark)) = LOGGED.iter().find(|(words, _)| *words == message.0) {
-            *HEARD.lock().unwrap_or_else(PoisonError::into_inner).entry(mark).or_default() += 1;
+        if let Some((_, mark)) = LOG_MARKS.iter().find(|(log_message, _)| *log_message == message.0) {
+            *MARK_COUNTS.lock().unwrap_or_else(PoisonError::into_inner).entry(mark).or_default() += 1;
         }
     }
     fn new_span(&self, _span: &Attributes<'_>) -> Id {
@@ -136,16 +136,16 @@ impl Subscriber for Listener {
 }
 
 /// Listens to what the nodes log; aloud, it is printed instead.
-pub fn listen(is_aloud: bool) {
-    if is_aloud {
+pub fn install_subscriber(is_verbose: bool) {
+    if is_verbose {
         tracing_subscriber::fmt().without_time().with_writer(std::io::stderr).init();
     } else {
-        tracing::subscriber::set_global_default(Listener).expect("nobody else listens");
+        tracing::subscriber::set_global_default(MarkSubscriber).expect("nobody else listens");
     }
 }
 
 /// What was heard in this process.
-pub fn logged() -> BTreeMap<String, u64> {
-    let heard = HEARD.lock().unwrap_or_else(PoisonError::into_inner);
-    heard.iter().map(|(mark, count)| ((*mark).to_owned(), *count)).collect()
+pub fn logged_marks() -> BTreeMap<String, u64> {
+    let counts = MARK_COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
+    counts.iter().map(|(mark, count)| ((*mark).to_owned(), *count)).collect()
 }

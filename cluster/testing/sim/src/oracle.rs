@@ -14,21 +14,21 @@
 //! log has it ([`second_book`]), and what clients heard is held against that ([`loans`]). Who was let do it, [`grants`]
 //! holds against the log. Claims and rules have a judge of their own, too ([`claims`]).
 
-pub mod answers;
+pub mod responses;
 pub mod backups;
-pub mod claims;
+pub mod receivables;
 pub mod grants;
 pub mod loans;
 pub mod registers;
-pub mod second_book;
+pub mod shadow_book;
 pub mod trail;
 
 use crate::clients::trader::EUR;
-use crate::clients::{CNY, ENDS, History};
-use crate::oracle::answers::clearing_accounts;
+use crate::clients::{CNY, POST_OR_VOID, History};
+use crate::oracle::responses::clearing_accounts;
 use crate::oracle::trail::Trail;
 use crate::sim_cluster::SimCluster;
-use crate::story::Story;
+use crate::trace::Trace;
 use fen_api::{records, wire};
 use fen_book::{Account, AccountId, Command};
 use fen_cluster::route::{Home, home};
@@ -38,7 +38,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a node may take to let somebody look into its machine.
-const LOOKING: Duration = Duration::from_secs(2);
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// One replica, looked into.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -59,19 +59,19 @@ pub struct Digests {
 
 impl Digests {
     /// Looks into every replica that runs.
-    pub async fn look(&mut self, sim_cluster: &SimCluster) {
-        for place in &sim_cluster.places {
-            let Some((node, life)) = &place.running else { continue };
+    pub async fn inspect(&mut self, sim_cluster: &SimCluster) {
+        for host in &sim_cluster.hosts {
+            let Some((node, incarnation)) = &host.running else { continue };
             for shard in 1..=sim_cluster.shards {
-                let Some(proposer) = node.office().router.proposer(GroupId(shard)) else { continue };
-                let look = proposer.group().peek(|machine| ReplicaView {
+                let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+                let inspect = proposer.group().read_local(|machine| ReplicaView {
                     applied: machine.shard().applied().get(),
                     digest: machine.shard().digest(),
                     clock: machine.shard().book().clock().get(),
                 });
-                let Ok(Ok(look)) = tokio::time::timeout(LOOKING, look).await else { continue };
-                if !life.is_over() {
-                    self.compare(place.id, shard, &look, &sim_cluster.story);
+                let Ok(Ok(inspect)) = tokio::time::timeout(INSPECT_TIMEOUT, inspect).await else { continue };
+                if !incarnation.has_ended() {
+                    self.compare(host.id, shard, &inspect, &sim_cluster.trace);
                 }
             }
         }
@@ -82,17 +82,17 @@ impl Digests {
         self.seen.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
     }
 
-    fn compare(&mut self, node: u64, shard: u32, look: &ReplicaView, story: &Story) {
+    fn compare(&mut self, node: u64, shard: u32, inspect: &ReplicaView, trace: &Trace) {
         let (digest, clock, other) =
-            *self.seen.entry((shard, look.applied)).or_insert((look.digest, look.clock, node));
+            *self.seen.entry((shard, inspect.applied)).or_insert((inspect.digest, inspect.clock, node));
         if other != node {
-            story.mark("two replicas were compared at one place of the log");
+            trace.cover("two replicas were compared at one place of the log");
         }
-        if digest != look.digest || clock != look.clock {
-            story.fail(&format!(
+        if digest != inspect.digest || clock != inspect.clock {
+            trace.fail(&format!(
                 "shard {shard} after {} commands: node {node} and node {other} have different {}",
-                look.applied,
-                if digest == look.digest { "clocks" } else { "books" }
+                inspect.applied,
+                if digest == inspect.digest { "clocks" } else { "books" }
             ));
         }
     }
@@ -107,46 +107,46 @@ pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: 
 }
 
 /// Every replica against the model, account by account, and audited.
-pub async fn judge_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
+pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
     let accounts = [accounts, &clearing_accounts(sim_cluster.shards, CNY)].concat();
     let accounts = &accounts[..];
-    for place in &sim_cluster.places {
-        let Some((node, _)) = &place.running else { continue };
+    for host in &sim_cluster.hosts {
+        let Some((node, _)) = &host.running else { continue };
         for shard in 1..=sim_cluster.shards {
-            let Some(proposer) = node.office().router.proposer(GroupId(shard)) else { continue };
+            let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
             let ids = accounts.to_vec();
-            let looked = proposer.group().peek(move |machine| {
-                let books = ids.iter().map(|id| machine.shard().book().account(*id)).collect::<Vec<_>>();
-                (books, machine.shard().audit(), machine.shard().book().clock())
+            let inspection = proposer.group().read_local(move |machine| {
+                let actual = ids.iter().map(|id| machine.shard().book().account(*id)).collect::<Vec<_>>();
+                (actual, machine.shard().audit(), machine.shard().book().clock())
             });
-            let Ok(Ok((books, audit, clock))) = tokio::time::timeout(LOOKING, looked).await else {
+            let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
                 sim_cluster
-                    .story
-                    .fail(&format!("node {} does not let anybody look into shard {shard}", place.id));
+                    .trace
+                    .fail(&format!("node {} does not let anybody look into shard {shard}", host.id));
                 continue;
             };
             for fault in &audit.faults {
-                sim_cluster.story.fail(&format!("audit of shard {shard} on node {}: {fault}", place.id));
+                sim_cluster.trace.fail(&format!("audit of shard {shard} on node {}: {fault}", host.id));
             }
             for totals in audit.ledgers.values() {
                 if totals.debits_posted != totals.credits_posted
                     || totals.debits_pending != totals.credits_pending
                 {
                     sim_cluster
-                        .story
-                        .fail(&format!("shard {shard} on node {}: debits are not credits", place.id));
+                        .trace
+                        .fail(&format!("shard {shard} on node {}: debits are not credits", host.id));
                 }
             }
             // Replicas may stand at different moments; each is held against the model at its own.
             let Some(mut model) = models.get(&shard).cloned() else { continue };
             model.apply(&Command::Pulse, clock);
             let expected = model.lookup_accounts(accounts);
-            for (id, (book, model)) in accounts.iter().zip(books.iter().zip(&expected)) {
+            for (id, (book, model)) in accounts.iter().zip(actual.iter().zip(&expected)) {
                 let Some(book) = book else { continue };
                 if model.as_ref().map(balances) != Some(balances(book)) {
-                    sim_cluster.story.fail(&format!(
+                    sim_cluster.trace.fail(&format!(
                         "account {id:?} of shard {shard} on node {}: the books say {:?}, the model {:?}",
-                        place.id,
+                        host.id,
                         balances(book),
                         model.as_ref().map(balances)
                     ));
@@ -167,45 +167,45 @@ fn balances(account: &Account) -> [u128; 4] {
 
 /// Every transfer that was answered `posted` is found, as it was asked for and under the stamp of its answer; nothing
 /// that was refused is.
-pub async fn judge_presence(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
-    let Some(counter) = (0..sim_cluster.places.len()).find_map(|index| sim_cluster.counter(index)) else {
+pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
+    let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.endpoint(index)) else {
         return;
     };
-    let orders: Vec<_> = history.orders.iter().zip(&trail.posted).collect();
-    for orders in orders.chunks(200) {
+    let requests: Vec<_> = history.transfers.iter().zip(&trail.posted).collect();
+    for requests in requests.chunks(200) {
         let ids =
-            orders.iter().map(|(order, _)| records::halves(order.transfer.id.get()).unwrap_or_default());
-        let question = wire::Ids { ids: ids.collect() };
+            requests.iter().map(|(request, _)| records::halves(request.transfer.id.get()).unwrap_or_default());
+        let query = wire::Ids { ids: ids.collect() };
         let found = loop {
             use fen_api::wire::ledger_server::Ledger;
-            match counter.gateway.lookup_transfers(tonic::Request::new(question.clone())).await {
+            match endpoint.gateway.lookup_transfers(tonic::Request::new(query.clone())).await {
                 Ok(found) => break found.into_inner().found,
-                Err(status) => sim_cluster.story.line(&format!("looking for transfers goes on: {status}")),
+                Err(status) => sim_cluster.trace.log(&format!("looking for transfers goes on: {status}")),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         };
-        for ((order, posted), found) in orders.iter().zip(found) {
-            let asked = &order.transfer;
-            let id = asked.id.get();
-            let fail = |words: &str| sim_cluster.story.fail(&format!("transfer {id} {words}"));
+        for ((request, posted), found) in requests.iter().zip(found) {
+            let requested = &request.transfer;
+            let id = requested.id.get();
+            let fail = |message: &str| sim_cluster.trace.fail(&format!("transfer {id} {message}"));
             let found = found.transfer.map(|message| records::transfer(&message));
             match (found, posted) {
                 (None, None) => {}
                 (None, Some(_)) => fail("was acknowledged and is lost"),
                 (Some(found), None) => {
-                    fail(&format!("was refused ({:?}) and is found: {found:?}", order.answer));
+                    fail(&format!("was refused ({:?}) and is found: {found:?}", request.response));
                 }
-                (Some(Err(why)), _) => fail(&format!("is found and cannot be read: {why}")),
-                (Some(Ok(found)), Some(stamp)) => {
-                    if found.timestamp != *stamp {
-                        fail(&format!("was answered {:?} and is found: {found:?}", order.answer));
+                (Some(Err(error)), _) => fail(&format!("is found and cannot be read: {error}")),
+                (Some(Ok(found)), Some(timestamp)) => {
+                    if found.timestamp != *timestamp {
+                        fail(&format!("was answered {:?} and is found: {found:?}", request.response));
                     }
-                    let names = |one: &fen_book::Transfer| (one.debit_account_id, one.credit_account_id);
-                    let voids = asked.flags.contains(fen_book::TransferFlags::VOID_PENDING_TRANSFER);
-                    if names(&found) != names(asked) || (!voids && found.amount != asked.amount) {
+                    let account_ids = |transfer: &fen_book::Transfer| (transfer.debit_account_id, transfer.credit_account_id);
+                    let voids = requested.flags.contains(fen_book::TransferFlags::VOID_PENDING_TRANSFER);
+                    if account_ids(&found) != account_ids(requested) || (!voids && found.amount != requested.amount) {
                         fail("is found, and is another one than was asked for");
                     }
-                    if found.flags.intersects(ENDS) != asked.flags.intersects(ENDS) {
+                    if found.flags.intersects(POST_OR_VOID) != requested.flags.intersects(POST_OR_VOID) {
                         fail("is found as something else than it is");
                     }
                 }
@@ -215,25 +215,25 @@ pub async fn judge_presence(sim_cluster: &SimCluster, history: &History, trail: 
 }
 
 /// What `fen verify` finds: between members and shards, and in each member's books.
-pub fn faults_of(verified: &wire::VerifyReply) -> Vec<&String> {
-    let members = verified.members.iter().flat_map(|member| &member.faults);
-    verified.faults.iter().chain(members).collect()
+pub fn verify_errors(verified: &wire::VerifyReply) -> Vec<&String> {
+    let replica_errors = verified.members.iter().flat_map(|member| &member.faults);
+    verified.faults.iter().chain(replica_errors).collect()
 }
 
 /// What is on its way between shards, all told: nothing, once all is quiet.
-pub async fn judge_clearing(sim_cluster: &SimCluster) {
+pub async fn check_clearing(sim_cluster: &SimCluster) {
     let mut sums: BTreeMap<AccountId, [u128; 4]> = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {
-        let honest = sim_cluster.places.iter().filter(|place| !place.disk_lied);
-        let mut tellers =
-            honest.filter_map(|place| place.running.as_ref()?.0.office().router.proposer(GroupId(shard)));
-        let Some(proposer) = tellers.next() else { continue };
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
+        let mut proposers =
+            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+        let Some(proposer) = proposers.next() else { continue };
         let ids = [CNY, EUR].map(|ledger| clearing_accounts(sim_cluster.shards, ledger)).concat();
-        let looked = proposer.group().peek(move |machine| {
+        let inspection = proposer.group().read_local(move |machine| {
             let found = ids.iter().filter_map(|id| machine.shard().book().account(*id));
-            found.map(|account| machine.books().told(account)).collect::<Vec<_>>()
+            found.map(|account| machine.books().account_view(account)).collect::<Vec<_>>()
         });
-        let Ok(Ok(found)) = tokio::time::timeout(LOOKING, looked).await else { continue };
+        let Ok(Ok(found)) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else { continue };
         for account in found {
             let sum = sums.entry(account.id).or_default();
             sum.iter_mut().zip(balances(&account)).for_each(|(sum, part)| *sum += part);
@@ -241,12 +241,12 @@ pub async fn judge_clearing(sim_cluster: &SimCluster) {
     }
     for (account, [debits_pending, debits_posted, credits_pending, credits_posted]) in sums {
         if debits_posted != credits_posted {
-            sim_cluster.story.fail(&format!(
+            sim_cluster.trace.fail(&format!(
                 "clearing account {account:?} is not even: {debits_posted} went out, {credits_posted} came in"
             ));
         }
         if (debits_pending, credits_pending) != (0, 0) {
-            sim_cluster.story.fail(&format!("clearing account {account:?} still holds what is reserved"));
+            sim_cluster.trace.fail(&format!("clearing account {account:?} still holds what is reserved"));
         }
     }
 }

@@ -5,16 +5,16 @@
 //! as everywhere else.
 
 use crate::clients::status_of;
-use crate::dice::Dice;
-use crate::sim_cluster::{NodePlace, SimCluster};
-use crate::story::Story;
+use crate::rng::Rng;
+use crate::sim_cluster::{SimHost, SimCluster};
+use crate::trace::Trace;
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{answers, records, wire};
+use fen_api::{replies, records, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::view::LoanView;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Command, CreateAccountStatus, Outcome, Position,
-    QueryFilter, Reply, Stamp, Transfer, TransferId,
+    QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_cluster::Limits;
 use fen_cluster::gateway::Gateway;
@@ -32,7 +32,7 @@ use tonic::{Code, Request, Response, Status};
 const SHARD: GroupId = GroupId(1);
 
 /// Scripts that a cluster answers otherwise, and why that is right.
-const APART: &[(&str, &str)] = &[
+const SKIPPED: &[(&str, &str)] = &[
     (
         "accounts-in-checking-order.fen",
         "for the protocol's accounts have no reserved field that could be set",
@@ -47,43 +47,43 @@ const APART: &[(&str, &str)] = &[
 struct Cluster {
     runtime: Runtime,
     simulated: SimCluster,
-    dice: Dice,
-    clock: Stamp,
+    rng: Rng,
+    clock: Timestamp,
     /// Who was killed and not started yet.
     down: Option<usize>,
 }
 
 /// An answer of the gateway; nothing that a script asks is refused as a whole.
-type ScriptAnswer<T> = Result<Response<T>, Status>;
+type ScriptResult<T> = Result<Response<T>, Status>;
 
 impl Cluster {
-    fn found(start: Stamp, seed: u64) -> Self {
+    fn bootstrap(start: Timestamp, seed: u64) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime needs nothing");
         let simulated = runtime.block_on(async {
             let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-            let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, Story::begin(false));
-            sim_cluster.places.iter().for_each(|place| place.clock.stand_at(start.get()));
-            sim_cluster.found().await;
+            let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
+            sim_cluster.hosts.iter().for_each(|host| host.clock.freeze_at(start.get()));
+            sim_cluster.bootstrap().await;
             sim_cluster
         });
-        Self { runtime, simulated, dice: Dice::new(seed, "scripts"), clock: start, down: None }
+        Self { runtime, simulated, rng: Rng::new(seed, "scripts"), clock: start, down: None }
     }
 
-    fn stand_at(&mut self, clock: u64) {
-        self.clock = Stamp::new(clock);
-        self.simulated.places.iter().for_each(|place| place.clock.stand_at(clock));
+    fn freeze_clocks(&mut self, clock: u64) {
+        self.clock = Timestamp::new(clock);
+        self.simulated.hosts.iter().for_each(|host| host.clock.freeze_at(clock));
     }
 
     /// Asks one node after another until one answers.
-    fn ask<T, F: Future<Output = ScriptAnswer<T>>>(&mut self, call: impl Fn(Gateway) -> F) -> T {
-        let Self { runtime, simulated, dice, .. } = self;
+    fn call_with_retry<T, F: Future<Output = ScriptResult<T>>>(&mut self, call: impl Fn(Gateway) -> F) -> T {
+        let Self { runtime, simulated, rng, .. } = self;
         runtime.block_on(async {
             loop {
-                let counter = simulated.counter(dice.index(simulated.places.len()));
-                if let Some(counter) = counter {
-                    match call(counter.gateway).await {
-                        Ok(answer) => return answer.into_inner(),
+                let endpoint = simulated.endpoint(rng.index(simulated.hosts.len()));
+                if let Some(endpoint) = endpoint {
+                    match call(endpoint.gateway).await {
+                        Ok(response) => return response.into_inner(),
                         Err(status) => {
                             assert!(status.code() != Code::InvalidArgument, "a script is refused: {status}");
                         }
@@ -95,70 +95,70 @@ impl Cluster {
     }
 
     /// Looks into the leader's books.
-    fn peek<T: Send + 'static>(
+    fn read_leader<T: Send + 'static>(
         &mut self,
-        look: impl Fn(&mut ShardMachine) -> T + Clone + Send + 'static,
+        query: impl Fn(&mut ShardMachine) -> T + Clone + Send + 'static,
     ) -> T {
         // The leader has applied all that was answered before it answers this.
         self.lookup_accounts(&[AccountId::new(1)]);
         let Self { runtime, simulated, .. } = self;
         runtime.block_on(async {
             loop {
-                let mut tellers = simulated
-                    .places
+                let mut proposers = simulated
+                    .hosts
                     .iter()
-                    .filter_map(|place| place.running.as_ref()?.0.office().router.proposer(SHARD));
-                let leader = tellers.find(|proposer| proposer.group().status().leads);
+                    .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(SHARD));
+                let leader = proposers.find(|proposer| proposer.group().status().is_leader);
                 if let Some(leader) = leader
-                    && let Ok(seen) = leader.group().peek(look.clone()).await
+                    && let Ok(value) = leader.group().read_local(query.clone()).await
                 {
-                    return seen;
+                    return value;
                 }
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         })
     }
 
-    fn records(&mut self, kind: wire::RecordKind, records: bytes::Bytes) -> Vec<records::PackedResult> {
-        let message = wire::PackedBatch { kind: kind.into(), records };
-        let reply = self.ask(|gateway| {
+    fn submit_records(&mut self, kind: wire::RecordKind, submit_records: bytes::Bytes) -> Vec<records::PackedResult> {
+        let message = wire::PackedBatch { kind: kind.into(), records: submit_records };
+        let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }
         });
         records::unpack_results(&reply.results).expect("results have their size")
     }
 
-    fn lend(&mut self, body: &[u8]) -> Reply {
+    fn submit_loans(&mut self, body: &[u8]) -> Reply {
         let command = LoanCommand::decode(body).expect("a script's loan command is one");
         let message = wire::LoanBatch { command: body.to_vec() };
-        let reply = self.ask(|gateway| {
+        let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::loans(&gateway, Request::new(message)).await }
         });
-        Reply::Loans(answers::loan_reply(&command, &reply).expect(KNOWN))
+        Reply::Loans(replies::loan_reply(&command, &reply).expect(VALID_RESPONSE))
     }
 
     /// The commands whose answers have messages of their own.
-    fn rarer(&mut self, command: &Command<'_>) -> Reply {
+    fn apply_other(&mut self, command: &Command<'_>) -> Reply {
         match command {
             Command::CreateTransfersWithBalances(events) => {
                 let transfers: Vec<_> = events.iter().map(records::transfer_message).collect();
-                let reply = self.ask(|gateway| {
+                let reply = self.call_with_retry(|gateway| {
                     let message = wire::CreateTransfersRequest { transfers: transfers.clone() };
                     async move { gateway.create_transfers_with_balances(Request::new(message)).await }
                 });
                 Reply::Receipts(
-                    reply.receipts.iter().map(answers::receipt).collect::<Option<_>>().expect(KNOWN),
+                    reply.receipts.iter().map(replies::receipt).collect::<Option<_>>().expect(VALID_RESPONSE),
                 )
             }
             Command::OpenAccounts(events) => {
                 let openings: Vec<_> = events.iter().map(records::opening_message).collect();
-                let reply = self.ask(|gateway| {
+                let reply = self.call_with_retry(|gateway| {
                     let message = wire::OpenAccountsRequest { openings: openings.clone() };
                     async move { gateway.open_accounts(Request::new(message)).await }
                 });
                 Reply::Openings(
-                    reply.openings.iter().map(answers::opening).collect::<Option<_>>().expect(KNOWN),
+                    reply.openings.iter().map(replies::opening).collect::<Option<_>>().expect(VALID_RESPONSE),
                 )
             }
             Command::SetLimits(events) => {
@@ -167,11 +167,11 @@ impl Cluster {
                     limit: records::halves(event.limit.get()),
                 };
                 let changes: Vec<_> = events.iter().map(change).collect();
-                let reply = self.ask(|gateway| {
+                let reply = self.call_with_retry(|gateway| {
                     let message = wire::SetLimitsRequest { changes: changes.clone() };
                     async move { gateway.set_limits(Request::new(message)).await }
                 });
-                Reply::Limits(reply.results.iter().map(answers::limit).collect::<Option<_>>().expect(KNOWN))
+                Reply::Limits(reply.results.iter().map(replies::limit).collect::<Option<_>>().expect(VALID_RESPONSE))
             }
             Command::EndChains(events) => {
                 let end = |event: &fen_book::ChainEnd| wire::ChainEnd {
@@ -180,12 +180,12 @@ impl Cluster {
                     flags: u32::from(event.flags.bits()),
                 };
                 let ends: Vec<_> = events.iter().map(end).collect();
-                let reply = self.ask(|gateway| {
+                let reply = self.call_with_retry(|gateway| {
                     let message = wire::EndChainsRequest { ends: ends.clone() };
                     async move { gateway.end_chains(Request::new(message)).await }
                 });
                 Reply::ChainEnds(
-                    reply.results.iter().map(answers::chain).collect::<Option<_>>().expect(KNOWN),
+                    reply.results.iter().map(replies::chain).collect::<Option<_>>().expect(VALID_RESPONSE),
                 )
             }
             Command::Behave(_) | Command::Caller(_) | Command::Unreadable { .. } | Command::Pulse => {
@@ -203,50 +203,50 @@ impl Cluster {
 }
 
 const KILLED: &str = "a leader was killed between two lines";
-const KNOWN: &str = "a cluster answers in words of this release";
+const VALID_RESPONSE: &str = "a cluster answers in words of this release";
 
 impl Subject for Cluster {
     fn between_lines(&mut self) {
-        let Self { runtime, simulated, dice, .. } = self;
+        let Self { runtime, simulated, rng, .. } = self;
         let down = &mut self.down;
         runtime.block_on(async {
             if let Some(index) = down.take() {
                 simulated.start(index).await;
-            } else if dice.happens(300_000) {
-                let leads = |place: &NodePlace| {
-                    let running = place.running.as_ref();
-                    let proposer = running.and_then(|(node, _)| node.office().router.proposer(SHARD));
-                    proposer.is_some_and(|proposer| proposer.group().status().leads)
+            } else if rng.chance(300_000) {
+                let is_leader = |host: &SimHost| {
+                    let running = host.running.as_ref();
+                    let proposer = running.and_then(|(node, _)| node.context().router.proposer(SHARD));
+                    proposer.is_some_and(|proposer| proposer.group().status().is_leader)
                 };
-                let Some(leader) = simulated.places.iter().position(leads) else { return };
-                simulated.stop(leader, dice.happens(500_000)).await;
-                simulated.story.mark(KILLED);
+                let Some(leader) = simulated.hosts.iter().position(is_leader) else { return };
+                simulated.stop(leader, rng.chance(500_000)).await;
+                simulated.trace.cover(KILLED);
                 *down = Some(leader);
             }
         });
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.stand_at(self.clock.get() + command.stamp_count() as u64);
+        self.freeze_clocks(self.clock.get() + command.stamp_count() as u64);
         match command {
             Command::CreateAccounts(events) => {
-                let results = self.records(wire::RecordKind::Accounts, records::pack_accounts(events));
+                let results = self.submit_records(wire::RecordKind::Accounts, records::pack_accounts(events));
                 let outcome = |result: records::PackedResult| {
-                    let status = CreateAccountStatus::from_number(result.status).expect(KNOWN);
+                    let status = CreateAccountStatus::from_number(result.status).expect(VALID_RESPONSE);
                     Outcome { timestamp: result.timestamp, status }
                 };
                 Reply::Accounts(results.into_iter().map(outcome).collect())
             }
             Command::CreateTransfers(events) => {
-                let results = self.records(wire::RecordKind::Transfers, records::pack_transfers(events));
+                let results = self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
                 let outcome = |result: records::PackedResult| Outcome {
                     timestamp: result.timestamp,
-                    status: status_of(result).expect(KNOWN),
+                    status: status_of(result).expect(VALID_RESPONSE),
                 };
                 Reply::Transfers(results.into_iter().map(outcome).collect())
             }
             Command::Agreements(_) => unreachable!("scripts tell of transfers and loans"),
-            Command::Loans(body) => self.lend(body),
+            Command::Loans(body) => self.submit_loans(body),
             Command::CreateTransfersWithBalances(_)
             | Command::OpenAccounts(_)
             | Command::SetLimits(_)
@@ -255,32 +255,32 @@ impl Subject for Cluster {
             | Command::Behave(_)
             | Command::Caller(_)
             | Command::Unreadable { .. }
-            | Command::Pulse => self.rarer(command),
+            | Command::Pulse => self.apply_other(command),
         }
     }
 
     fn tick(&mut self, nanoseconds: u64) {
-        self.stand_at(self.clock.get() + nanoseconds);
+        self.freeze_clocks(self.clock.get() + nanoseconds);
     }
 
-    fn clock(&self) -> Stamp {
+    fn clock(&self) -> Timestamp {
         self.clock
     }
 
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
         let ids: Vec<_> = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
-        let reply = self.ask(|gateway| {
+        let reply = self.call_with_retry(|gateway| {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
         });
         let account =
-            |found: &wire::FoundAccount| found.account.as_ref().map(|it| records::account(it).expect(KNOWN));
+            |bootstrap: &wire::FoundAccount| bootstrap.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE));
         reply.found.iter().map(account).collect()
     }
 
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
         let ids: Vec<_> = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
-        let reply = self.ask(|gateway| {
+        let reply = self.call_with_retry(|gateway| {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_transfers(&gateway, Request::new(message)).await }
         });
@@ -288,74 +288,74 @@ impl Subject for Cluster {
     }
 
     fn position(&mut self, id: AccountId) -> Option<Position> {
-        let reply = self.ask(|gateway| async move {
+        let reply = self.call_with_retry(|gateway| async move {
             let message = wire::PositionRequest { account_id: records::halves(id.get()) };
             Ledger::get_position(&gateway, Request::new(message)).await
         });
-        records::position(&reply).expect(KNOWN)
+        records::position(&reply).expect(VALID_RESPONSE)
     }
 
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
-        let reply = self.ask(|gateway| async move {
+        let reply = self.call_with_retry(|gateway| async move {
             gateway.get_account_transfers(Request::new(records::account_filter_message(filter))).await
         });
         transfers(&reply).into_iter().flatten().collect()
     }
 
     fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
-        let reply = self.ask(|gateway| async move {
+        let reply = self.call_with_retry(|gateway| async move {
             gateway.get_account_balances(Request::new(records::account_filter_message(filter))).await
         });
         reply.lines.iter().map(records::balance_line).collect()
     }
 
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account> {
-        let reply = self.ask(|gateway| async move {
+        let reply = self.call_with_retry(|gateway| async move {
             Ledger::query_accounts(&gateway, Request::new(records::query_filter_message(filter))).await
         });
         reply
             .found
             .iter()
-            .filter_map(|found| found.account.as_ref())
-            .map(|it| records::account(it).expect(KNOWN))
+            .filter_map(|bootstrap| bootstrap.account.as_ref())
+            .map(|it| records::account(it).expect(VALID_RESPONSE))
             .collect()
     }
 
     fn query_transfers(&mut self, filter: &QueryFilter) -> Vec<Transfer> {
-        let reply = self.ask(|gateway| async move {
+        let reply = self.call_with_retry(|gateway| async move {
             Ledger::query_transfers(&gateway, Request::new(records::query_filter_message(filter))).await
         });
         transfers(&reply).into_iter().flatten().collect()
     }
 
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        self.peek(move |machine| {
+        self.read_leader(move |machine| {
             let book = machine.shard().book();
             book.loans().view(id, book.accounts())
         })
     }
 
-    fn loan_faults(&mut self) -> Vec<String> {
-        self.peek(|machine| machine.shard().audit().faults)
+    fn loan_discrepancies(&mut self) -> Vec<String> {
+        self.read_leader(|machine| machine.shard().audit().faults)
     }
 }
 
 fn transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
     let transfer =
-        |found: &wire::FoundTransfer| found.transfer.as_ref().map(|it| records::transfer(it).expect(KNOWN));
+        |found: &wire::FoundTransfer| found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE));
     message.found.iter().map(transfer).collect()
 }
 
 /// Runs every script, and prints what is wrong.
 pub fn run(seed: u64) -> ExitCode {
-    let stories = golden::all().and_then(|mut all| {
+    let scripts = golden::all().and_then(|mut all| {
         golden::loans().map(|loans| {
             all.extend(loans);
             all
         })
     });
-    let stories = match stories {
-        Ok(stories) => stories,
+    let scripts = match scripts {
+        Ok(scripts) => scripts,
         Err(error) => {
             eprintln!("{error}");
             return ExitCode::from(2);
@@ -363,25 +363,25 @@ pub fn run(seed: u64) -> ExitCode {
     };
     let name =
         |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let (mut wrong, mut kills) = (0_u8, 0);
-    for path in &stories {
-        if let Some((_, why)) = APART.iter().find(|(apart, _)| *apart == name(path)) {
-            println!("{}: not here, {why}", name(path));
+    let (mut failed, mut kills) = (0_u8, 0);
+    for path in &scripts {
+        if let Some((_, reason)) = SKIPPED.iter().find(|(skipped, _)| *skipped == name(path)) {
+            println!("{}: not here, {reason}", name(path));
             continue;
         }
-        let mut story = None;
+        let mut trace = None;
         let open = |start| {
-            let cluster = Cluster::found(start, seed);
-            story = Some(cluster.simulated.story.clone());
+            let cluster = Cluster::bootstrap(start, seed);
+            trace = Some(cluster.simulated.trace.clone());
             Box::new(cluster) as Box<dyn Subject>
         };
         if let Err(error) = golden::script(path, Blessing::Check, open) {
             println!("seed {seed}: {error}");
-            wrong += 1;
+            failed += 1;
         }
-        kills += story.and_then(|story| story.end().3.get(KILLED).copied()).unwrap_or(0);
+        kills += trace.and_then(|trace| trace.summary().3.get(KILLED).copied()).unwrap_or(0);
     }
-    println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {wrong} wrong", stories.len());
+    println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} wrong", scripts.len());
     // Without a killed leader it would have shown little.
-    ExitCode::from(u8::from(wrong > 0 || kills == 0))
+    ExitCode::from(u8::from(failed > 0 || kills == 0))
 }

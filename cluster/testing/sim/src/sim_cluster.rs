@@ -1,19 +1,19 @@
 //! The simulated cluster: nodes as the operator has them, each with its disk, its clock and its pace, on one network.
 
-use crate::chronicle::Chronicle;
-use crate::dice::Dice;
-use crate::disk::DiskLife;
-use crate::story::Story;
+use crate::log_recorder::LogRecorder;
+use crate::rng::Rng;
+use crate::disk::DiskSession;
+use crate::trace::Trace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
 use fen_cluster::clock::ProposalClock;
-use fen_cluster::config::{Advertised, AuditConfig, ClientLimits};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, ClientLimits};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
-    ArchiveConfig, ClientDoor, Config, Environment, Limits, Node, SecurityConfig, TempoConfig,
+    ArchiveConfig, ClientListener, Config, Environment, Limits, Node, SecurityConfig, TimingConfig,
 };
 use fen_net::Release;
-use fen_raft::{Executor, Pace};
+use fen_raft::{Executor, LatencyModel};
 use fen_store::disk::{Disk, MemoryDisk};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -24,26 +24,26 @@ use tokio::time::Instant;
 
 /// The books begin on this day, in nanoseconds since 1970: 2 March 2026.
 const FIRST_DAY: u64 = 1_772_409_600_000_000_000;
-const NANOSECONDS_A_DAY: u64 = 86_400_000_000_000;
+const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// The day on which the books begin.
 pub fn first_day() -> BusinessDate {
-    BusinessDate::new(i32::try_from(FIRST_DAY / NANOSECONDS_A_DAY).unwrap_or(0))
+    BusinessDate::new(i32::try_from(FIRST_DAY / NANOSECONDS_PER_DAY).unwrap_or(0))
 }
 
 /// A node's idea of the time of day.
 pub struct NodeClock {
-    begun: Instant,
+    started_at: Instant,
     skew_ms: AtomicI64,
     /// Zero where it runs.
-    stands_at: AtomicU64,
-    dice: Mutex<Dice>,
+    frozen_at: AtomicU64,
+    rng: Mutex<Rng>,
 }
 
 impl NodeClock {
     /// Shows this time, and no other, until it is told again.
-    pub fn stand_at(&self, nanoseconds: u64) {
-        self.stands_at.store(nanoseconds, Ordering::SeqCst);
+    pub fn freeze_at(&self, nanoseconds: u64) {
+        self.frozen_at.store(nanoseconds, Ordering::SeqCst);
     }
 
     /// Ahead or behind from now on.
@@ -54,58 +54,58 @@ impl NodeClock {
 
 impl ProposalClock for NodeClock {
     fn now(&self) -> u64 {
-        let stands_at = self.stands_at.load(Ordering::SeqCst);
-        if stands_at != 0 {
-            return stands_at;
+        let frozen_at = self.frozen_at.load(Ordering::SeqCst);
+        if frozen_at != 0 {
+            return frozen_at;
         }
-        let since = u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        let jitter = self.dice.lock().unwrap_or_else(PoisonError::into_inner).below(1_000_000);
+        let elapsed = u64::try_from(self.started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        let jitter = self.rng.lock().unwrap_or_else(PoisonError::into_inner).below(1_000_000);
         let skew = self.skew_ms.load(Ordering::SeqCst).saturating_mul(1_000_000);
-        (FIRST_DAY + since + jitter).saturating_add_signed(skew)
+        (FIRST_DAY + elapsed + jitter).saturating_add_signed(skew)
     }
 
-    fn may_leap(&self) -> bool {
-        self.stands_at.load(Ordering::SeqCst) != 0
+    fn may_jump(&self) -> bool {
+        self.frozen_at.load(Ordering::SeqCst) != 0
     }
 }
 
 /// How fast a node works.
-pub struct NodePace {
-    dice: Mutex<Dice>,
-    slowest_ms: AtomicU64,
-    slowest_disk_ms: AtomicU64,
+pub struct NodeLatency {
+    rng: Mutex<Rng>,
+    delay_ms_max: AtomicU64,
+    disk_delay_ms_max: AtomicU64,
 }
 
-impl NodePace {
+impl NodeLatency {
     /// No job waits longer than this.
-    pub fn set_slowest_ms(&self, milliseconds: u64) {
-        self.slowest_ms.store(milliseconds, Ordering::SeqCst);
+    pub fn set_delay_ms_max(&self, milliseconds: u64) {
+        self.delay_ms_max.store(milliseconds, Ordering::SeqCst);
     }
 
     /// No job that is the disk's waits longer than this.
-    pub fn set_slowest_disk_ms(&self, milliseconds: u64) {
-        self.slowest_disk_ms.store(milliseconds, Ordering::SeqCst);
+    pub fn set_disk_delay_ms_max(&self, milliseconds: u64) {
+        self.disk_delay_ms_max.store(milliseconds, Ordering::SeqCst);
     }
 }
 
 /// Who writes the log, and who works beside everybody else, on files.
 const DISK_WORKERS: [&str; 2] = ["log-writer", "aside"];
 
-impl Pace for NodePace {
-    fn before_job(&self, worker: &str) -> Duration {
-        let of_disk = DISK_WORKERS.contains(&worker).then(|| self.slowest_disk_ms.load(Ordering::SeqCst));
-        let slowest = self.slowest_ms.load(Ordering::SeqCst).max(of_disk.unwrap_or(0));
-        if slowest == 0 {
+impl LatencyModel for NodeLatency {
+    fn job_delay(&self, worker: &str) -> Duration {
+        let disk_delay_max = DISK_WORKERS.contains(&worker).then(|| self.disk_delay_ms_max.load(Ordering::SeqCst));
+        let delay_max = self.delay_ms_max.load(Ordering::SeqCst).max(disk_delay_max.unwrap_or(0));
+        if delay_max == 0 {
             return Duration::ZERO;
         }
-        let mut dice = self.dice.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
         // Most jobs are quick; a few take as long as it gets.
-        if dice.happens(100_000) { dice.pause(0, slowest) } else { dice.pause(0, slowest / 20) }
+        if rng.chance(100_000) { rng.delay(0, delay_max) } else { rng.delay(0, delay_max / 20) }
     }
 }
 
 /// A place where a node runs, or could.
-pub struct NodePlace {
+pub struct SimHost {
     /// The node's id.
     pub id: u64,
     /// Its disk.
@@ -113,13 +113,13 @@ pub struct NodePlace {
     /// Its clock.
     pub clock: Arc<NodeClock>,
     /// Its pace.
-    pub pace: Arc<NodePace>,
+    pub latency: Arc<NodeLatency>,
     /// Its present life.
-    pub running: Option<(Node, DiskLife)>,
+    pub running: Option<(Node, DiskSession)>,
     /// Why it is given up: its disk holds what nobody wrote.
     pub lost: Option<String>,
     /// Whether its disk was made to lie, so that refusing to start is right.
-    pub disk_lied: bool,
+    pub disk_corrupted: bool,
     /// What is installed.
     pub release: Release,
     /// An image of its disk, and how often it had been started by then.
@@ -133,21 +133,21 @@ pub struct SimCluster {
     /// The network.
     pub network: SimNetwork,
     /// What happens.
-    pub story: Story,
+    pub trace: Trace,
     /// What the shards' logs said.
-    pub chronicle: Arc<Chronicle>,
+    pub log_record: Arc<LogRecorder>,
     /// All places.
-    pub places: Vec<NodePlace>,
+    pub hosts: Vec<SimHost>,
     /// The highest number of a shard.
     pub shards: u32,
     /// Members of a shard that are wanted; nought is three.
     pub replicas: u32,
     /// Whether there are more shards than there were at first, so that customers have moved.
-    pub has_grown: bool,
+    pub has_split: bool,
     /// When a node was started last.
     pub last_start: Instant,
     /// Its id, in hex.
-    pub cluster: String,
+    pub cluster_id: String,
     /// Log archives, where there are two sites.
     pub archives: SiteArchives,
     /// Whether this site is gone for good.
@@ -155,9 +155,9 @@ pub struct SimCluster {
     /// Of every node.
     pub limits: Limits,
     /// Of every node, too.
-    pub tempo: TempoConfig,
+    pub timing: TimingConfig,
     seed: u64,
-    begun: Instant,
+    started_at: Instant,
 }
 
 /// The archive that a site writes, and the one that it follows.
@@ -175,11 +175,11 @@ fn shared(disk: &MemoryDisk) -> Arc<dyn Disk> {
 
 /// What clients find when they come to a node: its gateway, and the life that it answers in.
 #[derive(Clone)]
-pub struct Counter {
+pub struct ClientEndpoint {
     /// What they call.
     pub gateway: Gateway,
     /// After its end nothing that it says is heard.
-    pub life: DiskLife,
+    pub disk_session: DiskSession,
 }
 
 /// Where a node listens for its peers.
@@ -190,69 +190,69 @@ pub fn address(id: u64) -> SocketAddr {
 
 impl SimCluster {
     /// Empty houses.
-    pub fn build(seed: u64, nodes: u64, shards: u32, limits: Limits, story: Story) -> Self {
-        let network = SimNetwork::new(seed, story.clone());
-        let chronicle = Arc::new(Chronicle::new(story.clone()));
+    pub fn build(seed: u64, nodes: u64, shards: u32, limits: Limits, trace: Trace) -> Self {
+        let network = SimNetwork::new(seed, trace.clone());
+        let log_record = Arc::new(LogRecorder::new(trace.clone()));
         let mut sim_cluster = Self {
             network,
-            story,
-            chronicle,
-            places: Vec::new(),
+            trace,
+            log_record,
+            hosts: Vec::new(),
             shards,
             replicas: 0,
-            has_grown: false,
+            has_split: false,
             last_start: Instant::now(),
-            cluster: "f0e1".to_owned(),
+            cluster_id: "f0e1".to_owned(),
             archives: SiteArchives::default(),
             is_lost: false,
             limits,
-            tempo: TempoConfig::default(),
+            timing: TimingConfig::default(),
             seed,
-            begun: Instant::now(),
+            started_at: Instant::now(),
         };
         for _node in 0..nodes {
-            sim_cluster.add_place();
+            sim_cluster.add_host();
         }
         sim_cluster
     }
 
     /// One more house, for a node with the next id; its index.
-    pub fn add_place(&mut self) -> usize {
-        let (seed, id) = (self.seed, self.places.len() as u64 + 1);
-        let is_renewed = self.places.iter().any(|place| place.release == Release::NEXT);
-        self.places.push(NodePlace {
+    pub fn add_host(&mut self) -> usize {
+        let (seed, id) = (self.seed, self.hosts.len() as u64 + 1);
+        let has_next_release = self.hosts.iter().any(|host| host.release == Release::NEXT);
+        self.hosts.push(SimHost {
             id,
             disk: MemoryDisk::new(),
             clock: Arc::new(NodeClock {
-                begun: self.begun,
+                started_at: self.started_at,
                 skew_ms: AtomicI64::new(0),
-                stands_at: AtomicU64::new(0),
-                dice: Mutex::new(Dice::new(seed ^ id, "clock")),
+                frozen_at: AtomicU64::new(0),
+                rng: Mutex::new(Rng::new(seed ^ id, "clock")),
             }),
-            pace: Arc::new(NodePace {
-                dice: Mutex::new(Dice::new(seed ^ id, "pace")),
-                slowest_ms: AtomicU64::new(0),
-                slowest_disk_ms: AtomicU64::new(0),
+            latency: Arc::new(NodeLatency {
+                rng: Mutex::new(Rng::new(seed ^ id, "pace")),
+                delay_ms_max: AtomicU64::new(0),
+                disk_delay_ms_max: AtomicU64::new(0),
             }),
             running: None,
             lost: None,
-            disk_lied: false,
-            release: if is_renewed { Release::NEXT } else { Release::THIS },
+            disk_corrupted: false,
+            release: if has_next_release { Release::NEXT } else { Release::CURRENT },
             image: None,
             starts: 0,
         });
-        self.places.len() - 1
+        self.hosts.len() - 1
     }
 
     /// Founds the cluster through the first node.
-    pub async fn found(&mut self) {
-        for index in 0..self.places.len() {
+    pub async fn bootstrap(&mut self) {
+        for index in 0..self.hosts.len() {
             self.start(index).await;
         }
-        let nodes = self.places.iter().map(|place| fen_api::wire::Node {
-            id: place.id,
-            peer_address: address(place.id).to_string(),
-            client_address: address(place.id).to_string(),
+        let nodes = self.hosts.iter().map(|host| fen_api::wire::Node {
+            id: host.id,
+            peer_address: address(host.id).to_string(),
+            client_address: address(host.id).to_string(),
         });
         let request = fen_api::wire::InitRequest {
             nodes: nodes.collect(),
@@ -260,11 +260,11 @@ impl SimCluster {
             replicas: self.replicas,
         };
         loop {
-            let Some((node, _)) = &self.places[0].running else { return };
+            let Some((node, _)) = &self.hosts[0].running else { return };
             let deadline = Instant::now() + Duration::from_secs(10);
-            match node.office().found(request.clone(), deadline).await {
-                Ok(()) => return self.story.line("the cluster is founded"),
-                Err(fault) => self.story.line(&format!("founding goes on: {fault}")),
+            match node.context().bootstrap(request.clone(), deadline).await {
+                Ok(()) => return self.trace.log("the cluster is founded"),
+                Err(fault) => self.trace.log(&format!("founding goes on: {fault}")),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -274,16 +274,16 @@ impl SimCluster {
     pub fn config(&self, index: usize) -> Config {
         let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(Path::new("archive")) };
         Config {
-            cluster: self.cluster.clone(),
-            node: self.places[index].id,
+            cluster: self.cluster_id.clone(),
+            node: self.hosts[index].id,
             data: PathBuf::new(),
-            peer_address: address(self.places[index].id),
-            client_address: address(self.places[index].id),
+            peer_address: address(self.hosts[index].id),
+            client_address: address(self.hosts[index].id),
             watch_address: None,
             security: SecurityConfig { plaintext: true, ..SecurityConfig::default() },
             limits: self.limits.clone(),
-            tempo: self.tempo.clone(),
-            advertise: Advertised::default(),
+            tempo: self.timing.clone(),
+            advertise: AdvertiseConfig::default(),
             clients: ClientLimits::default(),
             archive: self.archives.own.as_ref().map(|_| archive),
             audit: AuditConfig::default(),
@@ -293,60 +293,60 @@ impl SimCluster {
     /// Starts a node that does not run; it may refuse.
     pub async fn start(&mut self, index: usize) {
         let config = self.config(index);
-        let (network, story) = (self.network.clone(), self.story.clone());
-        let place = &mut self.places[index];
-        if place.running.is_some() || place.lost.is_some() {
+        let (network, trace) = (self.network.clone(), self.trace.clone());
+        let host = &mut self.hosts[index];
+        if host.running.is_some() || host.lost.is_some() {
             return;
         }
-        place.starts += 1;
+        host.starts += 1;
         self.last_start = Instant::now();
-        let id = place.id;
-        network.back(id);
-        let cutting = network.clone();
-        let life = DiskLife::begin(place.disk.clone(), story.clone(), move || cutting.cut(id, false));
+        let id = host.id;
+        network.on_restart(id);
+        let network_handle = network.clone();
+        let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || network_handle.disconnect(id, false));
         let environment = Environment {
-            disk: Arc::new(life.clone()),
+            disk: Arc::new(disk_session.clone()),
             wire: network.wire(id),
-            executor: Executor::Tasks(place.pace.clone()),
-            clock: place.clock.clone(),
-            door: ClientDoor::Shut,
+            executor: Executor::Tasks(host.latency.clone()),
+            clock: host.clock.clone(),
+            listener: ClientListener::InProcess,
             indexes: None,
             archive: self.archives.own.as_ref().map(shared),
             followed_archive: self.archives.followed.as_ref().map(shared),
-            witness: Some(self.chronicle.clone()),
-            release: place.release,
+            observer: Some(self.log_record.clone()),
+            release: host.release,
         };
         match Node::start_in(environment, config).await {
             Ok(node) => {
-                story.line(&format!("node {id} runs"));
-                place.running = Some((node, life));
+                trace.log(&format!("node {id} runs"));
+                host.running = Some((node, disk_session));
                 // Hearing its peers may have taken seconds, in vain.
                 self.last_start = Instant::now();
             }
             Err(fault) => {
-                life.end();
-                if place.disk_lied {
-                    story.mark("a node refused to go on from a disk that lied");
-                    story.line(&format!("node {id} is given up: {fault}"));
-                    place.lost = Some(fault.to_string());
+                disk_session.end();
+                if host.disk_corrupted {
+                    trace.cover("a node refused to go on from a disk that lied");
+                    trace.log(&format!("node {id} is given up: {fault}"));
+                    host.lost = Some(fault.to_string());
                 } else {
-                    story.line(&format!("node {id} does not start: {fault}"));
+                    trace.log(&format!("node {id} does not start: {fault}"));
                 }
             }
         }
     }
 
     /// Ends a node's life. With the power gone, its disk keeps what the dice say of everything not yet durable.
-    pub async fn stop(&mut self, index: usize, power: bool) {
-        let seed = self.seed ^ self.places[index].starts << 8 ^ self.places[index].id;
-        let place = &mut self.places[index];
-        let Some((node, life)) = place.running.take() else { return };
-        life.end();
-        if power {
-            place.disk.crash(seed);
+    pub async fn stop(&mut self, index: usize, power_loss: bool) {
+        let seed = self.seed ^ self.hosts[index].starts << 8 ^ self.hosts[index].id;
+        let host = &mut self.hosts[index];
+        let Some((node, disk_session)) = host.running.take() else { return };
+        disk_session.end();
+        if power_loss {
+            host.disk.crash(seed);
         } else {
-            self.network.cut(place.id, true);
-            place.disk.kill();
+            self.network.disconnect(host.id, true);
+            host.disk.kill();
         }
         // What is left of it cleans up behind itself; it reaches neither disk nor network any more.
         tokio::spawn(node.stop());
@@ -354,8 +354,8 @@ impl SimCluster {
     }
 
     /// Whom a client finds at a node, if anybody.
-    pub fn counter(&self, index: usize) -> Option<Counter> {
-        let (node, life) = self.places[index].running.as_ref()?;
-        Some(Counter { gateway: node.gateway().clone(), life: life.clone() })
+    pub fn endpoint(&self, index: usize) -> Option<ClientEndpoint> {
+        let (node, disk_session) = self.hosts[index].running.as_ref()?;
+        Some(ClientEndpoint { gateway: node.gateway().clone(), disk_session: disk_session.clone() })
     }
 }

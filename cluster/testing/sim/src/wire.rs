@@ -6,10 +6,10 @@
 //! node that loses its power says nothing to anybody; its peers' connections are reset once it is back. A garbled
 //! byte arrives garbled: finding it is the frames' business.
 
-use crate::dice::Dice;
-use crate::story::Story;
+use crate::rng::Rng;
+use crate::trace::Trace;
 use bytes::{Buf, Bytes};
-use fen_net::{Door, Pipe, Wire, Wired};
+use fen_net::{Acceptor, BoxedStream, Transport, TransportFuture};
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::io;
@@ -25,37 +25,37 @@ use tokio::time::{Instant, Sleep};
 /// Bytes under way in one direction before the writer waits.
 const WINDOW_BYTES: usize = 1 << 20;
 /// How often a connection is tried again while its way is blocked.
-const DIAL_AGAIN: Duration = Duration::from_secs(1);
+const REDIAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How the network is at the moment.
 #[derive(Clone, Copy, Debug)]
-pub struct Weather {
+pub struct NetworkConditions {
     /// The shortest way.
     pub delay_ms_min: u64,
     /// The longest.
     pub delay_ms_max: u64,
     /// Pieces in a million after which the connection breaks.
-    pub breaks: u64,
+    pub resets_ppm: u64,
     /// Pieces in a million with a wrong bit.
-    pub garbled: u64,
+    pub corruptions_ppm: u64,
 }
 
-impl Weather {
+impl NetworkConditions {
     /// A quiet day.
-    pub const FAIR: Self = Self { delay_ms_min: 0, delay_ms_max: 2, breaks: 0, garbled: 0 };
+    pub const HEALTHY: Self = Self { delay_ms_min: 0, delay_ms_max: 2, resets_ppm: 0, corruptions_ppm: 0 };
 }
 
 /// See the module. Clones are the same network.
 #[derive(Clone)]
 pub struct SimNetwork {
     state: Arc<Mutex<NetworkState>>,
-    story: Story,
+    trace: Trace,
 }
 
 struct NetworkState {
-    dice: Dice,
-    weather: Weather,
-    doors: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<Pipe>)>,
+    rng: Rng,
+    conditions: NetworkConditions,
+    listeners: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<BoxedStream>)>,
     /// How often each way is blocked.
     blocked: BTreeMap<(u64, u64), u64>,
     connections: Vec<Weak<Mutex<Connection>>>,
@@ -64,16 +64,16 @@ struct NetworkState {
 /// Both directions between the ends 0 and 1.
 struct Connection {
     nodes: [u64; 2],
-    ways: [PipeWay; 2],
+    directions: [PipeDirection; 2],
     /// Ends that are gone without a word.
-    silent: [bool; 2],
+    vanished: [bool; 2],
     reset: bool,
 }
 
 /// What end `i` wrote and the other has not read.
 #[derive(Default)]
-struct PipeWay {
-    pieces: VecDeque<(Instant, Bytes)>,
+struct PipeDirection {
+    chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
     last: Option<Instant>,
     closed: bool,
@@ -83,8 +83,8 @@ struct PipeWay {
 
 impl Connection {
     fn wake(&mut self) {
-        for way in &mut self.ways {
-            way.reader.take().into_iter().chain(way.writer.take()).for_each(Waker::wake);
+        for direction in &mut self.directions {
+            direction.reader.take().into_iter().chain(direction.writer.take()).for_each(Waker::wake);
         }
     }
 }
@@ -95,48 +95,48 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl SimNetwork {
     /// Nobody is on it yet.
-    pub fn new(seed: u64, story: Story) -> Self {
+    pub fn new(seed: u64, trace: Trace) -> Self {
         let state = NetworkState {
-            dice: Dice::new(seed, "network"),
-            weather: Weather::FAIR,
-            doors: BTreeMap::new(),
+            rng: Rng::new(seed, "network"),
+            conditions: NetworkConditions::HEALTHY,
+            listeners: BTreeMap::new(),
             blocked: BTreeMap::new(),
             connections: Vec::new(),
         };
-        Self { state: Arc::new(Mutex::new(state)), story }
+        Self { state: Arc::new(Mutex::new(state)), trace }
     }
 
     /// One node's way onto it.
-    pub fn wire(&self, node: u64) -> Arc<dyn Wire> {
+    pub fn wire(&self, node: u64) -> Arc<dyn Transport> {
         Arc::new(NodeWire { network: self.clone(), node })
     }
 
     /// The weather changes.
-    pub fn set_weather(&self, weather: Weather) {
-        lock(&self.state).weather = weather;
+    pub fn set_conditions(&self, conditions: NetworkConditions) {
+        lock(&self.state).conditions = conditions;
     }
 
     /// Nothing gets from one node to the other any more, for each of the ways.
-    pub fn block(&self, ways: &[(u64, u64)]) {
+    pub fn block(&self, routes: &[(u64, u64)]) {
         let mut state = lock(&self.state);
-        for way in ways {
-            *state.blocked.entry(*way).or_default() += 1;
+        for route in routes {
+            *state.blocked.entry(*route).or_default() += 1;
         }
     }
 
     /// Ends one [block](Self::block); what another one blocks stays so.
-    pub fn unblock(&self, ways: &[(u64, u64)]) {
+    pub fn unblock(&self, routes: &[(u64, u64)]) {
         let mut state = lock(&self.state);
-        for way in ways {
-            state.blocked.entry(*way).and_modify(|times| *times -= 1);
+        for route in routes {
+            state.blocked.entry(*route).and_modify(|count| *count -= 1);
         }
-        state.blocked.retain(|_, times| *times > 0);
+        state.blocked.retain(|_, count| *count > 0);
         drop(state);
         self.wake();
     }
 
     /// Everything gets everywhere again.
-    pub fn open_all(&self) {
+    pub fn unblock_all(&self) {
         lock(&self.state).blocked.clear();
         self.wake();
     }
@@ -155,14 +155,14 @@ impl SimNetwork {
 
     /// A node is gone: its own end of everything is dead at once. The others hear of it now, or, where it lost its
     /// power, when it is back.
-    pub fn cut(&self, node: u64, with_a_word: bool) {
-        lock(&self.state).doors.retain(|_, (owner, _)| *owner != node);
+    pub fn disconnect(&self, node: u64, sends_reset: bool) {
+        lock(&self.state).listeners.retain(|_, (owner, _)| *owner != node);
         for connection in self.connections() {
             let mut connection = lock(&connection);
             for end in 0..2 {
                 if connection.nodes[end] == node {
-                    connection.silent[end] = true;
-                    connection.reset |= with_a_word;
+                    connection.vanished[end] = true;
+                    connection.reset |= sends_reset;
                 }
             }
             connection.wake();
@@ -170,57 +170,57 @@ impl SimNetwork {
     }
 
     /// A node is back: connections to its former start are broken off.
-    pub fn back(&self, node: u64) {
+    pub fn on_restart(&self, node: u64) {
         for connection in self.connections() {
             let mut connection = lock(&connection);
-            if (0..2).any(|end| connection.nodes[end] == node && connection.silent[end]) {
+            if (0..2).any(|end| connection.nodes[end] == node && connection.vanished[end]) {
                 connection.reset = true;
                 connection.wake();
             }
         }
     }
 
-    fn passes(&self, from: u64, to: u64) -> bool {
+    fn is_reachable(&self, from: u64, to: u64) -> bool {
         !lock(&self.state).blocked.contains_key(&(from, to))
     }
 
     fn delay(&self) -> Duration {
         let mut state = lock(&self.state);
-        let weather = state.weather;
-        state.dice.pause(weather.delay_ms_min, weather.delay_ms_max)
+        let conditions = state.conditions;
+        state.rng.delay(conditions.delay_ms_min, conditions.delay_ms_max)
     }
 
-    fn connect(&self, from: u64, to: SocketAddr) -> io::Result<Pipe> {
+    fn connect(&self, from: u64, to: SocketAddr) -> io::Result<BoxedStream> {
         let mut state = lock(&self.state);
-        let (owner, door) = state.doors.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
+        let (owner, listener_tx) = state.listeners.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
         let connection = Arc::new(Mutex::new(Connection {
             nodes: [from, owner],
-            ways: [PipeWay::default(), PipeWay::default()],
-            silent: [false; 2],
+            directions: [PipeDirection::default(), PipeDirection::default()],
+            vanished: [false; 2],
             reset: false,
         }));
         state.connections.push(Arc::downgrade(&connection));
         let end = |side| PipeEnd { network: self.clone(), connection: connection.clone(), side, due: None };
-        door.send(Box::new(end(1))).map_err(|_| io::ErrorKind::ConnectionRefused)?;
+        listener_tx.send(Box::new(end(1))).map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(Box::new(end(0)))
     }
 
     /// One piece sets out: when it arrives, and what is left of it.
-    fn send(&self, from: u64, to: u64, piece: &[u8]) -> Option<(Duration, Bytes)> {
-        self.story
-            .trace(from << 56 | to << 48 | (piece.len() as u64) << 32 | u64::from(crc32c::crc32c(piece)));
+    fn send(&self, from: u64, to: u64, chunk: &[u8]) -> Option<(Duration, Bytes)> {
+        self.trace
+            .mix(from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)));
         let mut state = lock(&self.state);
-        let weather = state.weather;
-        if state.dice.happens(weather.breaks) {
+        let conditions = state.conditions;
+        if state.rng.chance(conditions.resets_ppm) {
             return None;
         }
-        let mut bytes = piece.to_vec();
-        if state.dice.happens(weather.garbled) {
-            let place = state.dice.index(bytes.len());
-            bytes[place] ^= 1 << state.dice.below(8);
-            self.story.mark("a garbled byte was sent");
+        let mut bytes = chunk.to_vec();
+        if state.rng.chance(conditions.corruptions_ppm) {
+            let index = state.rng.index(bytes.len());
+            bytes[index] ^= 1 << state.rng.below(8);
+            self.trace.cover("a garbled byte was sent");
         }
-        Some((state.dice.pause(weather.delay_ms_min, weather.delay_ms_max), Bytes::from(bytes)))
+        Some((state.rng.delay(conditions.delay_ms_min, conditions.delay_ms_max), Bytes::from(bytes)))
     }
 }
 
@@ -229,48 +229,48 @@ struct NodeWire {
     node: u64,
 }
 
-impl Wire for NodeWire {
-    fn listen(&self, at: SocketAddr) -> Wired<'_, Box<dyn Door>> {
+impl Transport for NodeWire {
+    fn listen(&self, at: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
         Box::pin(async move {
-            let (door, coming) = mpsc::unbounded_channel();
+            let (listener_tx, incoming) = mpsc::unbounded_channel();
             let mut state = lock(&self.network.state);
-            if state.doors.contains_key(&at) {
+            if state.listeners.contains_key(&at) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
-            state.doors.insert(at, (self.node, door));
-            Ok(Box::new(NodeDoor { address: at, coming }) as Box<dyn Door>)
+            state.listeners.insert(at, (self.node, listener_tx));
+            Ok(Box::new(NodeListener { address: at, incoming }) as Box<dyn Acceptor>)
         })
     }
 
-    fn dial<'a>(&'a self, to: &'a str) -> Wired<'a, Pipe> {
+    fn dial<'a>(&'a self, to: &'a str) -> TransportFuture<'a, BoxedStream> {
         Box::pin(async move {
             let to: SocketAddr = to.parse().map_err(|_| io::Error::other("no such host"))?;
             loop {
                 tokio::time::sleep(self.network.delay()).await;
-                let owner = lock(&self.network.state).doors.get(&to).map(|(owner, _)| *owner);
+                let owner = lock(&self.network.state).listeners.get(&to).map(|(owner, _)| *owner);
                 let owner = owner.ok_or(io::ErrorKind::ConnectionRefused)?;
-                if self.network.passes(self.node, owner) && self.network.passes(owner, self.node) {
+                if self.network.is_reachable(self.node, owner) && self.network.is_reachable(owner, self.node) {
                     return self.network.connect(self.node, to);
                 }
-                tokio::time::sleep(DIAL_AGAIN).await;
+                tokio::time::sleep(REDIAL_INTERVAL).await;
             }
         })
     }
 }
 
-struct NodeDoor {
+struct NodeListener {
     address: SocketAddr,
-    coming: mpsc::UnboundedReceiver<Pipe>,
+    incoming: mpsc::UnboundedReceiver<BoxedStream>,
 }
 
-impl Door for NodeDoor {
+impl Acceptor for NodeListener {
     fn address(&self) -> SocketAddr {
         self.address
     }
 
-    fn accept(&mut self) -> Wired<'_, (Pipe, SocketAddr)> {
+    fn accept(&mut self) -> TransportFuture<'_, (BoxedStream, SocketAddr)> {
         Box::pin(async move {
-            let pipe = self.coming.recv().await.ok_or(io::ErrorKind::NotConnected)?;
+            let pipe = self.incoming.recv().await.ok_or(io::ErrorKind::NotConnected)?;
             Ok((pipe, self.address))
         })
     }
@@ -286,7 +286,7 @@ struct PipeEnd {
 
 impl Connection {
     fn check(&self, end: usize) -> io::Result<()> {
-        if self.reset || self.silent[end] { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
+        if self.reset || self.vanished[end] { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
     }
 }
 
@@ -301,14 +301,14 @@ impl AsyncRead for PipeEnd {
             let mut connection = lock(&this.connection);
             connection.check(this.side)?;
             let (from, to) = (connection.nodes[1 - this.side], connection.nodes[this.side]);
-            let mute = connection.silent[1 - this.side] || !this.network.passes(from, to);
-            let way = &mut connection.ways[1 - this.side];
-            way.reader = Some(context.waker().clone());
-            if mute {
+            let is_stalled = connection.vanished[1 - this.side] || !this.network.is_reachable(from, to);
+            let direction = &mut connection.directions[1 - this.side];
+            direction.reader = Some(context.waker().clone());
+            if is_stalled {
                 return Poll::Pending;
             }
-            let Some((due, piece)) = way.pieces.front_mut() else {
-                return if way.closed { Poll::Ready(Ok(())) } else { Poll::Pending };
+            let Some((due, chunk)) = direction.chunks.front_mut() else {
+                return if direction.closed { Poll::Ready(Ok(())) } else { Poll::Pending };
             };
             if *due > Instant::now() {
                 let due = *due;
@@ -320,14 +320,14 @@ impl AsyncRead for PipeEnd {
                 }
                 continue;
             }
-            let bytes = piece.len().min(buffer.remaining());
-            buffer.put_slice(&piece[..bytes]);
-            piece.advance(bytes);
-            if piece.is_empty() {
-                way.pieces.pop_front();
+            let bytes = chunk.len().min(buffer.remaining());
+            buffer.put_slice(&chunk[..bytes]);
+            chunk.advance(bytes);
+            if chunk.is_empty() {
+                direction.chunks.pop_front();
             }
-            way.bytes -= bytes;
-            if let Some(writer) = way.writer.take() {
+            direction.bytes -= bytes;
+            if let Some(writer) = direction.writer.take() {
                 writer.wake();
             }
             return Poll::Ready(Ok(()));
@@ -340,24 +340,24 @@ impl AsyncWrite for PipeEnd {
         let mut connection = lock(&self.connection);
         connection.check(self.side)?;
         let (from, to) = (connection.nodes[self.side], connection.nodes[1 - self.side]);
-        if connection.ways[self.side].bytes >= WINDOW_BYTES {
-            connection.ways[self.side].writer = Some(context.waker().clone());
+        if connection.directions[self.side].bytes >= WINDOW_BYTES {
+            connection.directions[self.side].writer = Some(context.waker().clone());
             return Poll::Pending;
         }
-        let piece = &buffer[..buffer.len().min(WINDOW_BYTES)];
-        let Some((delay, piece)) = self.network.send(from, to, piece) else {
-            self.network.story.mark("a connection broke");
+        let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
+        let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
+            self.network.trace.cover("a connection broke");
             connection.reset = true;
             connection.wake();
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         };
-        let written = piece.len();
-        let way = &mut connection.ways[self.side];
-        let due = way.last.unwrap_or_else(Instant::now).max(Instant::now() + delay);
-        way.last = Some(due);
-        way.bytes += written;
-        way.pieces.push_back((due, piece));
-        if let Some(reader) = way.reader.take() {
+        let written = chunk.len();
+        let direction = &mut connection.directions[self.side];
+        let due = direction.last.unwrap_or_else(Instant::now).max(Instant::now() + delay);
+        direction.last = Some(due);
+        direction.bytes += written;
+        direction.chunks.push_back((due, chunk));
+        if let Some(reader) = direction.reader.take() {
             reader.wake();
         }
         Poll::Ready(Ok(written))
@@ -375,7 +375,7 @@ impl AsyncWrite for PipeEnd {
 
 fn close(connection: &Mutex<Connection>, end: usize) {
     let mut connection = lock(connection);
-    connection.ways[end].closed = true;
+    connection.directions[end].closed = true;
     connection.wake();
 }
 
@@ -384,8 +384,8 @@ impl Drop for PipeEnd {
         close(&self.connection, self.side);
         let mut connection = lock(&self.connection);
         // A writer is told that its peer is gone, unless that one vanished silently.
-        if !connection.silent[self.side] {
-            let unread = !connection.ways[1 - self.side].pieces.is_empty();
+        if !connection.vanished[self.side] {
+            let unread = !connection.directions[1 - self.side].chunks.is_empty();
             connection.reset |= unread;
             connection.wake();
         }

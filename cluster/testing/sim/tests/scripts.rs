@@ -10,12 +10,12 @@ fn simulate(arguments: &[&str]) {
 
 /// The golden scripts say the same on three simulated nodes whose leaders are killed between lines.
 #[test]
-fn three_nodes_answer_as_blessed_while_leaders_are_killed() {
+fn golden_scripts_pass_while_leaders_are_killed() {
     simulate(&["--scripts"]);
 }
 
 #[test]
-fn a_command_that_fails_an_assertion_stops_nobody_else() {
+fn panicking_command_does_not_stop_other_commands() {
     for seed in ["0", "1", "2"] {
         simulate(&["--failures", seed]);
     }
@@ -23,6 +23,6 @@ fn a_command_that_fails_an_assertion_stops_nobody_else() {
 
 /// Two sites: what the second one had promised is there once the first one is lost.
 #[test]
-fn a_standby_takes_over_with_all_that_it_had_promised() {
+fn standby_failover_keeps_all_guaranteed_data() {
     simulate(&["--sites", "5"]);
 }

@@ -1,8 +1,8 @@
 //! The commands that tools send most, each answered in its own kind.
 
-use crate::{BooksFault, Connection, mismatch};
+use crate::{ConnectionError, Connection, response_mismatch};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Reply, Stamp, Transfer};
+use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Reply, Timestamp, Transfer};
 use fen_ledger::Body;
 
 impl dyn Connection + '_ {
@@ -13,9 +13,9 @@ impl dyn Connection + '_ {
     pub fn create_accounts(
         &self,
         events: &[Account],
-    ) -> Result<Vec<Outcome<CreateAccountStatus>>, BooksFault> {
+    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ConnectionError> {
         let Reply::Accounts(outcomes) = self.execute(Body::Accounts(events.to_vec()))? else {
-            return Err(mismatch());
+            return Err(response_mismatch());
         };
         Ok(outcomes)
     }
@@ -27,9 +27,9 @@ impl dyn Connection + '_ {
     pub fn create_transfers(
         &self,
         events: &[Transfer],
-    ) -> Result<Vec<Outcome<CreateTransferStatus>>, BooksFault> {
+    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ConnectionError> {
         let Reply::Transfers(outcomes) = self.execute(Body::Transfers(events.to_vec()))? else {
-            return Err(mismatch());
+            return Err(response_mismatch());
         };
         Ok(outcomes)
     }
@@ -38,12 +38,12 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// As [`Connection::execute`].
-    pub fn lend(&self, command: &LoanCommand) -> Result<LoanReply, BooksFault> {
+    pub fn execute_loan_command(&self, command: &LoanCommand) -> Result<LoanReply, ConnectionError> {
         if let Some(status) = command.refusal() {
-            return Ok(LoanReply::Product(Outcome { timestamp: Stamp::ZERO, status }));
+            return Ok(LoanReply::Product(Outcome { timestamp: Timestamp::ZERO, status }));
         }
         let Reply::Loans(reply) = self.execute(Body::Loans(command.encode()))? else {
-            return Err(mismatch());
+            return Err(response_mismatch());
         };
         Ok(reply)
     }

@@ -1,34 +1,34 @@
 //! The books of a ledger in this process.
 
-use crate::{Answer, BooksFault, Connection, ExportFound, Moved, PendingReply, Query};
+use crate::{Answer, ConnectionError, Connection, ExportResponse, LoanEventAmounts, PendingReply, Query};
 use fen_book::RecordNumber;
-use fen_json::order::ExecCommand;
-use fen_ledger::export::{self, ExportAsked, LINES_MAX, PageAsked};
+use fen_json::command::ExecCommand;
+use fen_ledger::export::{self, ExportRequest, LINES_MAX, PageRequest};
 use fen_ledger::past::Past as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
-    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Stamp,
-    Statement, StatementAsked, TransferSearch,
+    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Timestamp,
+    Statement, StatementQuery, TransferSearch,
 };
 
-type BooksResult<T> = Result<T, BooksFault>;
+type ConnectionResult<T> = Result<T, ConnectionError>;
 
 impl Connection for Ledger {
-    fn submit(&self, command: Body) -> BooksResult<PendingReply> {
+    fn submit(&self, command: Body) -> ConnectionResult<PendingReply> {
         Ok(PendingReply::Ledger(Ledger::submit(self, command)?))
     }
 
-    fn read(&self, query: Query) -> BooksResult<Answer> {
+    fn read(&self, query: Query) -> ConnectionResult<Answer> {
         Ok(match query {
             Query::Accounts { ids } => Answer::Accounts(self.lookup_accounts(&ids)?),
             Query::Positions { ids } => Answer::Positions(self.lookup_positions(&ids)?),
             Query::Transfers { ids } => Answer::Transfers(self.lookup_transfers(&ids)?),
-            Query::Report { asked } => Answer::Report(self.look(move |book| asked.answer(book))?),
-            Query::Moved { loan, events } => Answer::Moved(moved(self, loan, &events)?),
+            Query::Report { asked: request } => Answer::Report(self.look(move |book| request.answer(book))?),
+            Query::Moved { loan, events } => Answer::Moved(loan_event_amounts(self, loan, &events)?),
             Query::AccountTransfers { filter } => {
                 Answer::AccountTransfers(Ledger::account_transfers(self, &filter)?)
             }
-            Query::Statement { asked, after } => Answer::Statement(statement(self, asked, after)?),
+            Query::Statement { asked: request, after } => Answer::Statement(statement(self, request, after)?),
             Query::LoanPostings { loan, direction, limit } => {
                 Answer::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
@@ -40,7 +40,7 @@ impl Connection for Ledger {
             Query::FindAccounts { search, period, after } => {
                 Answer::FindAccounts(find_accounts(self, search, period, after.as_deref())?)
             }
-            Query::Turnover { asked } => Answer::Turnover(Ledger::turnover(self, &asked)?),
+            Query::Turnover { asked: request } => Answer::Turnover(Ledger::turnover(self, &request)?),
             Query::TrialBalance { as_of } => Answer::TrialBalance(match as_of {
                 Some(date) => self.trial_balance_as_of(date)?,
                 None => Ledger::trial_balance(self)?,
@@ -54,21 +54,21 @@ impl Connection for Ledger {
                 entries.retain(|entry| message_id.as_ref().is_none_or(|id| *id == entry.file.message_id));
                 Answer::Batches(entries)
             }
-            Query::Standing { which } => Answer::Standing(Ledger::standing(self, which)?),
-            Query::Export { asked, after } => Answer::Export(export_page(self, &asked, after.as_deref())?),
+            Query::Standing { which: selector } => Answer::Standing(Ledger::standing(self, selector)?),
+            Query::Export { asked: request, after } => Answer::Export(export_page(self, &request, after.as_deref())?),
         })
     }
 
-    fn execute_line(&self, line: &str) -> BooksResult<String> {
-        let wrong = |reason: String| BooksFault::Refused(format!("this is not a command: {reason}"));
-        let json = fen_json::parse(line).map_err(|malformed| wrong(malformed.to_string()))?;
-        let order = fen_json::order::order(&json)
-            .map_err(|refused| wrong(format!("{}: {}", refused.field, refused.reason)))?;
-        self.execute_order(line, order)
+    fn execute_line(&self, line: &str) -> ConnectionResult<String> {
+        let invalid_command = |reason: String| ConnectionError::Rejected(format!("this is not a command: {reason}"));
+        let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
+        let command = fen_json::command::parse_command(&json)
+            .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;
+        self.execute_parsed(line, command)
     }
 
-    fn execute_order(&self, _line: &str, order: ExecCommand) -> BooksResult<String> {
-        Ok(crate::answer(self, order)?)
+    fn execute_parsed(&self, _line: &str, command: ExecCommand) -> ConnectionResult<String> {
+        Ok(crate::execute_command(self, command)?)
     }
 
     fn shards(&self) -> Option<usize> {
@@ -80,44 +80,44 @@ impl Connection for Ledger {
     }
 }
 
-fn moved(ledger: &Ledger, loan: LoanId, events: &[u128]) -> BooksResult<Moved> {
-    let found = ledger.lookup_loans(&[loan])?.pop().flatten();
+fn loan_event_amounts(ledger: &Ledger, loan: LoanId, events: &[u128]) -> ConnectionResult<LoanEventAmounts> {
+    let loan_view = ledger.lookup_loans(&[loan])?.pop().flatten();
     let amount =
-        |event: &u128| found.as_ref().and_then(|view| view.moved_by(*event)).map(fen_ledger::Amount::get);
-    Ok(Moved {
-        account: found.as_ref().map(|view| view.account_id),
+        |event: &u128| loan_view.as_ref().and_then(|view| view.moved_by(*event)).map(fen_ledger::Amount::get);
+    Ok(LoanEventAmounts {
+        account: loan_view.as_ref().map(|view| view.account_id),
         amounts: events.iter().map(amount).collect(),
-        collects_in_full: found.as_ref().is_some_and(|view| view.collects_in_full),
+        collects_in_full: loan_view.as_ref().is_some_and(|view| view.collects_in_full),
     })
 }
 
 fn statement(
     ledger: &Ledger,
-    asked: StatementAsked,
+    request: StatementQuery,
     after: Option<String>,
-) -> BooksResult<Option<(Statement, Option<String>)>> {
+) -> ConnectionResult<Option<(Statement, Option<String>)>> {
     let cursor = after.map(|after| after.parse::<Cursor>());
-    let after = cursor.transpose().map_err(|fault| BooksFault::Cursor(fault.to_string()))?;
-    let found = ledger.statement(&StatementAsked { after, ..asked })?;
-    Ok(found.map(|statement| {
+    let after = cursor.transpose().map_err(|error| ConnectionError::Cursor(error.to_string()))?;
+    let page = ledger.statement(&StatementQuery { after, ..request })?;
+    Ok(page.map(|statement| {
         let next = statement.next.map(|next| next.to_string());
         (statement, next)
     }))
 }
 
 /// What is left of the stamps behind a cursor, which is a stamp here.
-fn behind(booked: &Bounds<Stamp>, direction: Direction, after: Option<&str>) -> BooksResult<Bounds<Stamp>> {
+fn range_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: Option<&str>) -> ConnectionResult<Bounds<Timestamp>> {
     let Some(after) = after else { return Ok(booked.clone()) };
-    let stamp: u64 = after.parse().map_err(|_| {
-        BooksFault::Cursor(format!("{after:?} is not a cursor of a search in a directory, which is a stamp"))
+    let timestamp: u64 = after.parse().map_err(|_| {
+        ConnectionError::Cursor(format!("{after:?} is not a cursor of a search in a directory, which is a stamp"))
     })?;
-    Ok(booked.behind(Stamp::new(stamp), direction))
+    Ok(booked.behind(Timestamp::new(timestamp), direction))
 }
 
 /// Where the page behind a full one begins.
-fn next_page<T>(limit: u32, found: &[T], stamp: impl Fn(&T) -> Stamp) -> Option<String> {
-    let is_full = found.len() >= usize::try_from(limit).unwrap_or(usize::MAX);
-    found.last().filter(|_| is_full).map(|last| stamp(last).to_string())
+fn next_page<T>(limit: u32, items: &[T], timestamp: impl Fn(&T) -> Timestamp) -> Option<String> {
+    let is_full = items.len() >= usize::try_from(limit).unwrap_or(usize::MAX);
+    items.last().filter(|_| is_full).map(|last| timestamp(last).to_string())
 }
 
 fn find_transfers(
@@ -125,12 +125,12 @@ fn find_transfers(
     search: TransferSearch,
     period: Period,
     after: Option<&str>,
-) -> BooksResult<(FoundTransfers, Option<String>)> {
-    let timestamp = behind(&search::booked_in(ledger, period)?, search.direction, after)?;
+) -> ConnectionResult<(FoundTransfers, Option<String>)> {
+    let timestamp = range_after_cursor(&search::booked_in(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
-    let found = ledger.search_transfers(&TransferSearch { timestamp, ..search })?;
-    let next = next_page(limit, &found.transfers, |transfer| transfer.timestamp);
-    Ok((found, next))
+    let matches = ledger.search_transfers(&TransferSearch { timestamp, ..search })?;
+    let next = next_page(limit, &matches.transfers, |transfer| transfer.timestamp);
+    Ok((matches, next))
 }
 
 fn find_accounts(
@@ -138,30 +138,30 @@ fn find_accounts(
     search: AccountSearch,
     period: Period,
     after: Option<&str>,
-) -> BooksResult<(Vec<Account>, Option<String>)> {
-    let timestamp = behind(&search::booked_in(ledger, period)?, search.direction, after)?;
+) -> ConnectionResult<(Vec<Account>, Option<String>)> {
+    let timestamp = range_after_cursor(&search::booked_in(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
-    let found = ledger.search_accounts(&AccountSearch { timestamp, ..search })?;
-    let next = next_page(limit, &found, |account| account.timestamp);
-    Ok((found, next))
+    let accounts = ledger.search_accounts(&AccountSearch { timestamp, ..search })?;
+    let next = next_page(limit, &accounts, |account| account.timestamp);
+    Ok((accounts, next))
 }
 
 /// A cursor is the next record's number, and the number below which the first page found all there was.
-fn export_page(ledger: &Ledger, asked: &ExportAsked, after: Option<&str>) -> BooksResult<ExportFound> {
-    let place = |text: &str| {
+fn export_page(ledger: &Ledger, request: &ExportRequest, after: Option<&str>) -> ConnectionResult<ExportResponse> {
+    let parse_cursor = |text: &str| {
         let (from, below) = text.split_once('-')?;
         Some((RecordNumber::new(from.parse().ok()?), Some(RecordNumber::new(below.parse().ok()?))))
     };
     let (from, below) = match after {
         None => (RecordNumber::default(), None),
         Some(text) => {
-            place(text).ok_or_else(|| BooksFault::Cursor(format!("{text:?} is not a cursor of an export")))?
+            parse_cursor(text).ok_or_else(|| ConnectionError::Cursor(format!("{text:?} is not a cursor of an export")))?
         }
     };
-    let page = export::page(ledger, asked, PageAsked { from, below, lines_max: LINES_MAX })?;
-    Ok(ExportFound {
+    let page = export::page(ledger, request, PageRequest { from, below, lines_max: LINES_MAX })?;
+    Ok(ExportResponse {
         lines: page.lines.into_iter().map(|line| (0, line)).collect(),
         next: page.next.map(|next| format!("{}-{}", next.get(), page.below.get())),
-        faults: page.faults.iter().map(ToString::to_string).collect(),
+        errors: page.faults.iter().map(ToString::to_string).collect(),
     })
 }

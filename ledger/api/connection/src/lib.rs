@@ -13,13 +13,13 @@ mod query;
 mod texts;
 
 pub use fen_json::report::{Report, question};
-pub use lines::answer;
-pub use query::{Answer, ExportFound, Moved, Query};
-pub use texts::{TextNodes, TextsPiece};
+pub use lines::execute_command;
+pub use query::{Answer, ExportResponse, LoanEventAmounts, Query};
+pub use texts::{TextNodes, TextsChunk};
 
 use fen_book::Reply;
-use fen_json::order::ExecCommand;
-use fen_ledger::{Body, Fault, Ticket};
+use fen_json::command::ExecCommand;
+use fen_ledger::{Body, LedgerError, Ticket};
 use std::sync::Arc;
 use std::time::Instant;
 use thiserror::Error;
@@ -30,13 +30,13 @@ pub trait Connection: Send + Sync {
     ///
     /// # Errors
     /// Where it cannot be handed over.
-    fn submit(&self, command: Body) -> Result<PendingReply, BooksFault>;
+    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError>;
 
     /// Carries out a command. A refusal is part of the reply.
     ///
     /// # Errors
     /// Where the books cannot be reached, or have stopped: sent again under the same ids, what was done answers `exists`.
-    fn execute(&self, command: Body) -> Result<Reply, BooksFault> {
+    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
         self.submit(command)?.wait()
     }
 
@@ -45,19 +45,19 @@ pub trait Connection: Send + Sync {
     ///
     /// # Errors
     /// As [`Connection::execute`], or where the question itself is refused.
-    fn read(&self, query: Query) -> Result<Answer, BooksFault>;
+    fn read(&self, query: Query) -> Result<Answer, ConnectionError>;
 
     /// Carries out or answers a line of `fen exec`.
     ///
     /// # Errors
     /// As [`Connection::execute`], or where the line is no command.
-    fn execute_line(&self, line: &str) -> Result<String, BooksFault>;
+    fn execute_line(&self, line: &str) -> Result<String, ConnectionError>;
 
     /// The same, for a line that was read already: `order` is what it holds.
     ///
     /// # Errors
     /// As [`Connection::execute_line`].
-    fn execute_order(&self, line: &str, _order: ExecCommand) -> Result<String, BooksFault> {
+    fn execute_parsed(&self, line: &str, _command: ExecCommand) -> Result<String, ConnectionError> {
         self.execute_line(line)
     }
 
@@ -77,22 +77,22 @@ pub trait Connection: Send + Sync {
 
 /// Why books gave no answer.
 #[derive(Clone, Debug, Error)]
-pub enum BooksFault {
+pub enum ConnectionError {
     /// The question or command itself is refused; asked again, it is refused again.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// The text of a cursor that is none of this question.
     #[error("{0}")]
     Cursor(String),
     /// An address, a certificate or another setting that cannot be used.
     #[error("{0}")]
-    Setup(String),
+    Config(String),
     /// Nobody answers, or what came cannot be read. Ask again under the same ids.
     #[error("{0}")]
     Unreachable(String),
     /// A fault of the ledger in this process.
     #[error(transparent)]
-    Ledger(#[from] Fault),
+    Ledger(#[from] LedgerError),
 }
 
 /// A reply that is on its way.
@@ -100,16 +100,16 @@ pub enum PendingReply {
     /// From a ledger in this process.
     Ledger(Ticket),
     /// From elsewhere.
-    Coming(Box<dyn Coming>),
+    Remote(Box<dyn RemoteReply>),
 }
 
 /// What a reply from elsewhere is waited for with.
-pub trait Coming: Send {
+pub trait RemoteReply: Send {
     /// The reply, if it comes until `deadline`, or however late it comes. It comes once.
     ///
     /// # Errors
     /// As [`Connection::execute`].
-    fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, BooksFault>;
+    fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError>;
 }
 
 impl PendingReply {
@@ -117,10 +117,10 @@ impl PendingReply {
     ///
     /// # Errors
     /// As [`Connection::execute`].
-    pub fn wait(self) -> Result<Reply, BooksFault> {
+    pub fn wait(self) -> Result<Reply, ConnectionError> {
         match self {
             Self::Ledger(ticket) => Ok(ticket.wait()?),
-            Self::Coming(coming) => coming.wait_until(None)?.ok_or_else(lost),
+            Self::Remote(remote) => remote.wait_until(None)?.ok_or_else(reply_lost),
         }
     }
 
@@ -128,19 +128,19 @@ impl PendingReply {
     ///
     /// # Errors
     /// As [`Connection::execute`].
-    pub fn wait_until(&self, deadline: Instant) -> Result<Option<Reply>, BooksFault> {
+    pub fn wait_until(&self, deadline: Instant) -> Result<Option<Reply>, ConnectionError> {
         match self {
             Self::Ledger(ticket) => Ok(ticket.wait_until(deadline)?),
-            Self::Coming(coming) => coming.wait_until(Some(deadline)),
+            Self::Remote(remote) => remote.wait_until(Some(deadline)),
         }
     }
 }
 
-fn lost() -> BooksFault {
-    BooksFault::Unreachable("an answer was lost inside this process".to_owned())
+fn reply_lost() -> ConnectionError {
+    ConnectionError::Unreachable("an answer was lost inside this process".to_owned())
 }
 
 /// An answer or reply of another kind than the question.
-fn mismatch() -> BooksFault {
-    BooksFault::Unreachable("the books answered something else than they were asked".to_owned())
+fn response_mismatch() -> ConnectionError {
+    ConnectionError::Unreachable("the books answered something else than they were asked".to_owned())
 }

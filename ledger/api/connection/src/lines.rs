@@ -4,36 +4,36 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 use fen_book::loan::product::{Product, ProductId};
-use fen_book::{BusinessDate, Outcome, Reply, STAMP_MAX, Stamp};
+use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::loans::LoanEvent;
-use fen_json::order::ExecCommand;
-use fen_json::product_reply::ToldProduct;
+use fen_json::command::ExecCommand;
+use fen_json::product_reply::ProductResponse;
 use fen_json::reply::reply;
 use fen_ledger::past::Past as _;
-use fen_ledger::{Body, Fault, Ledger};
+use fen_ledger::{Body, LedgerError, Ledger};
 
 /// The ledger's reply, as a line.
 ///
 /// # Errors
 /// Any [`Fault`]: nothing of the line was done.
-pub fn answer(ledger: &Ledger, order: ExecCommand) -> Result<String, Fault> {
-    let op = order.op();
-    match order {
-        ExecCommand::CreateAccounts(events) => changed(ledger, op, Body::Accounts(events)),
-        ExecCommand::OpenAccounts(events) => changed(ledger, op, Body::Openings(events)),
-        ExecCommand::CreateTransfers(events) => changed(ledger, op, Body::Transfers(events)),
+pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
+    let op = command.op();
+    match command {
+        ExecCommand::CreateAccounts(events) => execute_write(ledger, op, Body::Accounts(events)),
+        ExecCommand::OpenAccounts(events) => execute_write(ledger, op, Body::Openings(events)),
+        ExecCommand::CreateTransfers(events) => execute_write(ledger, op, Body::Transfers(events)),
         ExecCommand::CreateTransfersWithBalances(events) => {
-            changed(ledger, op, Body::TransfersWithBalances(events))
+            execute_write(ledger, op, Body::TransfersWithBalances(events))
         }
-        ExecCommand::SetLimits(events) => changed(ledger, op, Body::Limits(events)),
+        ExecCommand::SetLimits(events) => execute_write(ledger, op, Body::Limits(events)),
         ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
-            changed(ledger, op, Body::ChainEnds(events))
+            execute_write(ledger, op, Body::ChainEnds(events))
         }
         ExecCommand::PutProducts(products) => put_products(ledger, op, products),
         ExecCommand::Loans(_, events) => loan_events(ledger, op, events),
         ExecCommand::PutDepositProducts(products) => put_deposit_products(ledger, op, products),
-        ExecCommand::Agreements(_, orders) => {
-            changed(ledger, op, Body::Agreements(AgreementCommand::Orders(orders).encode()))
+        ExecCommand::Agreements(_, operations) => {
+            execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
         }
         ExecCommand::Report(report) => {
             Ok(reply(op, &ledger.look(move |book| report.answer(book))?.documents()))
@@ -48,14 +48,14 @@ pub fn answer(ledger: &Ledger, order: ExecCommand) -> Result<String, Fault> {
         ExecCommand::QueryAccounts(filter) => Ok(reply(op, &ledger.query_accounts(&filter)?)),
         ExecCommand::QueryTransfers(filter) => Ok(reply(op, &ledger.query_transfers(&filter)?)),
         ExecCommand::Tick(nanoseconds) => {
-            let room = STAMP_MAX.get().saturating_sub(ledger.clock().get());
-            Ok(reply(op, &[ledger.tick(room.min(nanoseconds))?]))
+            let headroom = TIMESTAMP_MAX.get().saturating_sub(ledger.clock().get());
+            Ok(reply(op, &[ledger.tick(headroom.min(nanoseconds))?]))
         }
     }
 }
 
 /// The reply to a command that changes the books.
-fn changed(ledger: &Ledger, op: &str, body: Body) -> Result<String, Fault> {
+fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, LedgerError> {
     Ok(match ledger.submit(body)?.wait()? {
         Reply::Accounts(outcomes) => reply(op, &outcomes),
         Reply::Openings(outcomes) => reply(op, &outcomes),
@@ -67,67 +67,67 @@ fn changed(ledger: &Ledger, op: &str, body: Body) -> Result<String, Fault> {
         Reply::Loans(LoanReply::Orders(outcomes)) => reply(op, &outcomes),
         Reply::Loans(LoanReply::DayEnd(step)) => reply(op, &[step]),
         Reply::Agreements(outcomes) => reply(op, &outcomes),
-        Reply::Batch(_) | Reply::Done => reply::<Stamp>(op, &[]),
+        Reply::Batch(_) | Reply::Done => reply::<Timestamp>(op, &[]),
     })
 }
 
 /// Products in the versions in force; `None` for an unknown one.
-fn lookup_products(ledger: &Ledger, ids: Vec<ProductId>) -> Result<Vec<Option<ToldProduct>>, Fault> {
+fn lookup_products(ledger: &Ledger, ids: Vec<ProductId>) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
     ledger.look(move |book| {
         let loans = book.loans();
-        let told = |id: &ProductId| {
+        let lookup = |id: &ProductId| {
             let (product, version) = (loans.product(*id)?.clone(), loans.product_version(*id)?);
-            Some(ToldProduct { product, version })
+            Some(ProductResponse { product, version })
         };
-        ids.iter().map(told).collect()
+        ids.iter().map(lookup).collect()
     })
 }
 
 /// Products, each a command of its own.
-fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<String, Fault> {
+fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
-        if let LoanReply::Product(told) = ledger.loans(&LoanCommand::PutProduct(Box::new(product)))? {
-            outcomes.push(told);
+        if let LoanReply::Product(outcome) = ledger.loans(&LoanCommand::PutProduct(Box::new(product)))? {
+            outcomes.push(outcome);
         }
     }
     Ok(reply(op, &outcomes))
 }
 
 /// Deposit products, each a command of its own.
-fn put_deposit_products(ledger: &Ledger, op: &str, products: Vec<DepositProduct>) -> Result<String, Fault> {
+fn put_deposit_products(ledger: &Ledger, op: &str, products: Vec<DepositProduct>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
         let command = AgreementCommand::PutProduct(Box::new(product));
         if let Some(status) = command.refusal() {
             outcomes.push(Outcome { timestamp: ledger.clock(), status });
-        } else if let Reply::Agreements(told) = ledger.submit(Body::Agreements(command.encode()))?.wait()? {
-            outcomes.extend(told);
+        } else if let Reply::Agreements(results) = ledger.submit(Body::Agreements(command.encode()))?.wait()? {
+            outcomes.extend(results);
         }
     }
     Ok(reply(op, &outcomes))
 }
 
 /// Loan events, in as many commands as they need: each stands for itself.
-fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<String, Fault> {
+fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(events.len());
     let mut events = events.into_iter();
     while events.len() > 0 {
-        let orders = events.by_ref().take(ORDERS_MAX).map(LoanEvent::order).collect();
-        if let LoanReply::Orders(told) = ledger.loans(&LoanCommand::Orders(orders))? {
-            outcomes.extend(told);
+        let operations = events.by_ref().take(ORDERS_MAX).map(LoanEvent::into_command).collect();
+        if let LoanReply::Orders(results) = ledger.loans(&LoanCommand::Orders(operations))? {
+            outcomes.extend(results);
         }
     }
     Ok(reply(op, &outcomes))
 }
 
 /// The end of a day, chunk after chunk until it is closed or refused.
-fn day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, Fault> {
+fn day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, LedgerError> {
     let mut loans = 0_u32;
     loop {
         let LoanReply::DayEnd(mut step) = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 })?
         else {
-            return Ok(reply::<Stamp>(op, &[]));
+            return Ok(reply::<Timestamp>(op, &[]));
         };
         loans = loans.saturating_add(step.loans);
         if step.is_done {

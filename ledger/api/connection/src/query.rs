@@ -1,19 +1,19 @@
 //! Every question that books answer, with the answer that belongs to it.
 
-use crate::{BooksFault, Connection, mismatch};
+use crate::{ConnectionError, Connection, response_mismatch};
 use fen_book::batches::{BatchEntry, Instructions, Which};
-use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Stamp, Transfer, TransferId};
-use fen_json::loan_reply::LoanPaper;
+use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
+use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportAnswers, TypedReport, question};
-use fen_ledger::export::{ExportAsked, ExportLine};
+use fen_ledger::export::{ExportRequest, ExportLine};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
-    Account, AccountSearch, Direction, FoundTransfers, LoanId, Period, Statement, StatementAsked,
-    TransferSearch, TurnoverAsked, Turnovers,
+    Account, AccountSearch, Direction, FoundTransfers, LoanId, Period, Statement, StatementQuery,
+    TransferSearch, TurnoverQuery, Turnovers,
 };
 
 /// Each line is a question, its typed call, what is asked with it, and what is answered.
-macro_rules! questions {
+macro_rules! queries {
     ($($(#[$doc:meta])* $name:ident $call:ident($($part:ident: $type:ty),*) -> $found:ty;)*) => {
         /// A question to the books.
         #[allow(clippy::large_enum_variant, reason = "it is made once and answered, not kept")]
@@ -36,9 +36,9 @@ macro_rules! questions {
             ///
             /// # Errors
             /// As [`Connection::read`].
-            pub fn $call(&self, $($part: $type),*) -> Result<$found, BooksFault> {
+            pub fn $call(&self, $($part: $type),*) -> Result<$found, ConnectionError> {
                 let Answer::$name(found) = self.read(Query::$name { $($part),* })? else {
-                    return Err(mismatch());
+                    return Err(response_mismatch());
                 };
                 Ok(found)
             })*
@@ -46,7 +46,7 @@ macro_rules! questions {
     };
 }
 
-questions! {
+queries! {
     /// Accounts, in the order of the ids; `None` for an unknown one.
     Accounts accounts(ids: Vec<AccountId>) -> Vec<Option<Account>>;
     /// Accounts with their limits and open reservations, in the order of the ids.
@@ -56,11 +56,11 @@ questions! {
     /// What a [`Report`] finds: [`ask`](#method.ask) gives it by its type.
     Report report(asked: Report) -> ReportAnswers;
     /// What some of a loan's events moved.
-    Moved moved(loan: LoanId, events: Vec<u128>) -> Moved;
+    Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;
     /// An account's transfers that pass a filter.
     AccountTransfers account_transfers(filter: AccountFilter) -> Vec<Transfer>;
     /// A page of an account's statement, and the cursor of the next; `after` is the cursor of this one.
-    Statement statement(asked: StatementAsked, after: Option<String>) -> Option<(Statement, Option<String>)>;
+    Statement statement(asked: StatementQuery, after: Option<String>) -> Option<(Statement, Option<String>)>;
     /// What one loan's events posted.
     LoanPostings loan_postings(loan: LoanId, direction: Direction, limit: u32) -> Vec<Transfer>;
     /// Who asked for transfers, and who let them, in history's words; `None` where it was not recorded.
@@ -72,7 +72,7 @@ questions! {
     /// A page of the accounts that a search finds, and the cursor of the next.
     FindAccounts find_accounts(search: AccountSearch, period: Period, after: Option<String>) -> (Vec<Account>, Option<String>);
     /// Sums and counts by ledger and code.
-    Turnover turnover(asked: TurnoverAsked) -> Turnovers;
+    Turnover turnover(asked: TurnoverQuery) -> Turnovers;
     /// The sums of accounts, by ledger and code: now, or at the end of a business date.
     TrialBalance trial_balance(as_of: Option<BusinessDate>) -> Vec<TrialBalanceLine>;
     /// The loan book.
@@ -80,7 +80,7 @@ questions! {
     /// How far day-end is.
     DayEnd day_end_status() -> DayEndStatus;
     /// The first stamp of a business date that has begun; `None` where each shard has its own.
-    BeginOfDay begin_of_day(date: BusinessDate) -> Option<Stamp>;
+    BeginOfDay begin_of_day(date: BusinessDate) -> Option<Timestamp>;
     /// The digest of all books; `None` where each shard has its own.
     Digest digest_of_all() -> Option<[u8; 32]>;
     /// Payment files that were submitted, or those of them with this message id.
@@ -88,12 +88,12 @@ questions! {
     /// Standing instructions.
     Standing standing(which: Which) -> Instructions;
     /// A page of all records of a range; `after` is what the page before told.
-    Export export(asked: ExportAsked, after: Option<String>) -> ExportFound;
+    Export export(asked: ExportRequest, after: Option<String>) -> ExportResponse;
 }
 
 /// What some of a loan's events moved.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Moved {
+pub struct LoanEventAmounts {
     /// Whose account the loan is paid from; `None` where there is no such loan.
     pub account: Option<AccountId>,
     /// One for each event; `None` where it was not taken.
@@ -104,13 +104,13 @@ pub struct Moved {
 
 /// A page of an export.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ExportFound {
+pub struct ExportResponse {
     /// Each with the shard that booked it; a ledger in a directory is shard 0.
     pub lines: Vec<(u32, ExportLine)>,
     /// Where the next page begins; nothing at the end.
     pub next: Option<String>,
     /// Each piece of history that could not be read, in words.
-    pub faults: Vec<String>,
+    pub errors: Vec<String>,
 }
 
 /// One of what is asked for in lists.
@@ -119,7 +119,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// As [`Connection::read`].
-    pub fn account(&self, id: AccountId) -> Result<Option<Account>, BooksFault> {
+    pub fn account(&self, id: AccountId) -> Result<Option<Account>, ConnectionError> {
         Ok(self.accounts(vec![id])?.pop().flatten())
     }
 
@@ -127,7 +127,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// As [`Connection::read`].
-    pub fn position(&self, id: AccountId) -> Result<Option<Position>, BooksFault> {
+    pub fn position(&self, id: AccountId) -> Result<Option<Position>, ConnectionError> {
         Ok(self.positions(vec![id])?.pop().flatten())
     }
 
@@ -135,7 +135,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// As [`Connection::read`].
-    pub fn transfer(&self, id: TransferId) -> Result<Option<Transfer>, BooksFault> {
+    pub fn transfer(&self, id: TransferId) -> Result<Option<Transfer>, ConnectionError> {
         Ok(self.transfers(vec![id])?.pop().flatten())
     }
 
@@ -143,15 +143,15 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// As [`Connection::read`].
-    pub fn ask<Q: TypedReport>(&self, question: Q) -> Result<Vec<Option<Q::Answer>>, BooksFault> {
-        Q::found(self.report(question.report())?).ok_or_else(mismatch)
+    pub fn run_report<Q: TypedReport>(&self, typed_report: Q) -> Result<Vec<Option<Q::Output>>, ConnectionError> {
+        Q::extract_results(self.report(typed_report.report())?).ok_or_else(response_mismatch)
     }
 
     /// A loan as of the business date.
     ///
     /// # Errors
     /// As [`Connection::read`].
-    pub fn loan(&self, id: LoanId) -> Result<Option<LoanPaper>, BooksFault> {
-        Ok(self.ask(question::Loans(vec![id]))?.pop().flatten())
+    pub fn loan(&self, id: LoanId) -> Result<Option<LoanResponse>, ConnectionError> {
+        Ok(self.run_report(question::Loans(vec![id]))?.pop().flatten())
     }
 }

@@ -2,12 +2,12 @@
 //!
 //! It is personal data, so no command and no question has it. What the bytes mean is `fen-payments`' matter.
 
-use crate::BooksFault;
+use crate::ConnectionError;
 use std::fmt::Debug;
 
 /// A piece of a file's texts on its way to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TextsPiece {
+pub struct TextsChunk {
     /// The file's key.
     pub key: u128,
     /// Whether the file pays loans out or repays them.
@@ -26,23 +26,23 @@ pub trait TextNodes: Debug + Send + Sync {
     ///
     /// # Errors
     /// Where no node can be asked; so with all that follow.
-    fn keep(&self, piece: TextsPiece) -> Result<Vec<String>, BooksFault>;
+    fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError>;
 
     /// Some bytes of a file's texts, and how long all of it is; zero where no node has it.
     ///
     /// # Errors
     /// See above.
-    fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), BooksFault>;
+    fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError>;
 
     /// The files of which there are texts, or those of them with loans.
     ///
     /// # Errors
     /// See above.
-    fn keys(&self, of_loans: bool) -> Result<Vec<u128>, BooksFault>;
+    fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError>;
 
     /// Has all nodes erase a file's texts, or so many bytes from a place on; names those that don't.
     ///
     /// # Errors
     /// See above.
-    fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, BooksFault>;
+    fn erase(&self, key: u128, range: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError>;
 }

@@ -1,34 +1,34 @@
 //! What is agreed on accounts, as it is answered: deposits, spending rules, holds, and what customers may do.
 
-use crate::answers::{AsAnswer as _, Minor, answers};
-use crate::deposit_terms::tell_terms;
+use crate::responses::{ToResponse as _, Minor, responses};
+use crate::deposit_terms::terms_to_json;
 use fen_book::customer::{Customer, CustomerRecord};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::deposit::sweep::Sweep;
 use fen_book::deposit::view::DepositView;
-use fen_book::purpose::register::Standing;
+use fen_book::purpose::register::AccountRestrictions;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{AccountId, Book, LedgerCode, TransferId};
 use fen_deposits::DepositTerms;
 use fen_terms::{Currency, Day};
 use serde_json::Value;
 
-answers! {
+responses! {
     /// What goes to another deposit at the end of a day, and comes back.
-    struct SweepPaper of |sweep: &Sweep| {
+    struct SweepView of |sweep: &Sweep| {
         to: String,
         ceiling: Option<Minor<u128>>,
         floor: Option<Minor<u128>>,
     }
 
     /// A transfer that counts from another day than the one on which it was booked.
-    struct ValueDatePaper of |value_date: &(TransferId, Day)| {
+    struct ValueDateView of |value_date: &(TransferId, Day)| {
         transfer_id: String = value_date.0.to_string(),
         value_on: String = value_date.1.to_string(),
     }
 
     /// The deposit that an account is, or was last, as of the business date.
-    struct DepositPaper of |deposit: &DepositView| {
+    struct DepositResponse of |deposit: &DepositView| {
         account_id: String,
         product_id: String,
         product_version: u32,
@@ -44,25 +44,25 @@ answers! {
         /// Interest up to today that is not posted yet.
         accrued: Minor,
         dormant_since: Option<String>,
-        sweep: Option<SweepPaper>,
+        sweep: Option<SweepView>,
         /// The terms by which its interest is reckoned, by the names of `fen interest`.
         terms: Value [default] = terms(deposit.ledger, &deposit.terms),
-        value_dates: Vec<ValueDatePaper> [default],
+        value_dates: Vec<ValueDateView> [default],
         next_posting_on: Option<String>,
     }
 
     /// A deposit product, as it is in force.
-    struct DepositProductPaper of |told: &(u32, &DepositProduct)| {
-        product_id: String = told.1.id.to_string(),
-        version: u32 = told.0,
+    struct DepositProductResponse of |versioned: &(u32, &DepositProduct)| {
+        product_id: String = versioned.1.id.to_string(),
+        version: u32 = versioned.0,
         /// The currency, by its number in ISO 4217.
-        ledger: u32 = told.1.ledger.get(),
+        ledger: u32 = versioned.1.ledger.get(),
         /// What its accounts earn, by the names of `fen interest`.
-        terms: Value = terms(told.1.ledger, &told.1.terms),
+        terms: Value = terms(versioned.1.ledger, &versioned.1.terms),
     }
 
     /// What an account's money may be spent on, and what was spent under it.
-    struct RulePaper of |rule: &SpendingRule| {
+    struct RuleResponse of |rule: &SpendingRule| {
         payees: Vec<String>,
         payee_codes: Vec<u16>,
         from: Option<String> [skip_serializing_if = "Option::is_none"],
@@ -77,7 +77,7 @@ answers! {
     }
 
     /// Money that an account keeps back.
-    struct HoldPaper {
+    struct HoldResponse {
         /// By what it is let go again.
         reference: String,
         /// In minor units; `max` for all that there is.
@@ -87,7 +87,7 @@ answers! {
     }
 
     /// What a customer may do with all of his accounts, and what he has paid.
-    struct CustomerPaper of |record: &CustomerRecord| {
+    struct CustomerResponse of |record: &CustomerRecord| {
         state: String,
         level: u8,
         /// The currency of the limits; 0 for none.
@@ -103,17 +103,17 @@ answers! {
     }
 
     /// What is agreed on an account beside its balance.
-    struct AgreedPaper {
+    struct AgreementsResponse {
         account_id: String,
         /// Without a rule, money may be spent on anything, and nothing is told of what was spent.
-        rule: Option<RulePaper> [flatten],
+        rule: Option<RuleResponse> [flatten],
         /// In the order of their references.
-        holds: Vec<HoldPaper>,
-        customer: Option<CustomerPaper> [skip_serializing_if = "Option::is_none"],
+        holds: Vec<HoldResponse>,
+        customer: Option<CustomerResponse> [skip_serializing_if = "Option::is_none"],
     }
 }
 
-impl HoldPaper {
+impl HoldResponse {
     /// In minor units; `None` for all that there is.
     pub fn minor(&self) -> Option<u128> {
         self.amount.parse().ok()
@@ -122,36 +122,36 @@ impl HoldPaper {
 
 /// Terms by the names of `fen interest`; null where their currency is none.
 fn terms(ledger: LedgerCode, terms: &DepositTerms) -> Value {
-    Currency::from_number(ledger.get()).map_or(Value::Null, |currency| tell_terms(terms, currency))
+    Currency::from_number(ledger.get()).map_or(Value::Null, |currency| terms_to_json(terms, currency))
 }
 
-fn ruled(rule: &SpendingRule, standing: &Standing) -> RulePaper {
-    RulePaper { spent: Minor(standing.spent), payments: standing.payments, ..rule.as_answer() }
+fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> RuleResponse {
+    RuleResponse { spent: Minor(state.spent), payments: state.payments, ..rule.to_response() }
 }
 
-fn customer(customer: &Customer, today: Day) -> CustomerPaper {
-    let (of_day, of_year) = customer.spent_on(today);
-    CustomerPaper { paid_today: Minor(of_day), paid_this_year: Minor(of_year), ..customer.record.as_answer() }
+fn customer(customer: &Customer, today: Day) -> CustomerResponse {
+    let (spent_today, spent_this_year) = customer.spent_on(today);
+    CustomerResponse { paid_today: Minor(spent_today), paid_this_year: Minor(spent_this_year), ..customer.record.to_response() }
 }
 
-impl AgreedPaper {
+impl AgreementsResponse {
     /// Of an account; `None` where nothing is agreed.
     pub fn of(book: &Book, account_id: AccountId) -> Option<Self> {
-        let (standing, known) = book.agreed_on(account_id)?;
+        let (state, customer_entry) = book.agreed_on(account_id)?;
         // A bank that never closed a day counts by the calendar.
         let loans = book.loans();
         let today = loans.business_date().unwrap_or_else(|| loans.days().day_of(book.clock()));
         let today = Day::from_number(today.get());
-        let holds = standing.holds.iter().map(|(reference, held)| HoldPaper {
+        let holds = state.holds.iter().map(|(reference, hold)| HoldResponse {
             reference: reference.to_string(),
-            amount: if held.amount.is_max() { "max".to_owned() } else { held.amount.to_string() },
-            waits_for: held.waits_for().map(|party| party.to_string()).collect(),
+            amount: if hold.amount.is_max() { "max".to_owned() } else { hold.amount.to_string() },
+            waits_for: hold.waits_for().map(|party| party.to_string()).collect(),
         });
         Some(Self {
             account_id: account_id.to_string(),
             holds: holds.collect(),
-            rule: standing.rule.as_ref().map(|rule| ruled(rule, &standing)),
-            customer: known.map(|known| customer(&known, today.unwrap_or(Day::MIN))),
+            rule: state.rule.as_ref().map(|rule| rule_response(rule, &state)),
+            customer: customer_entry.map(|customer_entry| customer(&customer_entry, today.unwrap_or(Day::MIN))),
         })
     }
 }
@@ -161,15 +161,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_and_holds_are_read_as_they_are_told() {
+    fn rules_and_holds_round_trip() {
         for text in [
             r#"{"account_id":"2","holds":[{"reference":"5","amount":"max"}]}"#,
             r#"{"account_id":"2","payees":[],"payee_codes":[7],"payment_max":"300","spent":"30","payments":1,"holds":[]}"#,
             r#"{"account_id":"2","holds":[{"reference":"5","amount":"7","waits_for":["1"]}]}"#,
         ] {
-            let told: AgreedPaper = serde_json::from_str(text).unwrap();
-            assert_eq!(serde_json::to_string(&told).unwrap(), text);
-            assert_eq!(told.rule.is_some(), text.contains("spent"));
+            let response: AgreementsResponse = serde_json::from_str(text).unwrap();
+            assert_eq!(serde_json::to_string(&response).unwrap(), text);
+            assert_eq!(response.rule.is_some(), text.contains("spent"));
         }
     }
 }

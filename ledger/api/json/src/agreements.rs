@@ -5,12 +5,12 @@
 
 use crate::decisions;
 use crate::deposits::{FIELDS, terms};
-use crate::fields::each;
+use crate::fields::parse_each;
 use crate::line::{Field, events};
 use crate::receivables::{RECEIVABLE_OPS, receivable};
-use crate::terms::{Fields, booked_day, choices, day};
-use crate::{Json, Path, Wrong, boolean, id, integer, list, money, text};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAct, AgreementOrder, Correction};
+use crate::terms::{Fields, booking_date, choices, day};
+use crate::{Json, Path, FieldError, boolean, id, integer, list, money, text};
+use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
@@ -67,7 +67,7 @@ pub const AGREEMENT_OPS: [(&str, &[&str]); 15] = [
 ];
 
 /// What a deposit has and a product has not.
-const OF_ONE_DEPOSIT: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
+const DEPOSIT_ONLY_FIELDS: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
 
 /// The fields of terms that are amounts.
 const AMOUNTS: [&str; 11] = [
@@ -85,35 +85,35 @@ const AMOUNTS: [&str; 11] = [
 ];
 
 /// The products of a line: those in its `events`, or the line itself as the only one.
-pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, Wrong> {
+pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, FieldError> {
     events(json, fields, usize::MAX, product)
 }
 
 /// The orders of a line, `op` being one of [`AGREEMENT_OPS`] or of [`RECEIVABLE_OPS`].
-pub fn agreements(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<AgreementOrder>, Wrong> {
-    let read = if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { order };
-    events(json, fields, AGREEMENT_ORDERS_MAX, |json, at| read(op, json, at))
+pub fn agreements(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<AgreementOrder>, FieldError> {
+    let parse_event = if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { operation };
+    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, json, path))
 }
 
-fn product(json: &Json, at: &Path) -> Result<DepositProduct, Wrong> {
-    let of_terms = FIELDS.into_iter().filter(|name| !OF_ONE_DEPOSIT.contains(name));
-    let own = ["op", "id", "ledger", "charges", "dormant_after_months"];
-    let known: Vec<&str> = own.into_iter().chain(of_terms).collect();
-    let ledger: u32 = Fields::of(json, at, &known)?.must("ledger", integer)?;
+fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
+    let term_fields = FIELDS.into_iter().filter(|name| !DEPOSIT_ONLY_FIELDS.contains(name));
+    let product_fields = ["op", "id", "ledger", "charges", "dormant_after_months"];
+    let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
+    let ledger: u32 = Fields::of(json, path, &known)?.required("ledger", integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
-        at.field("ledger").wrong(format!("{ledger} is no currency's ISO 4217 number, such as 156 for CNY"))
+        path.field("ledger").error(format!("{ledger} is no currency's ISO 4217 number, such as 156 for CNY"))
     })?;
-    let json = in_major_units(json, currency);
-    let fields = Fields::of(&json, at, &known)?;
+    let json = to_major_units(json, currency);
+    let fields = Fields::of(&json, path, &known)?;
     let terms = terms(&fields, currency)?;
-    let charges = fields.may("charges", |json, at| charges(json, at, currency, terms.overdraft.is_some()))?;
-    let dormant_after = fields.may("dormant_after_months", integer)?.unwrap_or_default();
+    let charges = fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
+    let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
         let reason = "is given beside term; nobody moves a certificate, so it is never dormant";
-        return Err(fields.at("dormant_after_months").wrong(reason));
+        return Err(fields.path_of("dormant_after_months").error(reason));
     }
     Ok(DepositProduct {
-        id: fields.may("id", id)?.unwrap_or_default(),
+        id: fields.optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
         terms,
         charges: charges.unwrap_or_default(),
@@ -122,7 +122,7 @@ fn product(json: &Json, at: &Path) -> Result<DepositProduct, Wrong> {
 }
 
 /// What an account costs. An account with an overdraft pays it out of that, too, unless something else is stated.
-fn charges(json: &Json, at: &Path, currency: Currency, has_overdraft: bool) -> Result<Charges, Wrong> {
+fn charges(json: &Json, path: &Path, currency: Currency, has_overdraft: bool) -> Result<Charges, FieldError> {
     let known = [
         "opening",
         "monthly",
@@ -132,32 +132,32 @@ fn charges(json: &Json, at: &Path, currency: Currency, has_overdraft: bool) -> R
         "overdraft_month_max",
         "may_overdraw",
     ];
-    let fields = Fields::of(json, at, &known)?;
+    let fields = Fields::of(json, path, &known)?;
     let amount = |name: &str| {
-        let amount = fields.may(name, |json, at| crate::terms::money(json, at, currency))?;
+        let amount = fields.optional(name, |json, path| crate::terms::money(json, path, currency))?;
         Ok(Amount::new(amount.map_or(0, Money::get)))
     };
     Ok(Charges {
         opening: amount("opening")?,
         monthly: amount("monthly")?,
         payment: amount("payment")?,
-        free_payments: fields.may("free_payments", integer)?.unwrap_or_default(),
+        free_payments: fields.optional("free_payments", integer)?.unwrap_or_default(),
         overdraft_day: amount("overdraft_day")?,
         overdraft_month_max: amount("overdraft_month_max")?,
-        may_overdraw: fields.may("may_overdraw", boolean)?.unwrap_or(has_overdraft),
+        may_overdraw: fields.optional("may_overdraw", boolean)?.unwrap_or(has_overdraft),
     })
 }
 
 /// A product as its file states it, for `put_deposit_product`: amounts in a file are in major units, with or without a point.
-pub fn product_of_file(product: Value) -> Value {
+pub fn product_from_file(product: Value) -> Value {
     let ledger = product["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok());
     match ledger.and_then(Currency::from_number) {
-        Some(currency) => with_points(product, currency.decimals()),
+        Some(currency) => with_decimal_points(product, currency.decimals()),
         None => product,
     }
 }
 
-fn with_points(value: Value, decimals: u8) -> Value {
+fn with_decimal_points(value: Value, decimals: u8) -> Value {
     match value {
         Value::Object(fields) => {
             let fields = fields.into_iter().map(|(name, value)| {
@@ -166,23 +166,23 @@ fn with_points(value: Value, decimals: u8) -> Value {
                     Value::Number(number) => number.to_string(),
                     Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => String::new(),
                 };
-                let is_whole = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-                let value = if is_whole && decimals > 0 && AMOUNTS.contains(&name.as_str()) {
+                let is_integer = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
+                let value = if is_integer && decimals > 0 && AMOUNTS.contains(&name.as_str()) {
                     Value::String(format!("{digits}.{}", "0".repeat(decimals.into())))
                 } else {
-                    with_points(value, decimals)
+                    with_decimal_points(value, decimals)
                 };
                 (name, value)
             });
             Value::Object(fields.collect())
         }
-        Value::Array(values) => values.into_iter().map(|value| with_points(value, decimals)).collect(),
+        Value::Array(values) => values.into_iter().map(|value| with_decimal_points(value, decimals)).collect(),
         other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
     }
 }
 
 /// The same with every amount in major units, as terms are read.
-fn in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
+fn to_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
     match json {
         Json::Object(fields) => Json::Object(
             fields
@@ -190,12 +190,12 @@ fn in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
                 .map(|(name, value)| {
                     let is_amount = AMOUNTS.contains(&name.as_ref());
                     let major = if is_amount { major(value, currency) } else { None };
-                    (name.clone(), major.unwrap_or_else(|| in_major_units(value, currency)))
+                    (name.clone(), major.unwrap_or_else(|| to_major_units(value, currency)))
                 })
                 .collect(),
         ),
         Json::List(values) => {
-            Json::List(values.iter().map(|value| in_major_units(value, currency)).collect())
+            Json::List(values.iter().map(|value| to_major_units(value, currency)).collect())
         }
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) => json.clone(),
     }
@@ -211,170 +211,170 @@ fn major<'a>(json: &Json<'a>, currency: Currency) -> Option<Json<'a>> {
     Some(Json::Text(Cow::Owned(Money::new(minor).display(currency.decimals()).to_string())))
 }
 
-fn order(op: &str, json: &Json, at: &Path) -> Result<AgreementOrder, Wrong> {
-    let own = AGREEMENT_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
+fn operation(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, FieldError> {
+    let op_fields = AGREEMENT_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
     let known: Vec<&str> =
-        ["op", "account_id", "effective_on"].into_iter().chain(own.iter().copied()).collect();
-    let fields = Fields::of(json, at, &known)?;
-    let on = fields.may("effective_on", booked_day)?;
-    let act = match op {
-        "open_deposit" => AgreementAct::OpenDeposit {
-            product_id: fields.must("product_id", id)?,
-            renews: fields.may("renews", boolean)?.unwrap_or_default(),
+        ["op", "account_id", "effective_on"].into_iter().chain(op_fields.iter().copied()).collect();
+    let fields = Fields::of(json, path, &known)?;
+    let on = fields.optional("effective_on", booking_date)?;
+    let action = match op {
+        "open_deposit" => AgreementAction::OpenDeposit {
+            product_id: fields.required("product_id", id)?,
+            renews: fields.optional("renews", boolean)?.unwrap_or_default(),
         },
-        "close_deposit" => AgreementAct::CloseDeposit,
-        "set_rule" => AgreementAct::SetRule(Box::new(rule(&fields)?)),
-        "end_rule" => AgreementAct::EndRule,
-        "hold" => AgreementAct::Hold {
-            reference: fields.must("reference", id)?,
-            amount: fields.may("amount", held)?.unwrap_or(Amount::MAX),
+        "close_deposit" => AgreementAction::CloseDeposit,
+        "set_rule" => AgreementAction::SetRule(Box::new(rule(&fields)?)),
+        "end_rule" => AgreementAction::EndRule,
+        "hold" => AgreementAction::Hold {
+            reference: fields.required("reference", id)?,
+            amount: fields.optional("amount", hold_amount)?.unwrap_or(Amount::MAX),
             released_by: accounts(&fields, "released_by", PARTIES_MAX)?,
         },
-        "release" => AgreementAct::Release {
-            reference: fields.must("reference", id)?,
-            left: fields.may("left", money)?.map_or(Amount::ZERO, Amount::new),
-            by: fields.may("by", id)?.map(AccountId::new),
+        "release" => AgreementAction::Release {
+            reference: fields.required("reference", id)?,
+            left: fields.optional("left", money)?.map_or(Amount::ZERO, Amount::new),
+            by: fields.optional("by", id)?.map(AccountId::new),
         },
-        "record_decision" => AgreementAct::Decide(Box::new(decisions::decision(&fields)?)),
-        "withdraw_consent" => AgreementAct::WithdrawConsent { consent: fields.must("consent", id)? },
-        "value_transfer" => AgreementAct::ValueTransfer {
-            transfer_id: TransferId::new(fields.must("transfer_id", id)?),
-            value_on: fields.must("value_on", day)?,
+        "record_decision" => AgreementAction::Decide(Box::new(decisions::decision(&fields)?)),
+        "withdraw_consent" => AgreementAction::WithdrawConsent { consent: fields.required("consent", id)? },
+        "value_transfer" => AgreementAction::ValueTransfer {
+            transfer_id: TransferId::new(fields.required("transfer_id", id)?),
+            value_on: fields.required("value_on", day)?,
             correction: correction(&fields)?,
         },
-        "set_sweep" => AgreementAct::SetSweep(Sweep {
-            to: AccountId::new(fields.must("to", id)?),
-            ceiling: fields.may("ceiling", money)?.map(Amount::new),
-            floor: fields.may("floor", money)?.map(Amount::new),
+        "set_sweep" => AgreementAction::SetSweep(Sweep {
+            to: AccountId::new(fields.required("to", id)?),
+            ceiling: fields.optional("ceiling", money)?.map(Amount::new),
+            floor: fields.optional("floor", money)?.map(Amount::new),
         }),
-        "end_sweep" => AgreementAct::EndSweep,
-        "reactivate_deposit" => AgreementAct::Reactivate,
-        "set_customer" => AgreementAct::SetCustomer(Box::new(customer(&fields)?)),
-        "close_period" => AgreementAct::ClosePeriod { through: fields.must("through", day)? },
-        _ => AgreementAct::ReopenPeriod { from: fields.must("from", day)? },
+        "end_sweep" => AgreementAction::EndSweep,
+        "reactivate_deposit" => AgreementAction::Reactivate,
+        "set_customer" => AgreementAction::SetCustomer(Box::new(customer(&fields)?)),
+        "close_period" => AgreementAction::ClosePeriod { through: fields.required("through", day)? },
+        _ => AgreementAction::ReopenPeriod { from: fields.required("from", day)? },
     };
-    let account_id = if let AgreementAct::Decide(decision) = &act {
+    let account_id = if let AgreementAction::Decide(decision) = &action {
         // Who asks for a loan may have no account yet.
-        fields.may("account_id", id)?.unwrap_or(decision.id)
-    } else if act.is_the_banks() {
+        fields.optional("account_id", id)?.unwrap_or(decision.id)
+    } else if action.is_the_banks() {
         0
     } else {
-        fields.must("account_id", id)?
+        fields.required("account_id", id)?
     };
     Ok(AgreementOrder {
         account_id: AccountId::new(account_id),
         effective_on: on.map_or(BusinessDate::default(), |on| BusinessDate::new(on.number())),
-        act,
+        act: action,
     })
 }
 
 /// What is to be held: nothing is no hold.
-fn held(json: &Json, at: &Path) -> Result<Amount, Wrong> {
-    Some(money(json, at)?)
+fn hold_amount(json: &Json, path: &Path) -> Result<Amount, FieldError> {
+    Some(money(json, path)?)
         .filter(|minor| *minor > 0)
         .map(Amount::new)
-        .ok_or_else(|| at.wrong("must be more than 0"))
+        .ok_or_else(|| path.error("must be more than 0"))
 }
 
-fn level(json: &Json, at: &Path) -> Result<u8, Wrong> {
-    let level: u16 = integer(json, at)?;
-    u8::try_from(level).map_err(|_| at.wrong("must be from 0 to 255"))
+fn level(json: &Json, path: &Path) -> Result<u8, FieldError> {
+    let level: u16 = integer(json, path)?;
+    u8::try_from(level).map_err(|_| path.error("must be from 0 to 255"))
 }
 
 choices! {
     customer_state(CustomerState);
 }
 
-fn customer(fields: &Fields) -> Result<CustomerRecord, Wrong> {
-    let amount = |name: &str| Ok(fields.may(name, money)?.map(Amount::new));
-    let state = fields.may("state", customer_state)?;
+fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
+    let amount = |name: &str| Ok(fields.optional(name, money)?.map(Amount::new));
+    let state = fields.optional("state", customer_state)?;
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
-        level: fields.may("level", level)?.unwrap_or_default(),
-        ledger: LedgerCode::new(fields.may("ledger", integer)?.unwrap_or_default()),
+        level: fields.optional("level", level)?.unwrap_or_default(),
+        ledger: LedgerCode::new(fields.optional("ledger", integer)?.unwrap_or_default()),
         day_max: amount("day_max")?,
         year_max: amount("year_max")?,
         balance_max: amount("balance_max")?,
         owed_max: amount("owed_max")?,
-        shares_facts: fields.may("shares_facts", boolean)?.unwrap_or_default(),
-        reference: fields.may("reference", id)?.unwrap_or_default(),
+        shares_facts: fields.optional("shares_facts", boolean)?.unwrap_or_default(),
+        reference: fields.optional("reference", id)?.unwrap_or_default(),
     };
     let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
     if record.ledger.is_zero() && limits.iter().any(Option::is_some) {
         return Err(fields
-            .at("ledger")
-            .wrong("is missing; limits are amounts of one currency, such as 156 for CNY"));
+            .path_of("ledger")
+            .error("is missing; limits are amounts of one currency, such as 156 for CNY"));
     }
     Ok(record)
 }
 
-fn accounts(fields: &Fields, name: &str, most: usize) -> Result<Vec<AccountId>, Wrong> {
-    let ids = fields.may(name, |json, at| several(json, at, most, id))?.unwrap_or_default();
+fn accounts(fields: &Fields, name: &str, count_max: usize) -> Result<Vec<AccountId>, FieldError> {
+    let ids = fields.optional(name, |json, path| bounded_list(json, path, count_max, id))?.unwrap_or_default();
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 
-fn rule(fields: &Fields) -> Result<SpendingRule, Wrong> {
-    let amount = |name: &str| Ok(fields.may(name, money)?.map(Amount::new));
+fn rule(fields: &Fields) -> Result<SpendingRule, FieldError> {
+    let amount = |name: &str| Ok(fields.optional(name, money)?.map(Amount::new));
     Ok(SpendingRule {
         payees: accounts(fields, "payees", PAYEES_MAX)?,
         payee_codes: fields
-            .may("payee_codes", |json, at| several(json, at, PAYEES_MAX, integer))?
+            .optional("payee_codes", |json, path| bounded_list(json, path, PAYEES_MAX, integer))?
             .unwrap_or_default()
             .into_iter()
             .map(Code::new)
             .collect(),
-        from: fields.may("from", day)?,
-        until: fields.may("until", day)?,
+        from: fields.optional("from", day)?,
+        until: fields.optional("until", day)?,
         payment_max: amount("payment_max")?,
         day_max: amount("day_max")?,
         total_max: amount("total_max")?,
-        payments_max: fields.may("payments_max", integer)?,
-        rest_to: fields.may("rest_to", id)?.map(AccountId::new),
+        payments_max: fields.optional("payments_max", integer)?,
+        rest_to: fields.optional("rest_to", id)?.map(AccountId::new),
     })
 }
 
-fn several<T>(
+fn bounded_list<T>(
     json: &Json,
-    at: &Path,
-    most: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, Wrong>,
-) -> Result<Vec<T>, Wrong> {
-    let values = list(json, at)?;
-    if values.len() > most {
-        return Err(at.wrong(format!("{} elements; at most {most} are taken", values.len())));
+    path: &Path,
+    count_max: usize,
+    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
+    let values = list(json, path)?;
+    if values.len() > count_max {
+        return Err(path.error(format!("{} elements; at most {count_max} are taken", values.len())));
     }
-    each(json, at, read)
+    parse_each(json, path, read)
 }
 
 /// What a value date makes of interest that is posted: `interest`, and the `tax` on it.
-fn correction(fields: &Fields) -> Result<Option<Correction>, Wrong> {
-    let interest = fields.may("interest", signed)?;
-    let tax = fields.may("tax", signed)?;
-    let is_stated = interest.is_some() || tax.is_some();
-    Ok(is_stated.then(|| Correction { interest: interest.unwrap_or(0), tax: tax.unwrap_or(0) }))
+fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
+    let interest = fields.optional("interest", signed)?;
+    let tax = fields.optional("tax", signed)?;
+    let is_specified = interest.is_some() || tax.is_some();
+    Ok(is_specified.then(|| Correction { interest: interest.unwrap_or(0), tax: tax.unwrap_or(0) }))
 }
 
 /// Minor units that may be below zero.
-fn signed(json: &Json, at: &Path) -> Result<i128, Wrong> {
-    let digits = crate::terms::figure(json, at, "\"-12\"")?;
-    digits.parse().map_err(|_| at.wrong(format!("'{digits}' is not a whole number of minor units")))
+fn signed(json: &Json, path: &Path) -> Result<i128, FieldError> {
+    let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
+    digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::order::{ExecCommand, order};
+    use crate::command::{ExecCommand, parse_command};
     use crate::parse;
 
     #[test]
-    fn a_products_amounts_are_in_minor_units_unless_they_have_a_point() {
+    fn product_amounts_are_minor_units_without_a_decimal_point() {
         let read = |tier: &str| {
             let line = format!(
                 r#"{{"op":"put_deposit_product","id":7,"ledger":156,"tiers":[{{"annual_rate":"0.1"}},{{"above":{tier},"annual_rate":"1"}}]}}"#
             );
-            match order(&parse(&line).unwrap()) {
+            match parse_command(&parse(&line).unwrap()) {
                 Ok(ExecCommand::PutDepositProducts(products)) => Ok(products[0].terms.tiers[1].above.get()),
                 Ok(other) => panic!("another order: {other:?}"),
-                Err(wrong) => Err(wrong.field),
+                Err(error) => Err(error.field),
             }
         };
         assert_eq!(read("\"50000\""), Ok(50_000));
@@ -384,11 +384,11 @@ mod tests {
     }
 
     #[test]
-    fn a_product_file_has_its_amounts_in_major_units() {
+    fn product_file_amounts_are_major_units() {
         let read = |ledger: u32| {
             let product = serde_json::json!({"ledger": ledger, "annual_rate": "1", "minimum": {"amount": 5}, "whole_units": "10",
                 "overdraft": {"annual_rate": "12", "free": "5000"}, "charges": {"monthly": "5", "opening": "0.5", "free_payments": 3}});
-            super::product_of_file(product).to_string()
+            super::product_from_file(product).to_string()
         };
         for text in [
             "\"amount\":\"5.00\"",
@@ -403,10 +403,10 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_of_nothing_or_of_too_many_parties_is_refused_by_its_field() {
-        let read = |more: &str| {
-            let line = format!(r#"{{"op":"hold","account_id":1,"reference":5{more}}}"#);
-            order(&parse(&line).unwrap()).map(|_| ()).map_err(|wrong| wrong.field)
+    fn hold_with_zero_amount_or_too_many_parties_is_rejected() {
+        let read = |extra_fields: &str| {
+            let line = format!(r#"{{"op":"hold","account_id":1,"reference":5{extra_fields}}}"#);
+            parse_command(&parse(&line).unwrap()).map(|_| ()).map_err(|error| error.field)
         };
         let parties = |count: u32| format!(",\"released_by\":{:?}", (1..=count).collect::<Vec<_>>());
         assert_eq!([read(""), read(&parties(16))], [Ok(()), Ok(())]);

@@ -1,8 +1,8 @@
 //! Credit decisions in JSON: how one is put into the log, and how it is looked up. The names are those that `fen decide` answers with.
 
-use crate::answers::answers;
+use crate::responses::responses;
 use crate::terms::{Fields, day, percent};
-use crate::{Json, Path, Wrong, id, integer, list, money, text};
+use crate::{Json, Path, FieldError, id, integer, list, money, text};
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
@@ -33,81 +33,81 @@ pub(crate) const FIELDS: [&str; 16] = [
 ];
 
 /// The decision that an object states.
-pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, Wrong> {
-    let amount = |name| Ok(fields.may(name, money)?.map(Amount::new).unwrap_or_default());
+pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
+    let amount = |name| Ok(fields.optional(name, money)?.map(Amount::new).unwrap_or_default());
     Ok(CreditDecision {
-        id: fields.must("id", id)?,
-        model: fields.must("model", hash)?,
-        policy: fields.must("policy", hash)?,
-        features: fields.must("features", hash)?,
-        hash: fields.must("hash", hash)?,
+        id: fields.required("id", id)?,
+        model: fields.required("model", hash)?,
+        policy: fields.required("policy", hash)?,
+        features: fields.required("features", hash)?,
+        hash: fields.required("hash", hash)?,
         outcome: fields
-            .must("decision", |json, at| choice(json, at, DecisionOutcome::ALL, DecisionOutcome::name))?,
+            .required("decision", |json, path| choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name))?,
         cause: fields
-            .may("cause", |json, at| choice(json, at, DecisionCause::ALL, DecisionCause::name))?
+            .optional("cause", |json, path| choice(json, path, DecisionCause::ALL, DecisionCause::name))?
             .unwrap_or(DecisionCause::Score),
-        scale: fields.must("scale", |json, at| choice(json, at, ScoreScale::ALL, ScoreScale::name))?,
-        score: fields.must("score", score)?,
-        ledger: LedgerCode::new(fields.must("ledger", integer)?),
+        scale: fields.required("scale", |json, path| choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
+        score: fields.required("score", score)?,
+        ledger: LedgerCode::new(fields.required("ledger", integer)?),
         amount: amount("amount")?,
         limit: amount("limit")?,
-        annual_rate: fields.may("annual_rate", percent)?,
-        periods: fields.may("periods", integer)?,
-        shared: fields.may("shared", shared)?.unwrap_or_default(),
-        sandbox: fields.may("sandbox", sandbox)?,
+        annual_rate: fields.optional("annual_rate", percent)?,
+        periods: fields.optional("periods", integer)?,
+        shared: fields.optional("shared", shared)?.unwrap_or_default(),
+        sandbox: fields.optional("sandbox", sandbox)?,
     })
 }
 
 /// One of several names.
-fn choice<T: Copy>(json: &Json, at: &Path, all: &[T], name: fn(T) -> &'static str) -> Result<T, Wrong> {
-    let given = text(json, at)?;
-    all.iter().copied().find(|one| name(*one) == given).ok_or_else(|| {
-        let known: Vec<&str> = all.iter().map(|one| name(*one)).collect();
-        at.wrong(format!("'{given}' is not one of {}", known.join(", ")))
+fn choice<T: Copy>(json: &Json, path: &Path, variants: &[T], name: fn(T) -> &'static str) -> Result<T, FieldError> {
+    let input = text(json, path)?;
+    variants.iter().copied().find(|variant| name(*variant) == input).ok_or_else(|| {
+        let known: Vec<&str> = variants.iter().map(|variant| name(*variant)).collect();
+        path.error(format!("'{input}' is not one of {}", known.join(", ")))
     })
 }
 
-fn hash(json: &Json, at: &Path) -> Result<Hash, Wrong> {
-    let digits = text(json, at)?;
+fn hash(json: &Json, path: &Path) -> Result<Hash, FieldError> {
+    let digits = text(json, path)?;
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let is_hash = digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).filter(|_| is_hash).map(byte).collect();
-    bytes.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| at.wrong("must be 64 hexadecimal digits"))
+    bytes.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| path.error("must be 64 hexadecimal digits"))
 }
 
-fn score(json: &Json, at: &Path) -> Result<Score, Wrong> {
+fn score(json: &Json, path: &Path) -> Result<Score, FieldError> {
     let digits = match json {
         Json::Number(digits) => *digits,
-        Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, at)?,
+        Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, path)?,
     };
-    digits.parse().map_err(|()| at.wrong(format!("'{digits}' is not a decimal with 10 places at most")))
+    digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with 10 places at most")))
 }
 
-fn shared(json: &Json, at: &Path) -> Result<Vec<SharedRecord>, Wrong> {
-    let records = list(json, at)?;
+fn shared(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
+    let records = list(json, path)?;
     if records.len() > SHARED_MAX {
-        return Err(at.wrong(format!("{} elements; a decision takes at most {SHARED_MAX}", records.len())));
+        return Err(path.error(format!("{} elements; a decision takes at most {SHARED_MAX}", records.len())));
     }
     let record = |(index, json): (usize, &Json)| {
-        let at = at.element(index);
-        let fields = Fields::of(json, &at, &["consent", "record"])?;
-        Ok(SharedRecord { consent: fields.must("consent", id)?, record: fields.must("record", hash)? })
+        let path = path.element(index);
+        let fields = Fields::of(json, &path, &["consent", "record"])?;
+        Ok(SharedRecord { consent: fields.required("consent", id)?, record: fields.required("record", hash)? })
     };
     records.iter().enumerate().map(record).collect()
 }
 
-fn sandbox(json: &Json, at: &Path) -> Result<Sandbox, Wrong> {
-    let fields = Fields::of(json, at, &["approvals", "amount", "last_day"])?;
+fn sandbox(json: &Json, path: &Path) -> Result<Sandbox, FieldError> {
+    let fields = Fields::of(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
-        approvals: fields.must("approvals", integer)?,
-        amount: Amount::new(fields.must("amount", money)?),
-        last_day: fields.may("last_day", day)?,
+        approvals: fields.required("approvals", integer)?,
+        amount: Amount::new(fields.required("amount", money)?),
+        last_day: fields.optional("last_day", day)?,
     })
 }
 
-answers! {
+responses! {
     /// A credit decision, as it was recorded. The hashes are SHA-256 of what was decided by.
-    struct DecisionPaper of |decision: &DecisionView| {
+    struct DecisionResponse of |decision: &DecisionView| {
         id: String,
         account_id: String,
         /// Nanoseconds since 1970.
@@ -125,28 +125,28 @@ answers! {
 
 #[cfg(test)]
 mod tests {
-    use crate::order::{ExecCommand, order};
+    use crate::command::{ExecCommand, parse_command};
     use crate::parse;
-    use fen_book::agreement::command::AgreementAct;
+    use fen_book::agreement::command::AgreementAction;
 
     const LINE: &str = r#"{"op":"record_decision","id":"17","decision":"approve","scale":"points","score":"440","ledger":156,
         "amount":"5000000","limit":"20000000","annual_rate":"9.6","periods":24,"model":"HASH","policy":"HASH","features":"HASH",
         "hash":"HASH","shared":[{"consent":"5","record":"HASH"}],"sandbox":{"approvals":5,"amount":"100","last_day":"2026-12-31"}}"#;
 
-    fn read(line: &str) -> Result<(u128, AgreementAct), (String, String)> {
-        match order(&parse(&line.replace("HASH", &"0f".repeat(32))).unwrap()) {
-            Ok(ExecCommand::Agreements("record_decision", mut orders)) => {
-                let order = orders.remove(0);
-                Ok((order.account_id.get(), order.act))
+    fn read(line: &str) -> Result<(u128, AgreementAction), (String, String)> {
+        match parse_command(&parse(&line.replace("HASH", &"0f".repeat(32))).unwrap()) {
+            Ok(ExecCommand::Agreements("record_decision", mut operations)) => {
+                let operation = operations.remove(0);
+                Ok((operation.account_id.get(), operation.act))
             }
             Ok(other) => panic!("another order: {other:?}"),
-            Err(wrong) => Err((wrong.field, wrong.reason)),
+            Err(error) => Err((error.field, error.reason)),
         }
     }
 
     #[test]
-    fn a_decision_without_an_account_is_kept_under_its_own_id() {
-        let (account, AgreementAct::Decide(decision)) = read(LINE).unwrap() else { panic!("another act") };
+    fn decision_without_account_is_stored_under_its_own_id() {
+        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else { panic!("another act") };
         assert_eq!((account, decision.id, decision.score.to_string().as_str()), (17, 17, "440"));
         assert_eq!((decision.model, decision.shared[0].consent), ([15; 32], 5));
         let (account, _) = read(&LINE.replace("\"id\"", "\"account_id\":9,\"id\"")).unwrap();
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_decision_is_named() {
+    fn decision_errors_name_the_field() {
         for (from, to, field) in [
             ("approve", "maybe", "decision"),
             ("\"440\"", "\"4e2\"", "score"),

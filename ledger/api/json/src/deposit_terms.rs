@@ -4,7 +4,7 @@
 
 use crate::deposits::{FIELDS, terms};
 use crate::terms::Fields;
-use crate::{Path, Wrong, parse};
+use crate::{Path, FieldError, parse};
 use fen_deposits::{
     ChargedOverdraft, DepositTerms, IntroductoryRates, MinimumBy, Overdraft, RoundingUnit, Term, Tier,
     TierRule, Withholding,
@@ -19,22 +19,22 @@ const DECIMALS: u8 = 9;
 ///
 /// # Errors
 /// Which field is wrong.
-pub fn told_terms(text: &str, currency: Currency) -> Result<DepositTerms, Wrong> {
-    let json = parse(text).map_err(|malformed| Path::Line.wrong(malformed.to_string()))?;
-    terms(&Fields::of(&json, &Path::Line, &FIELDS)?, currency)
+pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
+    let json = parse(text).map_err(|error| Path::Root.error(error.to_string()))?;
+    terms(&Fields::of(&json, &Path::Root, &FIELDS)?, currency)
 }
 
 /// An object of the fields that are there.
-fn given<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
+fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())
 }
 
 /// Writes money in major units.
 #[derive(Clone, Copy)]
-struct Teller(Currency);
+struct TermsSerializer(Currency);
 
-impl Teller {
+impl TermsSerializer {
     fn money(self, money: Money) -> Value {
         json!(money.display(self.0.decimals()).to_string())
     }
@@ -48,9 +48,9 @@ impl Teller {
     }
 
     fn unit(self, unit: RoundingUnit) -> Value {
-        let (minor, over) = unit.fraction();
-        let fine = 10_u128.pow(u32::from(DECIMALS.saturating_sub(self.0.decimals())));
-        json!(Money::new(minor.saturating_mul(fine) / over).display(DECIMALS).to_string())
+        let (minor, denominator) = unit.fraction();
+        let scale = 10_u128.pow(u32::from(DECIMALS.saturating_sub(self.0.decimals())));
+        json!(Money::new(minor.saturating_mul(scale) / denominator).display(DECIMALS).to_string())
     }
 
     fn rounding(self, mode: RoundingMode, to: RoundingUnit) -> Map<String, Value> {
@@ -60,7 +60,7 @@ impl Teller {
 
     fn overdraft(self, overdraft: Overdraft, charged: ChargedOverdraft) -> Value {
         let charged = Some(charged).filter(|charged| *charged != ChargedOverdraft::BeyondFree);
-        given([
+        object_of_present([
             ("annual_rate", Some(json!(overdraft.annual_rate.to_string()))),
             ("free", Some(self.money(overdraft.free))),
             ("charged", charged.map(|charged| json!(charged.name()))),
@@ -71,9 +71,9 @@ impl Teller {
         json!({"percent": tax.percent.to_string(), "rounding": self.rounding(tax.mode, tax.to)})
     }
 
-    fn introductory(self, first: &IntroductoryRates) -> Value {
-        let (name, rates) = self.rates(&first.tiers);
-        given([("months", Some(json!(first.months))), (name, Some(rates))])
+    fn introductory(self, intro: &IntroductoryRates) -> Value {
+        let (name, rates) = self.rates(&intro.tiers);
+        object_of_present([("months", Some(json!(intro.months))), (name, Some(rates))])
     }
 
     /// How long a deposit lasts, and what becomes of it early and afterwards.
@@ -83,7 +83,7 @@ impl Teller {
             Term::MaturesOn(day) => json!({"matures_on": day.to_string()}),
         });
         let early = terms.early.map(|early| {
-            given([
+            object_of_present([
                 ("way", Some(json!(early.way.name()))),
                 ("annual_rate", early.annual_rate.map(|rate| json!(rate.to_string()))),
                 ("less", Some(json!(early.less.to_string()))),
@@ -106,33 +106,33 @@ fn held_rates(terms: &DepositTerms) -> Option<Value> {
 }
 
 /// Terms by the names of `fen interest`, money in major units.
-pub fn tell_terms(terms: &DepositTerms, currency: Currency) -> Value {
-    let teller = Teller(currency);
+pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
+    let serializer = TermsSerializer(currency);
     let changes = terms.changes.iter().map(|change| {
-        let (name, rates) = teller.rates(&change.tiers);
-        given([("on", Some(json!(change.on.to_string()))), (name, Some(rates))])
+        let (name, rates) = serializer.rates(&change.tiers);
+        object_of_present([("on", Some(json!(change.on.to_string()))), (name, Some(rates))])
     });
     let changes: Vec<Value> = changes.collect();
     let minimum = terms.minimum.map(|minimum| {
         let by: MinimumBy = minimum.by;
-        json!({"amount": teller.money(minimum.amount), "by": by.name()})
+        json!({"amount": serializer.money(minimum.amount), "by": by.name()})
     });
-    let posting = given([
+    let posting = object_of_present([
         ("every", Some(json!(terms.posting.every.name()))),
         ("last_day", terms.posting.last_day.map(Value::from)),
         ("booked", terms.posting.booked.map(|booked| json!(booked.name()))),
         ("year_ends_in", terms.year_ends_in.map(Value::from)),
     ]);
-    let mut rounding = teller.rounding(terms.rounding.mode, terms.rounding.to);
+    let mut rounding = serializer.rounding(terms.rounding.mode, terms.rounding.to);
     rounding.insert("each".to_owned(), json!(terms.rounding.each.name()));
     let withholding = terms.withholding.map(|tax| {
-        let all = core::iter::once(&tax).chain(&terms.further_taxes).map(|tax| teller.withholding(tax));
-        if terms.further_taxes.is_empty() { teller.withholding(&tax) } else { all.collect() }
+        let all = core::iter::once(&tax).chain(&terms.further_taxes).map(|tax| serializer.withholding(tax));
+        if terms.further_taxes.is_empty() { serializer.withholding(&tax) } else { all.collect() }
     });
-    let (name, rates) = teller.rates(&terms.tiers);
+    let (name, rates) = serializer.rates(&terms.tiers);
     let has_tiers = terms.tier_rule != TierRule::WholeBalance;
     let has_changes = !changes.is_empty();
-    let mut told = given([
+    let mut output = object_of_present([
         (name, Some(rates)),
         ("tier_rule", has_tiers.then(|| json!(terms.tier_rule.name()))),
         ("changes", has_changes.then_some(Value::Array(changes))),
@@ -143,18 +143,18 @@ pub fn tell_terms(terms: &DepositTerms, currency: Currency) -> Value {
         ("compounding", Some(json!(terms.compounding.name()))),
         ("posting", Some(posting)),
         ("rounding", Some(Value::Object(rounding))),
-        ("whole_units", terms.whole_units.map(|unit| teller.money(unit))),
-        ("overdraft", terms.overdraft.map(|overdraft| teller.overdraft(overdraft, terms.charged_overdraft))),
+        ("whole_units", terms.whole_units.map(|unit| serializer.money(unit))),
+        ("overdraft", terms.overdraft.map(|overdraft| serializer.overdraft(overdraft, terms.charged_overdraft))),
         ("withholding", withholding),
         ("backdated", Some(json!(terms.backdated.name()))),
-        ("introductory", terms.introductory.as_ref().map(|first| teller.introductory(first))),
+        ("introductory", terms.introductory.as_ref().map(|intro| serializer.introductory(intro))),
     ]);
-    for (name, value) in teller.term(terms) {
+    for (name, value) in serializer.term(terms) {
         if let Some(value) = value {
-            told[name] = value;
+            output[name] = value;
         }
     }
-    told
+    output
 }
 
 #[cfg(test)]
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn terms_are_read_as_they_are_told() {
+    fn terms_round_trip() {
         let currency = Currency::from_code("EUR").unwrap();
         for text in [
             r#"{"annual_rate":"-0.5"}"#,
@@ -180,9 +180,9 @@ mod tests {
             r#"{"annual_rate":"3","term":{"months":12},"early":{"way":"rate_of_time_held",
                 "held_rates":[{"months":6,"annual_rate":"2"},{"months":3,"annual_rate":"1"}]}}"#,
         ] {
-            let known = told_terms(text, currency).unwrap();
-            let told = tell_terms(&known, currency).to_string();
-            assert_eq!(told_terms(&told, currency).unwrap(), known, "{told}");
+            let parsed = parse_terms(text, currency).unwrap();
+            let output = terms_to_json(&parsed, currency).to_string();
+            assert_eq!(parse_terms(&output, currency).unwrap(), parsed, "{output}");
         }
     }
 }

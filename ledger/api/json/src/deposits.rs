@@ -3,9 +3,9 @@
 //! Money is in major units and may be below zero where it can go; rates are per cent. Both are strings, or JSON numbers in
 //! the digits that they were written with.
 
-use crate::fields::each;
-use crate::terms::{Fields, choices, currency, day, figure, money, percent, rounding_mode};
-use crate::{Json, Path, Wrong, integer, text};
+use crate::fields::parse_each;
+use crate::terms::{Fields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
+use crate::{Json, Path, FieldError, integer, text};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Counting, Deposit, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates,
@@ -58,316 +58,316 @@ choices! {
 }
 
 /// A deposit, and the currency that its money is in.
-pub fn deposit(json: &Json) -> Result<(Deposit, Currency), Wrong> {
-    let fields = Fields::of(json, &Path::Line, &FIELDS)?;
-    let currency = fields.must("currency", currency)?;
-    let opened_on = fields.must("opened_on", day)?;
+pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
+    let fields = Fields::of(json, &Path::Root, &FIELDS)?;
+    let currency = fields.required("currency", currency)?;
+    let opened_on = fields.required("opened_on", day)?;
     let terms = terms(&fields, currency)?;
-    let closed_on = fields.may("closed_on", day)?;
+    let closed_on = fields.optional("closed_on", day)?;
     let mut deposit = Deposit {
         opened_on,
         through: opened_on,
         closed_on,
-        movements: fields.must("movements", |json, at| movements(json, at, currency))?,
+        movements: fields.required("movements", |json, path| movements(json, path, currency))?,
         terms,
     };
     // A deposit that was closed, or that matures, says by that how long it earns.
     let is_partial = deposit.terms.early.is_some_and(|early| early.part.is_some());
     let closed_on = closed_on.filter(|_| !is_partial);
-    let through = fields.may("through", day)?.or(closed_on).or_else(|| deposit.matures_on());
-    let is_over = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
-    if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(is_over) {
-        return Err(Path::Line.field("term").wrong("must end after opened_on, and by 2200-12-31"));
+    let through = fields.optional("through", day)?.or(closed_on).or_else(|| deposit.matures_on());
+    let ends_too_early = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
+    if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(ends_too_early) {
+        return Err(Path::Root.field("term").error("must end after opened_on, and by 2200-12-31"));
     }
-    deposit.through = through.ok_or_else(|| Path::Line.field("through").wrong("is missing"))?;
+    deposit.through = through.ok_or_else(|| Path::Root.field("through").error("is missing"))?;
     Ok((deposit, currency))
 }
 
 /// The terms that a deposit, or a product, states.
-pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms, Wrong> {
-    let balance = fields.may("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
+pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms, FieldError> {
+    let balance = fields.optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
     let rounding = fields
-        .may("rounding", |json, at| rounding(json, at, currency, RoundingMode::HalfUp))?
+        .optional("rounding", |json, path| rounding(json, path, currency, RoundingMode::HalfUp))?
         .unwrap_or(InterestRounding {
             mode: RoundingMode::HalfUp,
             to: RoundingUnit::MINOR,
             each: RoundedEach::Posting,
         });
-    let posting = fields.may("posting", posting)?;
+    let posting = fields.optional("posting", posting)?;
     let (posting, year_ends_in) = posting.unzip();
-    let overdraft = fields.may("overdraft", |json, at| overdraft(json, at, currency))?;
+    let overdraft = fields.optional("overdraft", |json, path| overdraft(json, path, currency))?;
     let (overdraft, charged_overdraft) = overdraft.unzip();
-    let (early, held_rates) = fields.may("early", |json, at| early(json, at, currency))?.unzip();
-    let taxes = fields.may("withholding", |json, at| withholdings(json, at, currency, rounding))?;
+    let (early, held_rates) = fields.optional("early", |json, path| early(json, path, currency))?.unzip();
+    let taxes = fields.optional("withholding", |json, path| withholdings(json, path, currency, rounding))?;
     let mut taxes = taxes.unwrap_or_default().into_iter();
     let rates = rates(fields, currency)?;
     // An account may earn nothing and still cost something.
-    let nothing = || overdraft.map(|_| vec![Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }]);
+    let zero_rate = || overdraft.map(|_| vec![Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }]);
     Ok(DepositTerms {
         tiers: rates
-            .or_else(nothing)
-            .ok_or_else(|| fields.at("annual_rate").wrong("is missing; state it or tiers"))?,
-        tier_rule: fields.may("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
-        changes: fields.may("changes", |json, at| changes(json, at, currency))?.unwrap_or_default(),
-        change_rule: fields.may("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
+            .or_else(zero_rate)
+            .ok_or_else(|| fields.path_of("annual_rate").error("is missing; state it or tiers"))?,
+        tier_rule: fields.optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
+        changes: fields.optional("changes", |json, path| changes(json, path, currency))?.unwrap_or_default(),
+        change_rule: fields.optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
         balance,
-        minimum: fields.may("minimum", |json, at| minimum(json, at, currency))?,
-        day_count: fields.may("day_count", counting)?.unwrap_or(usual_count(balance)),
-        compounding: fields.may("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
+        minimum: fields.optional("minimum", |json, path| minimum(json, path, currency))?,
+        day_count: fields.optional("day_count", counting)?.unwrap_or(default_day_count(balance)),
+        compounding: fields.optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
         posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
         rounding,
-        whole_units: fields.may("whole_units", |json, at| whole_units(json, at, currency))?.flatten(),
+        whole_units: fields.optional("whole_units", |json, path| whole_units(json, path, currency))?.flatten(),
         overdraft,
         withholding: taxes.next(),
-        term: fields.may("term", term)?,
+        term: fields.optional("term", term)?,
         early,
-        after_maturity: fields.may("after_maturity", after_maturity)?,
-        backdated: fields.may("backdated", backdated)?.unwrap_or(Backdated::Rebook),
+        after_maturity: fields.optional("after_maturity", after_maturity)?,
+        backdated: fields.optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
         further_taxes: taxes.collect(),
         charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
         year_ends_in: year_ends_in.flatten(),
         held_rates: held_rates.unwrap_or_default(),
-        introductory: fields.may("introductory", |json, at| introductory(json, at, currency))?,
+        introductory: fields.optional("introductory", |json, path| introductory(json, path, currency))?,
     })
 }
 
 /// What a month's lowest balance earns is a twelfth of the year's, unless another day count is stated.
-fn usual_count(balance: BalanceRule) -> Counting {
+fn default_day_count(balance: BalanceRule) -> Counting {
     match balance {
         BalanceRule::EndOfDay | BalanceRule::Average => Counting::Days(DayCount::Actual365),
         BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => Counting::Days(DayCount::Thirty360),
     }
 }
 
-fn movements(json: &Json, at: &Path, currency: Currency) -> Result<Vec<Movement>, Wrong> {
-    each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["on", "amount", "booked_on"])?;
+fn movements(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Movement>, FieldError> {
+    parse_each(json, path, |json, path| {
+        let fields = Fields::of(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
-            on: fields.must("on", day)?,
-            amount: fields.must("amount", |json, at| signed_money(json, at, currency))?,
-            booked_on: fields.may("booked_on", day)?,
+            on: fields.required("on", day)?,
+            amount: fields.required("amount", |json, path| signed_money(json, path, currency))?,
+            booked_on: fields.optional("booked_on", day)?,
         })
     })
 }
 
 /// Money that may be below zero.
-fn signed_money(json: &Json, at: &Path, currency: Currency) -> Result<i128, Wrong> {
+fn signed_money(json: &Json, path: &Path, currency: Currency) -> Result<i128, FieldError> {
     let example = Money::new(1_000_000).display(currency.decimals()).to_string();
-    let digits = figure(json, at, &format!("\"{example}\" or \"-{example}\""))?;
+    let digits = decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
     let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
     let minor = Money::parse(amount, currency.decimals()).and_then(|money| i128::try_from(money.get()).ok());
     minor.map(|minor| sign * minor).ok_or_else(|| {
-        at.wrong(format!(
+        path.error(format!(
             "'{digits}' is not an amount of {currency}; write it like \"{example}\", or \"-{example}\" for a withdrawal, {} decimals at most",
             currency.decimals()
         ))
     })
 }
 
-fn annual_rate(json: &Json, at: &Path) -> Result<AnnualRate, Wrong> {
-    let digits = figure(json, at, "\"2.5\"")?;
+fn annual_rate(json: &Json, path: &Path) -> Result<AnnualRate, FieldError> {
+    let digits = decimal_digits(json, path, "\"2.5\"")?;
     AnnualRate::parse(digits).ok_or_else(|| {
-        at.wrong(format!("'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"))
+        path.error(format!("'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"))
     })
 }
 
 /// `annual_rate`, or `tiers`.
-fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, Wrong> {
-    let tiers = fields.may("tiers", |json, at| tiers(json, at, currency))?;
-    match (fields.may("annual_rate", annual_rate)?, tiers) {
+fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
+    let tiers = fields.optional("tiers", |json, path| tiers(json, path, currency))?;
+    match (fields.optional("annual_rate", annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
         (None, tiers) => Ok(tiers),
-        (Some(_), Some(_)) => Err(fields.at("tiers").wrong("is given beside annual_rate; state one")),
+        (Some(_), Some(_)) => Err(fields.path_of("tiers").error("is given beside annual_rate; state one")),
     }
 }
 
-fn tiers(json: &Json, at: &Path, currency: Currency) -> Result<Vec<Tier>, Wrong> {
-    let mut tiers = each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["above", "annual_rate"])?;
+fn tiers(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Tier>, FieldError> {
+    let mut tiers = parse_each(json, path, |json, path| {
+        let fields = Fields::of(json, path, &["above", "annual_rate"])?;
         Ok(Tier {
-            above: fields.may("above", |json, at| money(json, at, currency))?.unwrap_or(Money::ZERO),
-            annual_rate: fields.must("annual_rate", annual_rate)?,
+            above: fields.optional("above", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
+            annual_rate: fields.required("annual_rate", annual_rate)?,
         })
     })?;
     tiers.sort_by_key(|tier| tier.above);
     Ok(tiers)
 }
 
-fn changes(json: &Json, at: &Path, currency: Currency) -> Result<Vec<RateChange>, Wrong> {
-    let mut changes = each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["on", "annual_rate", "tiers"])?;
+fn changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChange>, FieldError> {
+    let mut changes = parse_each(json, path, |json, path| {
+        let fields = Fields::of(json, path, &["on", "annual_rate", "tiers"])?;
         let tiers = rates(&fields, currency)?;
         Ok(RateChange {
-            on: fields.must("on", day)?,
-            tiers: tiers.ok_or_else(|| at.field("annual_rate").wrong("is missing; state it or tiers"))?,
+            on: fields.required("on", day)?,
+            tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; state it or tiers"))?,
         })
     })?;
     changes.sort_by_key(|change| change.on);
     Ok(changes)
 }
 
-fn minimum(json: &Json, at: &Path, currency: Currency) -> Result<Minimum, Wrong> {
-    let fields = Fields::of(json, at, &["amount", "by"])?;
+fn minimum(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, FieldError> {
+    let fields = Fields::of(json, path, &["amount", "by"])?;
     Ok(Minimum {
-        amount: fields.must("amount", |json, at| money(json, at, currency))?,
-        by: fields.may("by", minimum_by)?.unwrap_or(MinimumBy::Day),
+        amount: fields.required("amount", |json, path| money(json, path, currency))?,
+        by: fields.optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
     })
 }
 
 /// A day count, by its own or another common name, or `months`.
-fn counting(json: &Json, at: &Path) -> Result<Counting, Wrong> {
-    Counting::from_name(text(json, at)?).ok_or_else(|| {
+fn counting(json: &Json, path: &Path) -> Result<Counting, FieldError> {
+    Counting::from_name(text(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        at.wrong(format!("must be one of {}, months", known.join(", ")))
+        path.error(format!("must be one of {}, months", known.join(", ")))
     })
 }
 
 /// When interest is posted, and the month in which a posting year ends.
-fn posting(json: &Json, at: &Path) -> Result<(Posting, Option<u8>), Wrong> {
-    let fields = Fields::of(json, at, &["every", "last_day", "booked", "year_ends_in"])?;
-    let small = |name: &str, what: &str| {
-        fields.may(name, |json, at| {
-            let number: u16 = integer(json, at)?;
-            u8::try_from(number).map_err(|_| at.wrong(what))
+fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError> {
+    let fields = Fields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
+    let parse_u8 = |name: &str, message: &str| {
+        fields.optional(name, |json, path| {
+            let number: u16 = integer(json, path)?;
+            u8::try_from(number).map_err(|_| path.error(message))
         })
     };
     let posting = Posting {
-        every: fields.must("every", posting_every)?,
-        last_day: small("last_day", "must be a day of the month, from 1 to 31")?,
-        booked: fields.may("booked", booked)?,
+        every: fields.required("every", posting_every)?,
+        last_day: parse_u8("last_day", "must be a day of the month, from 1 to 31")?,
+        booked: fields.optional("booked", booked)?,
     };
-    Ok((posting, small("year_ends_in", "must be a month, from 1 to 12")?))
+    Ok((posting, parse_u8("year_ends_in", "must be a month, from 1 to 12")?))
 }
 
 /// What is rounded to, which may be finer than the currency's minor unit.
-fn unit(json: &Json, at: &Path, currency: Currency) -> Result<RoundingUnit, Wrong> {
-    let digits = figure(json, at, "\"0.01\"")?;
+fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
+    let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
-        at.wrong(format!("'{digits}' is nothing to round to; write it like \"0.01\", 9 decimals at most"))
+        path.error(format!("'{digits}' is nothing to round to; write it like \"0.01\", 9 decimals at most"))
     })
 }
 
 /// How interest or tax becomes money: a mode, or a mode, a unit and what is rounded.
 fn rounding(
     json: &Json,
-    at: &Path,
+    path: &Path,
     currency: Currency,
-    usual: RoundingMode,
-) -> Result<InterestRounding, Wrong> {
+    fallback: RoundingMode,
+) -> Result<InterestRounding, FieldError> {
     if let Json::Text(_) = json {
         return Ok(InterestRounding {
-            mode: rounding_mode(json, at)?,
+            mode: rounding_mode(json, path)?,
             to: RoundingUnit::MINOR,
             each: RoundedEach::Posting,
         });
     }
-    let fields = Fields::of(json, at, &["mode", "to", "each"])?;
+    let fields = Fields::of(json, path, &["mode", "to", "each"])?;
     Ok(InterestRounding {
-        mode: fields.may("mode", rounding_mode)?.unwrap_or(usual),
-        to: fields.may("to", |json, at| unit(json, at, currency))?.unwrap_or(RoundingUnit::MINOR),
-        each: fields.may("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
+        mode: fields.optional("mode", rounding_mode)?.unwrap_or(fallback),
+        to: fields.optional("to", |json, path| unit(json, path, currency))?.unwrap_or(RoundingUnit::MINOR),
+        each: fields.optional("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
     })
 }
 
 /// `true` for whole major units, or the amount whose multiples earn.
-fn whole_units(json: &Json, at: &Path, currency: Currency) -> Result<Option<Money>, Wrong> {
+fn whole_units(json: &Json, path: &Path, currency: Currency) -> Result<Option<Money>, FieldError> {
     match json {
         Json::Boolean(false) => Ok(None),
         Json::Boolean(true) => Ok(Money::parse("1", currency.decimals())),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            money(json, at, currency).map(Some)
+            money(json, path, currency).map(Some)
         }
     }
 }
 
 /// What a balance below zero costs, and what of it is charged.
-fn overdraft(json: &Json, at: &Path, currency: Currency) -> Result<(Overdraft, ChargedOverdraft), Wrong> {
-    let fields = Fields::of(json, at, &["annual_rate", "free", "charged"])?;
+fn overdraft(json: &Json, path: &Path, currency: Currency) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
+    let fields = Fields::of(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
-        annual_rate: fields.must("annual_rate", annual_rate)?,
-        free: fields.may("free", |json, at| money(json, at, currency))?.unwrap_or(Money::ZERO),
+        annual_rate: fields.required("annual_rate", annual_rate)?,
+        free: fields.optional("free", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
     };
-    let charged = fields.may("charged", charged_overdraft)?;
+    let charged = fields.optional("charged", charged_overdraft)?;
     Ok((overdraft, charged.unwrap_or(ChargedOverdraft::BeyondFree)))
 }
 
 /// Rates of the first months.
-fn introductory(json: &Json, at: &Path, currency: Currency) -> Result<IntroductoryRates, Wrong> {
-    let fields = Fields::of(json, at, &["months", "annual_rate", "tiers"])?;
+fn introductory(json: &Json, path: &Path, currency: Currency) -> Result<IntroductoryRates, FieldError> {
+    let fields = Fields::of(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = rates(&fields, currency)?;
     Ok(IntroductoryRates {
-        months: fields.must("months", integer)?,
-        tiers: tiers.ok_or_else(|| at.field("annual_rate").wrong("is missing; state it or tiers"))?,
+        months: fields.required("months", integer)?,
+        tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; state it or tiers"))?,
     })
 }
 
 /// One tax, or a list of them, each of which is rounded by itself.
 fn withholdings(
     json: &Json,
-    at: &Path,
+    path: &Path,
     currency: Currency,
-    usual: InterestRounding,
-) -> Result<Vec<Withholding>, Wrong> {
+    fallback: InterestRounding,
+) -> Result<Vec<Withholding>, FieldError> {
     if !matches!(json, Json::List(_)) {
-        return Ok(vec![withholding(json, at, currency, usual)?]);
+        return Ok(vec![withholding(json, path, currency, fallback)?]);
     }
-    each(json, at, |json, at| withholding(json, at, currency, usual))
+    parse_each(json, path, |json, path| withholding(json, path, currency, fallback))
 }
 
 /// Tax is rounded as interest is, unless it has a rounding of its own: a mode, or a mode and a unit.
 fn withholding(
     json: &Json,
-    at: &Path,
+    path: &Path,
     currency: Currency,
-    usual: InterestRounding,
-) -> Result<Withholding, Wrong> {
-    let fields = Fields::of(json, at, &["percent", "rounding"])?;
-    let own = fields.may("rounding", |json, at| rounding(json, at, currency, usual.mode))?;
-    let (mode, to) = own.map_or((usual.mode, RoundingUnit::MINOR), |own| (own.mode, own.to));
-    Ok(Withholding { percent: fields.must("percent", percent)?, mode, to })
+    fallback: InterestRounding,
+) -> Result<Withholding, FieldError> {
+    let fields = Fields::of(json, path, &["percent", "rounding"])?;
+    let specified = fields.optional("rounding", |json, path| rounding(json, path, currency, fallback.mode))?;
+    let (mode, to) = specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
+    Ok(Withholding { percent: fields.required("percent", percent)?, mode, to })
 }
 
-fn term(json: &Json, at: &Path) -> Result<Term, Wrong> {
-    let fields = Fields::of(json, at, &["months", "matures_on"])?;
-    match (fields.may("months", integer)?, fields.may("matures_on", day)?) {
+fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
+    let fields = Fields::of(json, path, &["months", "matures_on"])?;
+    match (fields.optional("months", integer)?, fields.optional("matures_on", day)?) {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
-        (None, None) => Err(at.field("months").wrong("is missing; state it or matures_on")),
-        (Some(_), Some(_)) => Err(at.field("matures_on").wrong("is given beside months; state one")),
+        (None, None) => Err(path.field("months").error("is missing; state it or matures_on")),
+        (Some(_), Some(_)) => Err(path.field("matures_on").error("is given beside months; state one")),
     }
 }
 
 /// Rates by the time that a deposit was held.
-fn held_rates(json: &Json, at: &Path) -> Result<Vec<HeldRate>, Wrong> {
-    each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["months", "annual_rate"])?;
+fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
+    parse_each(json, path, |json, path| {
+        let fields = Fields::of(json, path, &["months", "annual_rate"])?;
         Ok(HeldRate {
-            months: fields.must("months", integer)?,
-            annual_rate: fields.must("annual_rate", annual_rate)?,
+            months: fields.required("months", integer)?,
+            annual_rate: fields.required("annual_rate", annual_rate)?,
         })
     })
 }
 
 /// What a deposit earns that is taken out early, and the rates of the time that it was held.
-fn early(json: &Json, at: &Path, currency: Currency) -> Result<(Early, Vec<HeldRate>), Wrong> {
-    let fields = Fields::of(json, at, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
-    let mut held_rates = fields.may("held_rates", held_rates)?.unwrap_or_default();
+fn early(json: &Json, path: &Path, currency: Currency) -> Result<(Early, Vec<HeldRate>), FieldError> {
+    let fields = Fields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
+    let mut held_rates = fields.optional("held_rates", held_rates)?.unwrap_or_default();
     held_rates.sort_by_key(|held| held.months);
     let early = Early {
-        way: fields.must("way", early_way)?,
-        annual_rate: fields.may("annual_rate", annual_rate)?,
-        less: fields.may("less", annual_rate)?.unwrap_or(AnnualRate::ZERO),
-        days: fields.may("days", integer)?.unwrap_or(0),
-        part: fields.may("part", |json, at| money(json, at, currency))?,
+        way: fields.required("way", early_way)?,
+        annual_rate: fields.optional("annual_rate", annual_rate)?,
+        less: fields.optional("less", annual_rate)?.unwrap_or(AnnualRate::ZERO),
+        days: fields.optional("days", integer)?.unwrap_or(0),
+        part: fields.optional("part", |json, path| money(json, path, currency))?,
     };
     Ok((early, held_rates))
 }
 
-fn after_maturity(json: &Json, at: &Path) -> Result<AfterMaturity, Wrong> {
-    let fields = Fields::of(json, at, &["annual_rate", "on"])?;
+fn after_maturity(json: &Json, path: &Path) -> Result<AfterMaturity, FieldError> {
+    let fields = Fields::of(json, path, &["annual_rate", "on"])?;
     Ok(AfterMaturity {
-        annual_rate: fields.must("annual_rate", annual_rate)?,
-        on: fields.may("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
+        annual_rate: fields.required("annual_rate", annual_rate)?,
+        on: fields.optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
     })
 }
 
@@ -379,12 +379,12 @@ mod tests {
     const PLAIN: &str = r#"{"currency":"CNY","opened_on":"2026-01-05","through":"2026-07-01","annual_rate":"0.35",
         "movements":[{"on":"2026-01-05","amount":"10000.00"},{"on":"2026-04-10","amount":"-4000"}]}"#;
 
-    fn read(text: &str) -> Result<(Deposit, Currency), Wrong> {
+    fn read(text: &str) -> Result<(Deposit, Currency), FieldError> {
         deposit(&parse(text).unwrap())
     }
 
     #[test]
-    fn a_plain_deposit_is_read() {
+    fn plain_deposit_is_parsed() {
         let (deposit, currency) = read(PLAIN).unwrap();
         assert_eq!(currency.code(), "CNY");
         let amounts: Vec<i128> = deposit.movements.iter().map(|movement| movement.amount).collect();
@@ -393,8 +393,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_stated_follows_from_the_rest() {
-        let with = |more: &str| read(&PLAIN.replace("\"through\":\"2026-07-01\"", more)).unwrap().0;
+    fn omitted_fields_are_derived() {
+        let with = |extra_fields: &str| read(&PLAIN.replace("\"through\":\"2026-07-01\"", extra_fields)).unwrap().0;
         assert_eq!(with("\"closed_on\":\"2026-05-01\"").through.to_string(), "2026-05-01");
         assert_eq!(with("\"term\":{\"months\":12}").through.to_string(), "2027-01-05");
         let lowest = with("\"through\":\"2026-07-01\",\"balance\":\"lowest_from_10th\"");
@@ -404,17 +404,17 @@ mod tests {
         let tiers = "\"tiers\":[{\"above\":\"500\",\"annual_rate\":\"2\"},{\"annual_rate\":\"1\"}]";
         let tiers = read(&PLAIN.replace("\"annual_rate\":\"0.35\"", tiers)).unwrap().0.terms.tiers;
         assert_eq!(tiers.iter().map(|tier| tier.above.get()).collect::<Vec<_>>(), [0, 50_000]);
-        let whole = |value: &str| {
+        let parse_whole_units = |value: &str| {
             with(&format!("\"through\":\"2026-07-01\",\"whole_units\":{value}")).terms.whole_units
         };
-        assert_eq!((whole("true"), whole("false")), (Some(Money::new(100)), None));
-        assert_eq!(whole("\"10\""), Some(Money::new(1_000)));
+        assert_eq!((parse_whole_units("true"), parse_whole_units("false")), (Some(Money::new(100)), None));
+        assert_eq!(parse_whole_units("\"10\""), Some(Money::new(1_000)));
         let rounding = with("\"through\":\"2026-07-01\",\"rounding\":\"down\"").terms.rounding;
         assert_eq!((rounding.mode, rounding.to), (RoundingMode::Down, RoundingUnit::MINOR));
     }
 
     #[test]
-    fn every_mistake_is_named_by_its_path() {
+    fn errors_name_the_field_path() {
         let with = |from: &str, to: &str| {
             assert!(PLAIN.contains(from), "{from}");
             read(&PLAIN.replace(from, to)).unwrap_err().field

@@ -1,7 +1,7 @@
 //! Reading known fields out of an object, each mistake named by its path: `events[3].flags[0]`.
 
 use super::Json;
-use fen_book::{AccountId, Amount, Code, LedgerCode, Stamp, TimeoutSeconds, TransferId};
+use fen_book::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
 use std::fmt;
 
 /// The most fields in one object; far above any record, it keeps the search for repeats cheap.
@@ -11,7 +11,7 @@ const FIELDS_MAX: usize = 96;
 #[derive(Clone, Copy, Debug)]
 pub enum Path<'p> {
     /// The whole line.
-    Line,
+    Root,
     /// A field of the object before.
     Field(&'p Path<'p>, &'p str),
     /// An element of the list before.
@@ -30,16 +30,16 @@ impl<'p> Path<'p> {
     }
 
     /// Something is wrong here.
-    pub fn wrong(&self, reason: impl Into<String>) -> Wrong {
-        Wrong { field: self.to_string(), reason: reason.into() }
+    pub fn error(&self, reason: impl Into<String>) -> FieldError {
+        FieldError { field: self.to_string(), reason: reason.into() }
     }
 }
 
 impl fmt::Display for Path<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Path::Line => Ok(()),
-            Path::Field(Path::Line, name) => f.write_str(name),
+            Path::Root => Ok(()),
+            Path::Field(Path::Root, name) => f.write_str(name),
             Path::Field(parent, name) => write!(f, "{parent}.{name}"),
             Path::Element(parent, index) => write!(f, "{parent}[{index}]"),
         }
@@ -48,7 +48,7 @@ impl fmt::Display for Path<'_> {
 
 /// What is wrong, and with which field.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Wrong {
+pub struct FieldError {
     /// A path; empty for the line as a whole.
     pub field: String,
     /// In words, with what to do where there is something.
@@ -59,68 +59,68 @@ pub struct Wrong {
 pub fn object<'j, 'a>(
     json: &'j Json<'a>,
     path: &Path,
-) -> Result<&'j [(std::borrow::Cow<'a, str>, Json<'a>)], Wrong> {
+) -> Result<&'j [(std::borrow::Cow<'a, str>, Json<'a>)], FieldError> {
     let Json::Object(fields) = json else {
-        return Err(path.wrong(format!("must be an object, not {}", json.kind())));
+        return Err(path.error(format!("must be an object, not {}", json.kind())));
     };
     if fields.len() > FIELDS_MAX {
-        return Err(path.wrong(format!("{} fields; at most {FIELDS_MAX} are read", fields.len())));
+        return Err(path.error(format!("{} fields; at most {FIELDS_MAX} are read", fields.len())));
     }
     for (index, (name, _)) in fields.iter().enumerate() {
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
-            return Err(path.field(name).wrong("is given twice"));
+            return Err(path.field(name).error("is given twice"));
         }
     }
     Ok(fields)
 }
 
 /// The elements of a list.
-pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], Wrong> {
+pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], FieldError> {
     match json {
         Json::List(values) => Ok(values),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::Object(_) => {
-            Err(path.wrong(format!("must be a list, not {}", json.kind())))
+            Err(path.error(format!("must be a list, not {}", json.kind())))
         }
     }
 }
 
 /// What `read` makes of each element of a list.
-pub(crate) fn each<T>(
+pub(crate) fn parse_each<T>(
     json: &Json,
     path: &Path,
-    read: impl Fn(&Json, &Path) -> Result<T, Wrong>,
-) -> Result<Vec<T>, Wrong> {
+    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
     list(json, path)?.iter().enumerate().map(|(index, json)| read(json, &path.element(index))).collect()
 }
 
 /// A string.
-pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, Wrong> {
+pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.wrong(format!("must be a string, not {}", json.kind())))
+            Err(path.error(format!("must be a string, not {}", json.kind())))
         }
     }
 }
 
 /// `true` or `false`.
-pub fn boolean(json: &Json, path: &Path) -> Result<bool, Wrong> {
+pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
     match json {
         Json::Boolean(value) => Ok(*value),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.wrong(format!("must be true or false, not {}", json.kind())))
+            Err(path.error(format!("must be true or false, not {}", json.kind())))
         }
     }
 }
 
 /// A whole number from 0 to the type's largest, as a JSON number or as a string of decimal digits.
-pub fn integer<T: TryFrom<u128> + Whole>(json: &Json, path: &Path) -> Result<T, Wrong> {
-    let value = decimal(digits(json, path)?, path, T::MOST)?;
-    T::try_from(value).map_err(|_| path.wrong(format!("is beyond the largest, {}", T::MOST)))
+pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &Path) -> Result<T, FieldError> {
+    let value = decimal(digits(json, path)?, path, T::MAX_VALUE)?;
+    T::try_from(value).map_err(|_| path.error(format!("is beyond the largest, {}", T::MAX_VALUE)))
 }
 
 /// An amount in minor units: a whole number, or `"max"` for 2^128 - 1.
-pub fn money(json: &Json, path: &Path) -> Result<u128, Wrong> {
+pub fn money(json: &Json, path: &Path) -> Result<u128, FieldError> {
     match json {
         Json::Text(text) if text == "max" => Ok(u128::MAX),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
@@ -130,14 +130,14 @@ pub fn money(json: &Json, path: &Path) -> Result<u128, Wrong> {
 }
 
 /// An id: a whole number, or a string in hexadecimal (`0x...`) or in the form of a UUID.
-pub fn id(json: &Json, path: &Path) -> Result<u128, Wrong> {
+pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
     let digits = digits(json, path)?;
     if let Some(hex) = digits.strip_prefix("0x") {
         return hexadecimal(hex)
-            .ok_or_else(|| path.wrong("0x must be followed by 1 to 32 hexadecimal digits"));
+            .ok_or_else(|| path.error("0x must be followed by 1 to 32 hexadecimal digits"));
     }
     if let Some(hex) = uuid_digits(digits) {
-        return hexadecimal(&hex).ok_or_else(|| path.wrong("is not a UUID"));
+        return hexadecimal(&hex).ok_or_else(|| path.error("is not a UUID"));
     }
     decimal(digits, path, u128::MAX)
 }
@@ -146,19 +146,19 @@ pub fn id(json: &Json, path: &Path) -> Result<u128, Wrong> {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn id_of(text: &str) -> Result<u128, String> {
-    id(&Json::Text(text.into()), &Path::Line).map_err(|wrong| wrong.reason)
+pub fn parse_id(text: &str) -> Result<u128, String> {
+    id(&Json::Text(text.into()), &Path::Root).map_err(|error| error.reason)
 }
 
 /// A value that a field can hold.
 pub(crate) trait FieldValue: Sized {
-    fn read(json: &Json, path: &Path) -> Result<Self, Wrong>;
+    fn read(json: &Json, path: &Path) -> Result<Self, FieldError>;
 }
 
 macro_rules! field_values {
     ($($type:ty: |$json:ident, $path:ident| $read:expr;)*) => {$(
         impl FieldValue for $type {
-            fn read($json: &Json, $path: &Path) -> Result<Self, Wrong> {
+            fn read($json: &Json, $path: &Path) -> Result<Self, FieldError> {
                 $read
             }
         }
@@ -174,7 +174,7 @@ field_values! {
     AccountId: |json, path| id(json, path).map(Self::new);
     TransferId: |json, path| id(json, path).map(Self::new);
     Amount: |json, path| integer(json, path).map(Self::new);
-    Stamp: |json, path| integer(json, path).map(Self::new);
+    Timestamp: |json, path| integer(json, path).map(Self::new);
     LedgerCode: |json, path| integer(json, path).map(Self::new);
     Code: |json, path| integer(json, path).map(Self::new);
     TimeoutSeconds: |json, path| integer(json, path).map(Self::new);
@@ -204,58 +204,58 @@ macro_rules! read_fields {
 pub(crate) use read_fields;
 
 /// The types that an integer field may have, with their largest value.
-pub trait Whole {
+pub trait BoundedInteger {
     /// The largest value.
-    const MOST: u128;
+    const MAX_VALUE: u128;
 }
 
-impl Whole for u16 {
-    const MOST: u128 = 0xffff;
+impl BoundedInteger for u16 {
+    const MAX_VALUE: u128 = 0xffff;
 }
-impl Whole for u32 {
-    const MOST: u128 = 0xffff_ffff;
+impl BoundedInteger for u32 {
+    const MAX_VALUE: u128 = 0xffff_ffff;
 }
-impl Whole for u64 {
-    const MOST: u128 = 0xffff_ffff_ffff_ffff;
+impl BoundedInteger for u64 {
+    const MAX_VALUE: u128 = 0xffff_ffff_ffff_ffff;
 }
-impl Whole for u128 {
-    const MOST: u128 = u128::MAX;
+impl BoundedInteger for u128 {
+    const MAX_VALUE: u128 = u128::MAX;
 }
 
 /// The text of a number, or of a string that must hold one.
-fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, Wrong> {
+fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
     match json {
         Json::Number(digits) => Ok(digits),
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.wrong(format!("must be a whole number, not {}", json.kind())))
+            Err(path.error(format!("must be a whole number, not {}", json.kind())))
         }
     }
 }
 
-fn decimal(digits: &str, path: &Path, most: u128) -> Result<u128, Wrong> {
+fn decimal(digits: &str, path: &Path, max: u128) -> Result<u128, FieldError> {
     if digits.is_empty() {
-        return Err(path.wrong("must be a whole number, not an empty string"));
+        return Err(path.error("must be a whole number, not an empty string"));
     }
     if let Some(rest) = digits.strip_prefix('-')
         && rest.bytes().all(|byte| byte.is_ascii_digit())
     {
-        return Err(path.wrong("must not be negative"));
+        return Err(path.error("must not be negative"));
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(
-            path.wrong(format!("must be a whole number in decimal digits, not {}", shortened(digits)))
+            path.error(format!("must be a whole number in decimal digits, not {}", quote_truncated(digits)))
         );
     }
     match digits.parse::<u128>() {
-        Ok(value) if value <= most => Ok(value),
-        Ok(_) | Err(_) => Err(path.wrong(format!("is beyond the largest, {most}"))),
+        Ok(value) if value <= max => Ok(value),
+        Ok(_) | Err(_) => Err(path.error(format!("is beyond the largest, {max}"))),
     }
 }
 
 fn hexadecimal(digits: &str) -> Option<u128> {
-    let fits = (1..=32).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if fits { u128::from_str_radix(digits, 16).ok() } else { None }
+    let is_valid = (1..=32).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if is_valid { u128::from_str_radix(digits, 16).ok() } else { None }
 }
 
 /// The 32 digits of `8-4-4-4-12`, or `None` where the text has another shape.
@@ -266,22 +266,22 @@ fn uuid_digits(text: &str) -> Option<String> {
 }
 
 /// A text that a client sent, fit to stand in a message.
-fn shortened(text: &str) -> String {
-    const SHOWN_MAX: usize = 48;
-    match text.char_indices().nth(SHOWN_MAX) {
+fn quote_truncated(text: &str) -> String {
+    const DISPLAY_CHARS_MAX: usize = 48;
+    match text.char_indices().nth(DISPLAY_CHARS_MAX) {
         None => format!("'{text}'"),
-        Some((cut, _)) => format!("'{}...'", &text[..cut]),
+        Some((end, _)) => format!("'{}...'", &text[..end]),
     }
 }
 
 /// The value of a field that must be there.
-pub fn required<T>(value: Option<T>, path: &Path, name: &str) -> Result<T, Wrong> {
-    value.ok_or_else(|| path.field(name).wrong("is missing"))
+pub fn required<T>(value: Option<T>, path: &Path, name: &str) -> Result<T, FieldError> {
+    value.ok_or_else(|| path.field(name).error("is missing"))
 }
 
 /// A field that is not one of `known`.
-pub fn unknown_field(path: &Path, known: &[&str]) -> Wrong {
-    path.wrong(format!("is not a field here; known are {}", known.join(", ")))
+pub fn unknown_field(path: &Path, known: &[&str]) -> FieldError {
+    path.error(format!("is not a field here; known are {}", known.join(", ")))
 }
 
 #[cfg(test)]
@@ -289,12 +289,12 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    fn read<T>(text: &str, read: impl Fn(&Json, &Path) -> Result<T, Wrong>) -> Result<T, String> {
-        read(&parse(text).unwrap(), &Path::Line.field("x")).map_err(|wrong| wrong.reason)
+    fn read<T>(text: &str, read: impl Fn(&Json, &Path) -> Result<T, FieldError>) -> Result<T, String> {
+        read(&parse(text).unwrap(), &Path::Root.field("x")).map_err(|error| error.reason)
     }
 
     #[test]
-    fn integers_come_as_numbers_or_strings() {
+    fn integers_parse_from_numbers_or_strings() {
         assert_eq!(read("7", integer::<u16>), Ok(7));
         assert_eq!(read("\"65535\"", integer::<u16>), Ok(65_535));
         assert_eq!(read("\"007\"", integer::<u32>), Ok(7));
@@ -303,21 +303,21 @@ mod tests {
         assert_eq!(read("340282366920938463463374607431768211455", integer::<u128>), Ok(u128::MAX));
         assert!(read("340282366920938463463374607431768211456", integer::<u128>).is_err());
         assert_eq!(read("-1", integer::<u64>), Err("must not be negative".into()));
-        for wrong in
+        for invalid in
             ["1.0", "1e3", "\"\"", "\"1 \"", "\"+1\"", "\"max\"", "\"0x1\"", "null", "true", "[]", "{}"]
         {
-            assert!(read(wrong, integer::<u64>).is_err(), "{wrong}");
+            assert!(read(invalid, integer::<u64>).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn ids_have_three_forms() {
+    fn ids_parse_from_decimal_hex_and_uuid() {
         assert_eq!(read("\"255\"", id), Ok(255));
         assert_eq!(read("255", id), Ok(255));
         assert_eq!(read("\"0xFf\"", id), Ok(255));
         assert_eq!(read("\"00000000-0000-0001-0000-0000000000ff\"", id), Ok((1 << 64) + 255));
         assert_eq!(read("\"0xffffffffffffffffffffffffffffffff\"", id), Ok(u128::MAX));
-        for wrong in [
+        for invalid in [
             "\"0x\"",
             "\"0x1ffffffffffffffffffffffffffffffff\"",
             "\"ff\"",
@@ -326,12 +326,12 @@ mod tests {
             "\"0000000-00000-0001-0000-0000000000ff\"",
             "\"00000000-0000-0001-0000-0000000000fg\"",
         ] {
-            assert!(read(wrong, id).is_err(), "{wrong}");
+            assert!(read(invalid, id).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn only_amounts_know_max() {
+    fn only_amounts_accept_max() {
         assert_eq!(read("\"max\"", money), Ok(u128::MAX));
         assert_eq!(read("\"1\"", money), Ok(1));
         assert!(read("\"MAX\"", money).is_err());
@@ -339,18 +339,18 @@ mod tests {
     }
 
     #[test]
-    fn paths_read_like_code() {
-        let events = Path::Line.field("events");
+    fn paths_display_in_dot_and_index_notation() {
+        let events = Path::Root.field("events");
         let event = events.element(3);
         let flags = event.field("flags");
         assert_eq!(flags.element(0).to_string(), "events[3].flags[0]");
-        assert_eq!(Path::Line.to_string(), "");
+        assert_eq!(Path::Root.to_string(), "");
     }
 
     #[test]
-    fn a_field_given_twice_is_refused() {
+    fn duplicate_field_is_rejected() {
         let json = parse("{\"id\":1,\"code\":2,\"id\":1}").unwrap();
-        let wrong = object(&json, &Path::Line).unwrap_err();
-        assert_eq!((wrong.field.as_str(), wrong.reason.as_str()), ("id", "is given twice"));
+        let error = object(&json, &Path::Root).unwrap_err();
+        assert_eq!((error.field.as_str(), error.reason.as_str()), ("id", "is given twice"));
     }
 }

@@ -1,23 +1,23 @@
 //! What queries ask for. What a filter leaves out does not narrow it: both sides of an account, and as many answers as one reply takes.
 
 use crate::fields::read_fields;
-use crate::{Json, Path, Wrong, object};
+use crate::{Json, Path, FieldError, object};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 
 /// The answers of one reply where no `limit` is stated.
 #[allow(clippy::cast_possible_truncation, reason = "it is some thousands")]
-const ANSWERS_MAX: u32 = EVENTS_MAX as u32;
+const RESULTS_MAX: u32 = EVENTS_MAX as u32;
 
 /// `get_account_transfers`, `get_account_balances`
-pub fn account_filter(json: &Json) -> Result<AccountFilter, Wrong> {
-    let path = Path::Line.field("filter");
-    let given = object(json, &path)?;
-    let is_absent = |field: &str| given.iter().all(|(name, _)| name != field);
+pub fn account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
+    let path = Path::Root.field("filter");
+    let fields = object(json, &path)?;
+    let is_absent = |field: &str| fields.iter().all(|(name, _)| name != field);
     let both_sides = is_absent("debits") && is_absent("credits");
     let mut filter = AccountFilter {
         debits: both_sides,
         credits: both_sides,
-        limit: ANSWERS_MAX,
+        limit: RESULTS_MAX,
         ..AccountFilter::default()
     };
     read_fields!(json, &path, {
@@ -37,9 +37,9 @@ pub fn account_filter(json: &Json) -> Result<AccountFilter, Wrong> {
 }
 
 /// `query_accounts`, `query_transfers`
-pub fn query_filter(json: &Json) -> Result<QueryFilter, Wrong> {
-    let path = Path::Line.field("filter");
-    let mut filter = QueryFilter { limit: ANSWERS_MAX, ..QueryFilter::default() };
+pub fn query_filter(json: &Json) -> Result<QueryFilter, FieldError> {
+    let path = Path::Root.field("filter");
+    let mut filter = QueryFilter { limit: RESULTS_MAX, ..QueryFilter::default() };
     read_fields!(json, &path, {
         "user_data_128" => filter.user_data_128,
         "user_data_64" => filter.user_data_64,

@@ -13,7 +13,7 @@
 
 pub mod agreement_reply;
 pub mod agreements;
-pub mod answers;
+pub mod responses;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;
@@ -23,7 +23,7 @@ pub mod filters;
 mod line;
 pub mod loan_reply;
 pub mod loans;
-pub mod order;
+pub mod command;
 mod parse;
 pub mod product_reply;
 pub mod products;
@@ -34,11 +34,11 @@ pub mod reply;
 pub mod report;
 pub mod terms;
 
-pub use exact_numbers::{can_pass_doubles, numbers_as_text};
+pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
-    Path, Wrong, boolean, id, id_of, integer, list, money, object, required, text, unknown_field,
+    Path, FieldError, boolean, id, parse_id, integer, list, money, object, required, text, unknown_field,
 };
-pub use parse::{Malformed, parse};
+pub use parse::{SyntaxError, parse};
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn written_text_reads_back() {
+    fn written_string_round_trips() {
         for text in ["", "plain", "quote \" and \\", "tab\tline\nreturn\r", "\u{1}\u{1f}", "žluťoučký 分 🪙"]
         {
             let mut written = String::new();

@@ -1,8 +1,8 @@
 //! What stands beside `op` in a line: the fields that an op has, and no other.
 
-use crate::fields::each;
+use crate::fields::parse_each;
 use crate::terms::Fields;
-use crate::{Json, Path, Wrong, id, list, required, unknown_field};
+use crate::{Json, Path, FieldError, id, list, required, unknown_field};
 use fen_book::EVENTS_MAX;
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ pub(crate) type Field<'a> = (Cow<'a, str>, Json<'a>);
 pub(crate) fn values<'j, 'a, const N: usize>(
     fields: &'j [Field<'a>],
     names: [&'static str; N],
-) -> Result<[Option<&'j Json<'a>>; N], Wrong> {
+) -> Result<[Option<&'j Json<'a>>; N], FieldError> {
     let mut values = [None; N];
     for (field, json) in fields {
         match names.iter().position(|name| field == name) {
@@ -21,7 +21,7 @@ pub(crate) fn values<'j, 'a, const N: usize>(
             None if field == "op" => {}
             None => {
                 let known: Vec<&str> = std::iter::once("op").chain(names).collect();
-                return Err(unknown_field(&Path::Line.field(field), &known));
+                return Err(unknown_field(&Path::Root.field(field), &known));
             }
         }
     }
@@ -29,9 +29,9 @@ pub(crate) fn values<'j, 'a, const N: usize>(
 }
 
 /// The value of the one field that an op has beside `op`.
-pub(crate) fn only<'j, 'a>(fields: &'j [Field<'a>], name: &'static str) -> Result<&'j Json<'a>, Wrong> {
+pub(crate) fn single_field<'j, 'a>(fields: &'j [Field<'a>], name: &'static str) -> Result<&'j Json<'a>, FieldError> {
     let [value] = values(fields, [name])?;
-    required(value, &Path::Line, name)
+    required(value, &Path::Root, name)
 }
 
 /// The records of a batch, each read by `read`.
@@ -39,9 +39,9 @@ pub(crate) fn elements<T>(
     fields: &[Field],
     name: &'static str,
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, Wrong>,
-) -> Result<Vec<T>, Wrong> {
-    batch(only(fields, name)?, name, count_max, read)
+    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
+    batch(single_field(fields, name)?, name, count_max, read)
 }
 
 /// The same of a value that was found already.
@@ -49,18 +49,18 @@ pub(crate) fn batch<T>(
     json: &Json,
     name: &str,
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, Wrong>,
-) -> Result<Vec<T>, Wrong> {
-    let path = Path::Line.field(name);
+    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
+    let path = Path::Root.field(name);
     let values = list(json, &path)?;
     if values.len() > count_max {
         let reason = format!(
             "{} elements; such a command takes at most {count_max}, send the rest in another",
             values.len()
         );
-        return Err(path.wrong(reason));
+        return Err(path.error(reason));
     }
-    each(json, &path, read)
+    parse_each(json, &path, read)
 }
 
 /// What a line orders: each of its `events`, or the line itself as the only one.
@@ -68,22 +68,22 @@ pub(crate) fn events<T>(
     json: &Json,
     fields: &[Field],
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, Wrong>,
-) -> Result<Vec<T>, Wrong> {
-    let line = Path::Line;
+    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Vec<T>, FieldError> {
+    let root = Path::Root;
     let Some((_, events)) = fields.iter().find(|(name, _)| name == "events") else {
-        return Ok(vec![read(json, &line)?]);
+        return Ok(vec![read(json, &root)?]);
     };
-    Fields::of(json, &line, &["op", "events"])?;
-    let path = line.field("events");
+    Fields::of(json, &root, &["op", "events"])?;
+    let path = root.field("events");
     let count = list(events, &path)?.len();
     if count > count_max {
-        return Err(path.wrong(format!("{count} elements; a command takes at most {count_max}")));
+        return Err(path.error(format!("{count} elements; a command takes at most {count_max}")));
     }
-    each(events, &path, read)
+    parse_each(events, &path, read)
 }
 
 /// The ids that a look-up names.
-pub(crate) fn ids<T>(fields: &[Field], make: impl Fn(u128) -> T) -> Result<Vec<T>, Wrong> {
-    elements(fields, "ids", EVENTS_MAX, |json, at| id(json, at).map(&make))
+pub(crate) fn ids<T>(fields: &[Field], to_id: impl Fn(u128) -> T) -> Result<Vec<T>, FieldError> {
+    elements(fields, "ids", EVENTS_MAX, |json, path| id(json, path).map(&to_id))
 }

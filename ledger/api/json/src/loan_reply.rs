@@ -1,7 +1,7 @@
 //! What `exec` answers about loans: outcomes, day-ends, and loans with their instalments.
 
-use super::reply::JsonAnswer;
-use crate::answers::{AsAnswer as _, Minor, answers};
+use super::reply::JsonResponse;
+use crate::responses::{ToResponse as _, Minor, responses};
 use crate::products::rate_per;
 use crate::write_text;
 use fen_book::Outcome;
@@ -18,13 +18,13 @@ macro_rules! put {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
-impl JsonAnswer for Outcome<ProductStatus> {
+impl JsonResponse for Outcome<ProductStatus> {
     fn write(&self, out: &mut String) {
         put!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status.name());
     }
 }
 
-impl JsonAnswer for DayEndReply {
+impl JsonResponse for DayEndReply {
     fn write(&self, out: &mut String) {
         let Outcome { timestamp, status } = self.outcome;
         put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"business_date\":");
@@ -36,7 +36,7 @@ impl JsonAnswer for DayEndReply {
     }
 }
 
-answers! {
+responses! {
     /// An amount by component.
     struct ComponentAmounts: Copy, Default of |parts: &Parts| {
         principal: Minor,
@@ -46,7 +46,7 @@ answers! {
     }
 
     /// An instalment, a down payment or a later charge.
-    struct ShownInstalment of |row: &Row| {
+    struct InstalmentView of |row: &Row| {
         n: u32 = 0,
         kind: String = row.kind.name().to_owned(),
         due_on: String,
@@ -60,11 +60,11 @@ answers! {
         written_off: ComponentAmounts,
         /// What of the interest somebody else bears.
         subsidised: Minor,
-        outstanding: ComponentAmounts = row.outstanding().as_answer(),
+        outstanding: ComponentAmounts = row.outstanding().to_response(),
     }
 
     /// A loan as of the business date.
-    struct LoanPaper of |loan: &LoanView| {
+    struct LoanResponse of |loan: &LoanView| {
         id: String,
         product_id: String,
         product_version: u32,
@@ -83,7 +83,7 @@ answers! {
         /// The buyer, if it was sold.
         owner: Option<String>,
         /// What is owed, interest of days to come included.
-        balances: ComponentAmounts = loan.outstanding.as_answer(),
+        balances: ComponentAmounts = loan.outstanding.to_response(),
         overdue: ComponentAmounts,
         paid: ComponentAmounts,
         days_past_due: u32 = loan.standing.days_past_due,
@@ -96,25 +96,25 @@ answers! {
         region: u32 = loan.facts.region,
         first_time_borrower: bool = loan.facts.is_first_time_borrower,
         collateral: String = loan.facts.collateral.to_string(),
-        instalments: Vec<ShownInstalment> = instalments(&loan.rows),
+        instalments: Vec<InstalmentView> = instalments(&loan.rows),
         // A cluster of the first release tells none of these.
         rate: Option<String> [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
         rate_per: Option<String> [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
         /// What it costs a year, all fees included.
-        annual_cost: Option<String> = loan.annual_cost().as_answer(),
+        annual_cost: Option<String> = loan.annual_cost().to_response(),
         /// What of `balances` is owed today.
-        owed_today: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"] = Some(loan.owed_today.as_answer()),
+        owed_today: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"] = Some(loan.owed_today.to_response()),
         watched_until: Option<String> [skip_serializing_if = "Option::is_none"],
         given_up_on: Option<String> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.on.to_string()),
         given_up: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"]
-            = loan.given_up.as_ref().map(|given_up| given_up.parts.as_answer()),
+            = loan.given_up.as_ref().map(|given_up| given_up.parts.to_response()),
         recovered: Option<Minor> [skip_serializing_if = "Option::is_none"]
-            = loan.given_up.as_ref().map(|given_up| given_up.recovered.as_answer()),
+            = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
     }
 
     /// A loan among others of its borrower: `lookup_loans` tells the rest.
-    struct ListedLoan of |loan: &LoanView| {
+    struct LoanSummary of |loan: &LoanView| {
         id: String,
         product_id: String,
         account_id: String,
@@ -123,14 +123,14 @@ answers! {
         /// What was paid out.
         drawn: Minor,
         /// What is owed, interest of days to come included.
-        balances: ComponentAmounts = loan.outstanding.as_answer(),
+        balances: ComponentAmounts = loan.outstanding.to_response(),
         /// What of it is past due.
-        overdue: Minor = loan.overdue.total().as_answer(),
+        overdue: Minor = loan.overdue.total().to_response(),
         days_past_due: u32 = loan.standing.days_past_due,
         class: String = loan.standing.class.name().to_owned(),
         /// The first instalment from today on that is not paid.
         next_due_on: Option<String> = next_due(loan).map(|row| row.due_on.to_string()),
-        next_due: Option<Minor> = next_due(loan).map(|row| row.outstanding().total().as_answer()),
+        next_due: Option<Minor> = next_due(loan).map(|row| row.outstanding().total().to_response()),
     }
 }
 
@@ -139,8 +139,8 @@ fn next_due(loan: &LoanView) -> Option<&Row> {
     loan.rows.iter().find(|row| row.due_on >= loan.as_of && row.outstanding().total() > Money::ZERO)
 }
 
-fn instalments(rows: &[Row]) -> Vec<ShownInstalment> {
-    rows.iter().zip(1..).map(|(row, n)| ShownInstalment { n, ..row.as_answer() }).collect()
+fn instalments(rows: &[Row]) -> Vec<InstalmentView> {
+    rows.iter().zip(1..).map(|(row, n)| InstalmentView { n, ..row.to_response() }).collect()
 }
 
 impl ComponentAmounts {
@@ -150,18 +150,18 @@ impl ComponentAmounts {
     }
 }
 
-impl LoanPaper {
+impl LoanResponse {
     /// `12 % a year, 12.68 % a year with all costs`; nothing where the loan does not tell its rate.
-    pub fn price(&self) -> Option<String> {
+    pub fn format_pricing(&self) -> Option<String> {
         let (rate, per) = (self.rate.as_ref()?, self.rate_per.as_ref()?);
         let cost = self.annual_cost.as_ref().map(|cost| format!("; annualised cost {cost} %"));
         Some(format!("{rate} % a {per}{}", cost.unwrap_or_default()))
     }
 
     /// What the schedule will still ask for, interest and fees of days to come, beyond what is owed today.
-    pub fn to_come(&self) -> Option<Minor> {
-        let today = self.owed_today?;
-        let of = |parts: &ComponentAmounts| parts.interest.0 + parts.fees.0;
-        Some(Minor(of(&self.balances) - of(&today)))
+    pub fn future_charges(&self) -> Option<Minor> {
+        let owed_today = self.owed_today?;
+        let interest_and_fees = |parts: &ComponentAmounts| parts.interest.0 + parts.fees.0;
+        Some(Minor(interest_and_fees(&self.balances) - interest_and_fees(&owed_today)))
     }
 }

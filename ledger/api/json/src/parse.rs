@@ -5,28 +5,28 @@ use std::borrow::Cow;
 
 /// Why a text is no JSON.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Malformed {
+pub struct SyntaxError {
     /// Bytes before the place, plus one.
     pub column: usize,
     /// What was expected or found there.
-    pub what: &'static str,
+    pub message: &'static str,
 }
 
-impl std::fmt::Display for Malformed {
+impl std::fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "not JSON at column {}: {}", self.column, self.what)
+        write!(f, "not JSON at column {}: {}", self.column, self.message)
     }
 }
 
-impl Malformed {
+impl SyntaxError {
     /// The same for a text of several lines, with the line and the column in it.
-    pub fn in_lines(&self, text: &str) -> String {
+    pub fn display_with_line(&self, text: &str) -> String {
         let before = &text.as_bytes()[..self.column.saturating_sub(1).min(text.len())];
         let line = 1 + before.split(|byte| *byte == b'\n').skip(1).count();
         let column =
-            1 + before.len() - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |feed| feed + 1);
+            1 + before.len() - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
         if text.trim_end().contains('\n') {
-            format!("not JSON at line {line}, column {column}: {}", self.what)
+            format!("not JSON at line {line}, column {column}: {}", self.message)
         } else {
             self.to_string()
         }
@@ -34,13 +34,13 @@ impl Malformed {
 }
 
 /// Reads exactly one value and nothing after it but white space.
-pub fn parse(text: &str) -> Result<Json<'_>, Malformed> {
-    let mut cursor = TextCursor { text, at: 0 };
-    cursor.skip_space();
+pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
+    let mut cursor = TextCursor { text, offset: 0 };
+    cursor.skip_whitespace();
     let value = cursor.value(0)?;
-    cursor.skip_space();
-    if cursor.at < text.len() {
-        return Err(cursor.malformed("something follows the value"));
+    cursor.skip_whitespace();
+    if cursor.offset < text.len() {
+        return Err(cursor.syntax_error("something follows the value"));
     }
     Ok(value)
 }
@@ -48,213 +48,213 @@ pub fn parse(text: &str) -> Result<Json<'_>, Malformed> {
 /// A position in the text; `at` is always on a character's boundary.
 struct TextCursor<'a> {
     text: &'a str,
-    at: usize,
+    offset: usize,
 }
 
 impl<'a> TextCursor<'a> {
-    fn malformed(&self, what: &'static str) -> Malformed {
-        Malformed { column: self.at + 1, what }
+    fn syntax_error(&self, message: &'static str) -> SyntaxError {
+        SyntaxError { column: self.offset + 1, message }
     }
 
     fn peek(&self) -> Option<u8> {
-        self.text.as_bytes().get(self.at).copied()
+        self.text.as_bytes().get(self.offset).copied()
     }
 
-    fn skip_space(&mut self) {
+    fn skip_whitespace(&mut self) {
         while matches!(self.peek(), Some(b' ' | b'\t' | b'\r' | b'\n')) {
-            self.at += 1;
+            self.offset += 1;
         }
     }
 
     /// Steps over `byte` if it is next.
-    fn take(&mut self, byte: u8) -> bool {
+    fn consume(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         if found {
-            self.at += 1;
+            self.offset += 1;
         }
         found
     }
 
-    fn value(&mut self, depth: usize) -> Result<Json<'a>, Malformed> {
+    fn value(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         if depth > DEPTH_MAX {
-            return Err(self.malformed("nested too deeply"));
+            return Err(self.syntax_error("nested too deeply"));
         }
         match self.peek() {
-            None => Err(self.malformed("the text ends where a value must stand")),
+            None => Err(self.syntax_error("the text ends where a value must stand")),
             Some(b'{') => self.object(depth),
             Some(b'[') => self.list(depth),
             Some(b'"') => Ok(Json::Text(self.string()?)),
             Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b't') => self.word("true", Json::Boolean(true)),
-            Some(b'f') => self.word("false", Json::Boolean(false)),
-            Some(b'n') => self.word("null", Json::Null),
-            Some(_) => Err(self.malformed(self.stranger().unwrap_or("a value must stand here"))),
+            Some(b't') => self.literal("true", Json::Boolean(true)),
+            Some(b'f') => self.literal("false", Json::Boolean(false)),
+            Some(b'n') => self.literal("null", Json::Null),
+            Some(_) => Err(self.syntax_error(self.common_mistake_hint().unwrap_or("a value must stand here"))),
         }
     }
 
     /// What people and programs write into JSON that it does not have, by its name.
-    fn stranger(&self) -> Option<&'static str> {
-        let rest = &self.text[self.at..];
-        let begins = |with: &[&str]| with.iter().any(|begin| rest.starts_with(begin));
+    fn common_mistake_hint(&self) -> Option<&'static str> {
+        let rest = &self.text[self.offset..];
+        let starts_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| rest.starts_with(prefix));
         match () {
-            () if begins(&["//", "/*", "#"]) => Some("a comment stands here, and JSON has none"),
-            () if begins(&["```"]) => {
+            () if starts_with_any(&["//", "/*", "#"]) => Some("a comment stands here, and JSON has none"),
+            () if starts_with_any(&["```"]) => {
                 Some("lines with ``` stand around a text in chats and documents: take them away")
             }
-            () if begins(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => Some("there is no number here"),
-            () if begins(&["'", "\u{2018}", "\u{2019}", "\u{201c}", "\u{201d}", "\u{201e}"]) => {
+            () if starts_with_any(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => Some("there is no number here"),
+            () if starts_with_any(&["'", "\u{2018}", "\u{2019}", "\u{201c}", "\u{201d}", "\u{201e}"]) => {
                 Some("texts stand in plain double quotes")
             }
-            () if begins(&["\u{a0}", "\u{202f}", "\u{3000}"]) => {
+            () if starts_with_any(&["\u{a0}", "\u{202f}", "\u{3000}"]) => {
                 Some("a space that does not break stands here: type a plain one")
             }
-            () if begins(&["\u{feff}"]) => Some("a byte-order mark stands here: take it away"),
-            () if begins(&["True", "False", "None"]) => Some("true, false and null are written small"),
+            () if starts_with_any(&["\u{feff}"]) => Some("a byte-order mark stands here: take it away"),
+            () if starts_with_any(&["True", "False", "None"]) => Some("true, false and null are written small"),
             () => None,
         }
     }
 
-    fn word(&mut self, word: &str, value: Json<'a>) -> Result<Json<'a>, Malformed> {
-        if self.text[self.at..].starts_with(word) {
-            self.at += word.len();
+    fn literal(&mut self, keyword: &str, value: Json<'a>) -> Result<Json<'a>, SyntaxError> {
+        if self.text[self.offset..].starts_with(keyword) {
+            self.offset += keyword.len();
             Ok(value)
         } else {
-            Err(self.malformed("a value must stand here"))
+            Err(self.syntax_error("a value must stand here"))
         }
     }
 
-    fn object(&mut self, depth: usize) -> Result<Json<'a>, Malformed> {
-        self.at += 1;
+    fn object(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
+        self.offset += 1;
         let mut fields = Vec::new();
-        self.skip_space();
-        if self.take(b'}') {
+        self.skip_whitespace();
+        if self.consume(b'}') {
             return Ok(Json::Object(fields));
         }
         loop {
-            self.skip_space();
+            self.skip_whitespace();
             if self.peek() != Some(b'"') {
-                let is_end = self.peek() == Some(b'}') && !fields.is_empty();
-                let what =
-                    if is_end { Some("a comma stands before the }: take it away") } else { self.stranger() };
-                return Err(self.malformed(what.unwrap_or("a field's name in double quotes must stand here")));
+                let is_trailing_comma = self.peek() == Some(b'}') && !fields.is_empty();
+                let message =
+                    if is_trailing_comma { Some("a comma stands before the }: take it away") } else { self.common_mistake_hint() };
+                return Err(self.syntax_error(message.unwrap_or("a field's name in double quotes must stand here")));
             }
             let name = self.string()?;
-            self.skip_space();
-            if !self.take(b':') {
-                return Err(self.malformed("a colon must follow a field's name"));
+            self.skip_whitespace();
+            if !self.consume(b':') {
+                return Err(self.syntax_error("a colon must follow a field's name"));
             }
-            self.skip_space();
+            self.skip_whitespace();
             fields.push((name, self.value(depth + 1)?));
-            self.skip_space();
-            if self.take(b'}') {
+            self.skip_whitespace();
+            if self.consume(b'}') {
                 return Ok(Json::Object(fields));
             }
-            if !self.take(b',') {
-                return Err(self.malformed("a comma or } must follow a field"));
+            if !self.consume(b',') {
+                return Err(self.syntax_error("a comma or } must follow a field"));
             }
         }
     }
 
-    fn list(&mut self, depth: usize) -> Result<Json<'a>, Malformed> {
-        self.at += 1;
+    fn list(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
+        self.offset += 1;
         let mut values = Vec::new();
-        self.skip_space();
-        if self.take(b']') {
+        self.skip_whitespace();
+        if self.consume(b']') {
             return Ok(Json::List(values));
         }
         loop {
-            self.skip_space();
+            self.skip_whitespace();
             if self.peek() == Some(b']') {
-                return Err(self.malformed("a comma stands before the ]: take it away"));
+                return Err(self.syntax_error("a comma stands before the ]: take it away"));
             }
             values.push(self.value(depth + 1)?);
-            self.skip_space();
-            if self.take(b']') {
+            self.skip_whitespace();
+            if self.consume(b']') {
                 return Ok(Json::List(values));
             }
-            if !self.take(b',') {
-                return Err(self.malformed("a comma or ] must follow a value"));
+            if !self.consume(b',') {
+                return Err(self.syntax_error("a comma or ] must follow a value"));
             }
         }
     }
 
     /// The shape of a number only; what range it must be in is the field's affair.
-    fn number(&mut self) -> Result<Json<'a>, Malformed> {
-        let start = self.at;
-        self.take(b'-');
-        if self.take(b'0') {
+    fn number(&mut self) -> Result<Json<'a>, SyntaxError> {
+        let start = self.offset;
+        self.consume(b'-');
+        if self.consume(b'0') {
             if matches!(self.peek(), Some(b'0'..=b'9')) {
-                return Err(self.malformed("a number must not begin with 0"));
+                return Err(self.syntax_error("a number must not begin with 0"));
             }
         } else {
             self.digits()?;
         }
-        if self.take(b'.') {
+        if self.consume(b'.') {
             self.digits()?;
         }
-        if self.take(b'e') || self.take(b'E') {
-            if !self.take(b'+') {
-                self.take(b'-');
+        if self.consume(b'e') || self.consume(b'E') {
+            if !self.consume(b'+') {
+                self.consume(b'-');
             }
             self.digits()?;
         }
-        Ok(Json::Number(&self.text[start..self.at]))
+        Ok(Json::Number(&self.text[start..self.offset]))
     }
 
-    fn digits(&mut self) -> Result<(), Malformed> {
-        let start = self.at;
+    fn digits(&mut self) -> Result<(), SyntaxError> {
+        let start = self.offset;
         while matches!(self.peek(), Some(b'0'..=b'9')) {
-            self.at += 1;
+            self.offset += 1;
         }
-        if self.at == start { Err(self.malformed("a digit must stand here")) } else { Ok(()) }
+        if self.offset == start { Err(self.syntax_error("a digit must stand here")) } else { Ok(()) }
     }
 
     /// A string; copied only when it has escapes.
-    fn string(&mut self) -> Result<Cow<'a, str>, Malformed> {
-        self.at += 1;
-        let start = self.at;
+    fn string(&mut self) -> Result<Cow<'a, str>, SyntaxError> {
+        self.offset += 1;
+        let start = self.offset;
         loop {
             match self.peek() {
-                None => return Err(self.malformed("a string is not closed")),
+                None => return Err(self.syntax_error("a string is not closed")),
                 Some(b'"') => {
-                    let text = &self.text[start..self.at];
-                    self.at += 1;
+                    let text = &self.text[start..self.offset];
+                    self.offset += 1;
                     return Ok(Cow::Borrowed(text));
                 }
                 Some(b'\\') => return self.escaped_string(start),
-                Some(0..=31) => return Err(self.malformed("a control character in a string must be escaped")),
-                Some(_) => self.at += 1,
+                Some(0..=31) => return Err(self.syntax_error("a control character in a string must be escaped")),
+                Some(_) => self.offset += 1,
             }
         }
     }
 
-    fn escaped_string(&mut self, start: usize) -> Result<Cow<'a, str>, Malformed> {
-        let mut text = String::from(&self.text[start..self.at]);
-        let mut copied = self.at;
+    fn escaped_string(&mut self, start: usize) -> Result<Cow<'a, str>, SyntaxError> {
+        let mut text = String::from(&self.text[start..self.offset]);
+        let mut copied = self.offset;
         loop {
             match self.peek() {
-                None => return Err(self.malformed("a string is not closed")),
+                None => return Err(self.syntax_error("a string is not closed")),
                 Some(b'"') => {
-                    text.push_str(&self.text[copied..self.at]);
-                    self.at += 1;
+                    text.push_str(&self.text[copied..self.offset]);
+                    self.offset += 1;
                     return Ok(Cow::Owned(text));
                 }
                 Some(b'\\') => {
-                    text.push_str(&self.text[copied..self.at]);
-                    self.at += 1;
+                    text.push_str(&self.text[copied..self.offset]);
+                    self.offset += 1;
                     text.push(self.escape()?);
-                    copied = self.at;
+                    copied = self.offset;
                 }
-                Some(0..=31) => return Err(self.malformed("a control character in a string must be escaped")),
-                Some(_) => self.at += 1,
+                Some(0..=31) => return Err(self.syntax_error("a control character in a string must be escaped")),
+                Some(_) => self.offset += 1,
             }
         }
     }
 
     /// What follows a backslash.
-    fn escape(&mut self) -> Result<char, Malformed> {
-        let Some(byte) = self.peek() else { return Err(self.malformed("a string is not closed")) };
-        let plain = match byte {
+    fn escape(&mut self) -> Result<char, SyntaxError> {
+        let Some(byte) = self.peek() else { return Err(self.syntax_error("a string is not closed")) };
+        let unescaped = match byte {
             b'"' => '"',
             b'\\' => '\\',
             b'/' => '/',
@@ -264,38 +264,38 @@ impl<'a> TextCursor<'a> {
             b'r' => '\r',
             b't' => '\t',
             b'u' => return self.unicode(),
-            _ => return Err(self.malformed("an unknown escape")),
+            _ => return Err(self.syntax_error("an unknown escape")),
         };
-        self.at += 1;
-        Ok(plain)
+        self.offset += 1;
+        Ok(unescaped)
     }
 
     /// `uXXXX`, or a pair of them for a character beyond 16 bits.
-    fn unicode(&mut self) -> Result<char, Malformed> {
+    fn unicode(&mut self) -> Result<char, SyntaxError> {
         let high = self.four_hex()?;
         if !(0xd800..0xe000).contains(&high) {
-            return char::from_u32(high).ok_or_else(|| self.malformed("no such character"));
+            return char::from_u32(high).ok_or_else(|| self.syntax_error("no such character"));
         }
-        if high >= 0xdc00 || !self.take(b'\\') || self.peek() != Some(b'u') {
-            return Err(self.malformed("half of a surrogate pair"));
+        if high >= 0xdc00 || !self.consume(b'\\') || self.peek() != Some(b'u') {
+            return Err(self.syntax_error("half of a surrogate pair"));
         }
         let low = self.four_hex()?;
         if !(0xdc00..0xe000).contains(&low) {
-            return Err(self.malformed("half of a surrogate pair"));
+            return Err(self.syntax_error("half of a surrogate pair"));
         }
         let code = 0x1_0000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-        char::from_u32(code).ok_or_else(|| self.malformed("no such character"))
+        char::from_u32(code).ok_or_else(|| self.syntax_error("no such character"))
     }
 
     /// Steps over `u` and four hexadecimal digits.
-    fn four_hex(&mut self) -> Result<u32, Malformed> {
-        self.at += 1;
-        let digits = self.text.get(self.at..self.at + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
+    fn four_hex(&mut self) -> Result<u32, SyntaxError> {
+        self.offset += 1;
+        let digits = self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
         let Some(digits) = digits else {
-            return Err(self.malformed("four hexadecimal digits must stand here"));
+            return Err(self.syntax_error("four hexadecimal digits must stand here"));
         };
-        self.at += 4;
-        u32::from_str_radix(digits, 16).map_err(|_| self.malformed("four hexadecimal digits must stand here"))
+        self.offset += 4;
+        u32::from_str_radix(digits, 16).map_err(|_| self.syntax_error("four hexadecimal digits must stand here"))
     }
 }
 
@@ -304,9 +304,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_keep_their_digits() {
-        let most = "340282366920938463463374607431768211455";
-        for text in ["0", "-0", "7", "1.50", "1e3", "-2.5E+10", most] {
+    fn numbers_keep_their_source_text() {
+        let max = "340282366920938463463374607431768211455";
+        for text in ["0", "-0", "7", "1.50", "1e3", "-2.5E+10", max] {
             assert_eq!(parse(text).unwrap(), Json::Number(text));
         }
         for text in ["01", "+1", ".5", "1.", "1e", "-", "0x10", "NaN", "1_000"] {
@@ -315,8 +315,8 @@ mod tests {
     }
 
     #[test]
-    fn agrees_with_a_known_reader_on_what_is_json() {
-        let good = [
+    fn validity_matches_serde_json() {
+        let valid = [
             "null",
             " true ",
             "[]",
@@ -327,7 +327,7 @@ mod tests {
             "\"\"",
             "{\"\":0}",
         ];
-        let bad = [
+        let invalid = [
             "",
             " ",
             "nul",
@@ -351,36 +351,36 @@ mod tests {
             "{\"a\":1",
             "\"\\u+123\"",
         ];
-        for text in good {
+        for text in valid {
             assert!(serde_json::from_str::<serde_json::Value>(text).is_ok(), "{text}");
             assert!(parse(text).is_ok(), "{text}");
         }
-        for text in bad {
+        for text in invalid {
             assert!(serde_json::from_str::<serde_json::Value>(text).is_err(), "{text}");
             assert!(parse(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn any_cut_of_a_command_is_refused_without_a_panic() {
+    fn truncated_command_is_rejected_without_panic() {
         let command = "{\"op\":\"create_accounts\",\"events\":[{\"id\":\"1\",\"flags\":[\"hist\\u006fry\"]}],\"é\":-1.5e2}";
-        for (cut, _) in command.char_indices() {
-            assert!(parse(&command[..cut]).is_err(), "{cut}");
+        for (end, _) in command.char_indices() {
+            assert!(parse(&command[..end]).is_err(), "{end}");
         }
         assert!(parse(command).is_ok());
     }
 
     #[test]
     fn nesting_is_bounded() {
-        let deep = |levels: usize| "[".repeat(levels) + &"]".repeat(levels);
-        assert!(parse(&deep(DEPTH_MAX + 1)).is_ok());
-        assert_eq!(parse(&deep(DEPTH_MAX + 2)).unwrap_err().what, "nested too deeply");
+        let nested = |levels: usize| "[".repeat(levels) + &"]".repeat(levels);
+        assert!(parse(&nested(DEPTH_MAX + 1)).is_ok());
+        assert_eq!(parse(&nested(DEPTH_MAX + 2)).unwrap_err().message, "nested too deeply");
         assert!(parse(&"[".repeat(1_000_000)).is_err());
     }
 
     #[test]
-    fn what_people_write_is_named() {
-        for (text, what) in [
+    fn common_mistakes_get_specific_messages() {
+        for (text, expected) in [
             ("{\"a\": 1,}", "a comma stands before the }"),
             ("[1,]", "a comma stands before the ]"),
             ("{\n  // rate\n  \"a\": 1}", "not JSON at line 2, column 3: a comment stands here"),
@@ -391,13 +391,13 @@ mod tests {
             ("{\u{a0}\"a\": 1}", "a space that does not break"),
             ("{\"a\": True}", "written small"),
         ] {
-            let told = parse(text).unwrap_err().in_lines(text);
-            assert!(told.contains(what), "{text}: {told}");
+            let message = parse(text).unwrap_err().display_with_line(text);
+            assert!(message.contains(expected), "{text}: {message}");
         }
     }
 
     #[test]
-    fn a_mistake_is_named_with_its_column() {
+    fn syntax_error_reports_its_column() {
         assert_eq!(
             parse("{\"op\" \"x\"}").unwrap_err().to_string(),
             "not JSON at column 7: a colon must follow a field's name"

@@ -2,34 +2,34 @@
 //!
 //! **Invariant.** What a product is told as, put again, is the same product; held by the test below for all examples.
 
-use crate::order::{ExecCommand, order};
+use crate::command::{ExecCommand, parse_command};
 use crate::products::rate_per;
-use crate::reply::JsonAnswer;
+use crate::reply::JsonResponse;
 use fen_book::loan::allocation::Allocation;
 use fen_book::loan::classes::{Class, Classes, Watch};
 use fen_book::loan::contract::SettlementDay;
 use fen_book::loan::fees::{FeeRule, Fees};
 use fen_book::loan::holidays::{Holidays, WEEKDAYS};
 use fen_book::loan::money::Money;
-use fen_book::loan::product::{Limits, Product, StatedTerms};
+use fen_book::loan::product::{Limits, Product, SpecifiedTerms};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, Percent, RateBasis, Rounding,
 };
 use serde_json::{Map, Value, json};
 
 /// The product that some fields make, as `put_product` takes them or `lookup_products` tells them.
-pub fn parsed(fields: &Value) -> Option<Product> {
-    let told = ["product_version", "defaults", "left_to_loans"];
-    let fields = fields.as_object()?.iter().filter(|(name, _)| !told.contains(&name.as_str()));
+pub fn parse_product(fields: &Value) -> Option<Product> {
+    let response_only_fields = ["product_version", "defaults", "left_to_loans"];
+    let fields = fields.as_object()?.iter().filter(|(name, _)| !response_only_fields.contains(&name.as_str()));
     let fields: Map<String, Value> = fields.map(|(name, value)| (name.clone(), value.clone())).collect();
     let line = json!({"op": "put_product", "events": [fields]}).to_string();
-    let ExecCommand::PutProducts(products) = order(&crate::parse(&line).ok()?).ok()? else { return None };
+    let ExecCommand::PutProducts(products) = parse_command(&crate::parse(&line).ok()?).ok()? else { return None };
     products.into_iter().next()
 }
 
 /// Who says what a term is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SaidBy {
+pub enum TermSource {
     /// The product.
     Product,
     /// Nobody: it is what holds where a product says nothing.
@@ -46,64 +46,64 @@ pub struct Term {
     /// What it is, as `put_product` takes it.
     pub value: Option<Value>,
     /// Whose word it is.
-    pub said_by: SaidBy,
+    pub source: TermSource,
 }
 
 /// A product as it is answered: its version, its terms, and which of them are defaults or are left to each loan.
 #[derive(Clone, PartialEq, Debug)]
-pub struct ToldProduct {
+pub struct ProductResponse {
     /// The product.
     pub product: Product,
     /// The number of its version, from one.
     pub version: u32,
 }
 
-impl JsonAnswer for ToldProduct {
+impl JsonResponse for ProductResponse {
     fn write(&self, out: &mut String) {
         let terms = terms(&self.product);
-        let names = |said_by: SaidBy| -> Vec<&str> {
-            terms.iter().filter(|term| term.said_by == said_by).map(|term| term.name).collect()
+        let names = |source: TermSource| -> Vec<&str> {
+            terms.iter().filter(|term| term.source == source).map(|term| term.name).collect()
         };
-        let mut fields = put_again(&self.product);
+        let mut fields = put_product_fields(&self.product);
         fields.insert("product_version".to_owned(), json!(self.version));
-        fields.insert("defaults".to_owned(), json!(names(SaidBy::Default)));
-        fields.insert("left_to_loans".to_owned(), json!(names(SaidBy::Loan)));
+        fields.insert("defaults".to_owned(), json!(names(TermSource::Default)));
+        fields.insert("left_to_loans".to_owned(), json!(names(TermSource::Loan)));
         out.push_str(&Value::Object(fields).to_string());
     }
 }
 
 /// The fields that `put_product` takes for the same product.
-pub fn put_again(product: &Product) -> Map<String, Value> {
+pub fn put_product_fields(product: &Product) -> Map<String, Value> {
     let identity = [("id", json!(product.id.to_string())), ("ledger", json!(product.ledger.get()))];
-    let said = terms(product).into_iter().filter(|term| term.said_by != SaidBy::Loan);
-    let said = said.filter_map(|term| Some((term.name, term.value?)));
-    identity.into_iter().chain(said).map(|(name, value)| (name.to_owned(), value)).collect()
+    let product_terms = terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
+    let product_terms = product_terms.filter_map(|term| Some((term.name, term.value?)));
+    identity.into_iter().chain(product_terms).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Every term that a product may have: those that nobody states and that have no default are left out.
 pub fn terms(product: &Product) -> Vec<Term> {
-    let bare = Product {
+    let default_product = Product {
         id: product.id,
         ledger: product.ledger,
         // What `put_product` takes where it is left out.
-        penalty_multiple: crate::products::PENALTY_MULTIPLE,
+        penalty_multiple: crate::products::DEFAULT_PENALTY_MULTIPLE,
         ..Product::default()
     };
-    let defaults = rules(&bare);
-    let ruled = rules(product).into_iter().zip(defaults).filter_map(|((name, value), (_, default))| {
-        let said_by = if value == default { SaidBy::Default } else { SaidBy::Product };
-        value.map(|value| Term { name, value: Some(value), said_by })
+    let defaults = rules(&default_product);
+    let rule_terms = rules(product).into_iter().zip(defaults).filter_map(|((name, value), (_, default))| {
+        let source = if value == default { TermSource::Default } else { TermSource::Product };
+        value.map(|value| Term { name, value: Some(value), source })
     });
-    of_schedule(&product.terms).into_iter().chain(ruled).collect()
+    schedule_terms(&product.terms).into_iter().chain(rule_terms).collect()
 }
 
 /// The terms of the schedule, which a product states or leaves to each loan.
-fn of_schedule(terms: &StatedTerms) -> Vec<Term> {
+fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
     let rate = terms.rate.map(|rate| (rate.basis.name(), json!(rate.percent.to_string())));
     let (rate_name, rate) = rate.map_or((RateBasis::Annual.name(), None), |(name, rate)| (name, Some(rate)));
     let text = |name: Option<&str>| name.map(Value::from);
     let dates = |days: &Vec<fen_terms::Day>| json!(days.iter().map(ToString::to_string).collect::<Vec<_>>());
-    let stated = [
+    let specified = [
         (rate_name, rate, Some(json!("0"))),
         ("periods", terms.periods.map(Value::from), None),
         ("due_dates", terms.due_dates.as_ref().map(dates), None),
@@ -127,15 +127,15 @@ fn of_schedule(terms: &StatedTerms) -> Vec<Term> {
     ];
     // Either of the two says how many instalments there are; the others without a default mean nothing where none says them.
     let has_count = terms.periods.is_some() || terms.due_dates.is_some();
-    let is_needed = |name: &str| match name {
+    let is_required = |name: &str| match name {
         "periods" => !has_count,
         "period" => terms.due_dates.is_none(),
         _ => false,
     };
-    let terms = stated.into_iter().filter_map(|(name, value, default)| match (value, default) {
-        (Some(value), _) => Some(Term { name, value: Some(value), said_by: SaidBy::Product }),
-        (None, None) if !is_needed(name) => None,
-        (None, default) => Some(Term { name, value: default, said_by: SaidBy::Loan }),
+    let terms = specified.into_iter().filter_map(|(name, value, default)| match (value, default) {
+        (Some(value), _) => Some(Term { name, value: Some(value), source: TermSource::Product }),
+        (None, None) if !is_required(name) => None,
+        (None, default) => Some(Term { name, value: default, source: TermSource::Loan }),
     });
     terms.collect()
 }
@@ -160,7 +160,7 @@ fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
         ("penalty_multiple", Some(percent(product.penalty_multiple.unwrap_or(Percent::ZERO)))),
         ("auto_debit", Some(json!(product.collects))),
         ("partial_collection", Some(json!(!product.collects_in_full))),
-        ("fees", of_fees(&product.fees)),
+        ("fees", fees_json(&product.fees)),
         ("holidays", product.holidays.as_deref().map(holidays)),
         ("draws_max", count(product.draws_max)),
         ("line", Some(json!(product.line.name()))),
@@ -169,7 +169,7 @@ fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
         ("limits", limits(&product.limits)),
         ("watch", Some(watch(product.watch.unwrap_or_default()))),
     ];
-    rules.extend(of_classes(&product.classes));
+    rules.extend(classification_rules(&product.classes));
     rules.extend(parties(product));
     rules
 }
@@ -182,11 +182,11 @@ fn settlement_day(day: SettlementDay) -> (&'static str, Option<Value>) {
     }
 }
 
-fn of_classes(classes: &Classes) -> [(&'static str, Option<Value>); 3] {
+fn classification_rules(classes: &Classes) -> [(&'static str, Option<Value>); 3] {
     let Classes { more_days_than, stage_days, non_accrual_days, provision } = classes;
-    let worse = Class::ALL.iter().skip(1).zip(more_days_than);
+    let class_thresholds = Class::ALL.iter().skip(1).zip(more_days_than);
     let mut thresholds: Map<String, Value> =
-        worse.map(|(class, days)| (class.name().to_owned(), json!(days))).collect();
+        class_thresholds.map(|(class, days)| (class.name().to_owned(), json!(days))).collect();
     thresholds.insert("non_accrual".to_owned(), json!(non_accrual_days));
     let provisions = Class::ALL.iter().zip(provision);
     let provisions: Map<String, Value> =
@@ -203,7 +203,7 @@ fn parties(product: &Product) -> [(&'static str, Option<Value>); 3] {
         .map(|funder| json!({"id": funder.id.to_string(), "share": percent(funder.share)}))
         .collect();
     let subsidy = product.subsidy.map(|subsidy| {
-        given([
+        object_of_present([
             ("party", Some(json!(subsidy.party.to_string()))),
             ("points", Some(percent(subsidy.points))),
             ("share_max", Some(percent(subsidy.share_max))),
@@ -211,7 +211,7 @@ fn parties(product: &Product) -> [(&'static str, Option<Value>); 3] {
         ])
     });
     let compensation = product.compensation.map(|compensation| {
-        given([
+        object_of_present([
             ("party", Some(json!(compensation.party.to_string()))),
             ("share", Some(percent(compensation.share))),
             ("per_loan", compensation.loan_max.map(minor)),
@@ -230,7 +230,7 @@ fn watch(watch: Watch) -> Value {
 
 fn limits(limits: &Limits) -> Option<Value> {
     let regions = (!limits.regions.is_empty()).then(|| json!(limits.regions));
-    let fields = given([
+    let fields = object_of_present([
         ("borrowers", limits.borrowers.map(Value::from)),
         ("exposure", limits.exposure.map(minor)),
         ("exposure_per_borrower", limits.exposure_per_borrower.map(minor)),
@@ -240,7 +240,7 @@ fn limits(limits: &Limits) -> Option<Value> {
     (*limits != Limits::default()).then_some(fields)
 }
 
-fn of_fees(fees: &Fees) -> Option<Value> {
+fn fees_json(fees: &Fees) -> Option<Value> {
     let rule = |rule: FeeRule| json!({"amount": minor(rule.amount), "percent": percent(rule.percent)});
     let late = fees.late.map(|late| {
         json!({"amount": minor(late.rule.amount), "percent": percent(late.rule.percent), "after_days": late.after_days})
@@ -250,7 +250,7 @@ fn of_fees(fees: &Fees) -> Option<Value> {
         ("instalment", fees.instalment.map(rule)),
         ("late", late),
     ];
-    (*fees != Fees::default()).then(|| given(fields))
+    (*fees != Fees::default()).then(|| object_of_present(fields))
 }
 
 fn holidays(table: &Holidays) -> Value {
@@ -266,7 +266,7 @@ fn allocation(allocation: &Allocation) -> Value {
 }
 
 fn rounding(rounding: Rounding) -> Value {
-    given([
+    object_of_present([
         ("mode", Some(json!(rounding.mode.name()))),
         ("to", Some(json!(rounding.to.get().to_string()))),
         ("instalment_to", rounding.instalment_to.map(|unit| json!(unit.get().to_string()))),
@@ -282,7 +282,7 @@ fn minor(money: Money) -> Value {
 }
 
 /// An object of the fields that are there.
-fn given<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
+fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())
 }
@@ -292,16 +292,16 @@ mod tests {
     use super::*;
 
     fn read(fields: &Value) -> Product {
-        parsed(fields).expect("put_product puts products")
+        parse_product(fields).expect("put_product puts products")
     }
 
-    fn said(product: &Product, name: &str) -> Option<(Option<Value>, SaidBy)> {
+    fn value_and_source(product: &Product, name: &str) -> Option<(Option<Value>, TermSource)> {
         let term = terms(product).into_iter().find(|term| term.name == name)?;
-        Some((term.value, term.said_by))
+        Some((term.value, term.source))
     }
 
     #[test]
-    fn what_a_product_is_told_as_is_the_same_product_again() {
+    fn product_response_round_trips() {
         for fields in [
             json!({"id": "1"}),
             json!({"id": "101", "ledger": 156, "rate_min": "0.02", "rate_max": "0.05", "rate_per": "day", "amount_min": "50000",
@@ -319,23 +319,23 @@ mod tests {
                 "compensation": {"party": "2", "share": "80"}}),
         ] {
             let product = read(&fields);
-            assert_eq!(read(&Value::Object(put_again(&product))), product, "{fields}");
+            assert_eq!(read(&Value::Object(put_product_fields(&product))), product, "{fields}");
         }
     }
 
     #[test]
-    fn each_term_says_whose_word_it_is() {
+    fn each_term_reports_its_source() {
         let product = read(&json!({"id": "200", "ledger": 156, "day_count": "act/360"}));
-        assert_eq!(said(&product, "day_count"), Some((Some(json!("act/360")), SaidBy::Product)));
-        assert_eq!(said(&product, "interest"), Some((Some(json!("declining")), SaidBy::Loan)));
-        assert_eq!(said(&product, "annual_rate"), Some((Some(json!("0")), SaidBy::Loan)));
-        assert_eq!(said(&product, "periods"), Some((None, SaidBy::Loan)));
-        assert_eq!(said(&product, "penalty_multiple"), Some((Some(json!("1.5")), SaidBy::Default)));
-        assert_eq!(said(&product, "draws_max"), None, "no bound");
-        let mut told = String::new();
-        ToldProduct { product, version: 2 }.write(&mut told);
-        let told: Value = serde_json::from_str(&told).unwrap();
-        assert_eq!((&told["id"], &told["product_version"]), (&json!("200"), &json!(2)));
-        assert!(told["defaults"].as_array().unwrap().contains(&json!("penalty_multiple")), "{told}");
+        assert_eq!(value_and_source(&product, "day_count"), Some((Some(json!("act/360")), TermSource::Product)));
+        assert_eq!(value_and_source(&product, "interest"), Some((Some(json!("declining")), TermSource::Loan)));
+        assert_eq!(value_and_source(&product, "annual_rate"), Some((Some(json!("0")), TermSource::Loan)));
+        assert_eq!(value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
+        assert_eq!(value_and_source(&product, "penalty_multiple"), Some((Some(json!("1.5")), TermSource::Default)));
+        assert_eq!(value_and_source(&product, "draws_max"), None, "no bound");
+        let mut response = String::new();
+        ProductResponse { product, version: 2 }.write(&mut response);
+        let response: Value = serde_json::from_str(&response).unwrap();
+        assert_eq!((&response["id"], &response["product_version"]), (&json!("200"), &json!(2)));
+        assert!(response["defaults"].as_array().unwrap().contains(&json!("penalty_multiple")), "{response}");
     }
 }

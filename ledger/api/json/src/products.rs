@@ -1,10 +1,10 @@
 //! `put_product` in JSON: the terms and rules that its loans share.
 
 use super::loans::in_advance;
-use crate::fields::each;
+use crate::fields::parse_each;
 use crate::line::{Field, events};
-use crate::terms::{Fields, STATED, choices, day, days, percent, stated_terms};
-use crate::{Json, Path, Wrong, boolean, id, integer, text};
+use crate::terms::{Fields, PRODUCT_TERM_FIELDS, choices, day, days, percent, specified_terms};
+use crate::{Json, Path, FieldError, boolean, id, integer, text};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
 use fen_book::loan::classes::{Class, Classes, Watch};
@@ -18,7 +18,7 @@ use fen_terms::{Currency, Percent, RateBasis};
 use std::sync::Arc;
 
 /// The fields of a product beside its terms.
-const RULES: [&str; 34] = [
+const RULE_FIELDS: [&str; 34] = [
     "op",
     "id",
     "ledger",
@@ -56,82 +56,82 @@ const RULES: [&str; 34] = [
 ];
 
 /// Interest for lateness where a product does not say: one and a half times the rate.
-pub(crate) const PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
+pub(crate) const DEFAULT_PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
 
 /// The products of a line: those in its `events`, or the line itself as the only one.
-pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, Wrong> {
+pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldError> {
     events(json, fields, usize::MAX, product)
 }
 
-fn product(json: &Json, at: &Path) -> Result<Product, Wrong> {
-    let known: Vec<&str> = RULES.into_iter().chain(STATED).collect();
-    let fields = Fields::of(json, at, &known)?;
-    let band = |min: &str, max: &str| Ok(Band { min: fields.may(min, minor)?, max: fields.may(max, minor)? });
-    let ledger = fields.may("ledger", integer)?.unwrap_or_default();
+fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
+    let known: Vec<&str> = RULE_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
+    let fields = Fields::of(json, path, &known)?;
+    let band = |min: &str, max: &str| Ok(Band { min: fields.optional(min, minor)?, max: fields.optional(max, minor)? });
+    let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
     Ok(Product {
-        id: fields.may("id", id)?.unwrap_or_default(),
+        id: fields.optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
-        terms: stated_terms(&fields, Currency::from_number(ledger))?,
+        terms: specified_terms(&fields, Currency::from_number(ledger))?,
         amount: band("amount_min", "amount_max")?,
-        periods: Band { min: fields.may("periods_min", integer)?, max: fields.may("periods_max", integer)? },
-        rate: Band { min: fields.may("rate_min", percent)?, max: fields.may("rate_max", percent)? },
-        rate_per: fields.may("rate_per", read_rate_per)?,
-        allocation: fields.may("allocation", allocation)?.unwrap_or_default(),
-        in_advance: fields.may("in_advance", in_advance)?.unwrap_or_default(),
-        prepayment: fields.may("prepayment", prepayment)?.unwrap_or_default(),
-        interest_on: fields.may("interest_on", interest_on)?.unwrap_or_default(),
+        periods: Band { min: fields.optional("periods_min", integer)?, max: fields.optional("periods_max", integer)? },
+        rate: Band { min: fields.optional("rate_min", percent)?, max: fields.optional("rate_max", percent)? },
+        rate_per: fields.optional("rate_per", read_rate_per)?,
+        allocation: fields.optional("allocation", allocation)?.unwrap_or_default(),
+        in_advance: fields.optional("in_advance", in_advance)?.unwrap_or_default(),
+        prepayment: fields.optional("prepayment", prepayment)?.unwrap_or_default(),
+        interest_on: fields.optional("interest_on", interest_on)?.unwrap_or_default(),
         settlement_day: settlement_day(&fields)?,
-        down_payment_from: fields.may("down_payment_from", down_payment_from)?.unwrap_or_default(),
-        penalty_multiple: fields.may("penalty_multiple", percent)?.map_or(PENALTY_MULTIPLE, Some),
-        collects: fields.may("auto_debit", boolean)?.unwrap_or_default(),
-        collects_in_full: !fields.may("partial_collection", boolean)?.unwrap_or(true),
+        down_payment_from: fields.optional("down_payment_from", down_payment_from)?.unwrap_or_default(),
+        penalty_multiple: fields.optional("penalty_multiple", percent)?.map_or(DEFAULT_PENALTY_MULTIPLE, Some),
+        collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
+        collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
         classes: classes(&fields)?,
-        limits: fields.may("limits", limits)?.unwrap_or_default(),
-        funders: fields.may("funders", funders)?.unwrap_or_default(),
-        is_stopped: fields.may("stopped", boolean)?.unwrap_or_default(),
-        fees: fields.may("fees", fees)?.unwrap_or_default(),
-        holidays: fields.may("holidays", holidays)?.map(Arc::new),
-        draws_max: fields.may("draws_max", integer)?,
-        line: fields.may("line", line_kind)?.unwrap_or_default(),
-        write_off_days: fields.may("write_off_after_days", integer)?,
-        subsidy: fields.may("subsidy", subsidy)?,
-        compensation: fields.may("compensation", compensation)?,
+        limits: fields.optional("limits", limits)?.unwrap_or_default(),
+        funders: fields.optional("funders", funders)?.unwrap_or_default(),
+        is_stopped: fields.optional("stopped", boolean)?.unwrap_or_default(),
+        fees: fields.optional("fees", fees)?.unwrap_or_default(),
+        holidays: fields.optional("holidays", holidays)?.map(Arc::new),
+        draws_max: fields.optional("draws_max", integer)?,
+        line: fields.optional("line", line_kind)?.unwrap_or_default(),
+        write_off_days: fields.optional("write_off_after_days", integer)?,
+        subsidy: fields.optional("subsidy", subsidy)?,
+        compensation: fields.optional("compensation", compensation)?,
         // The default, stated, is the default: so a product that is told term by term is the same one again.
-        watch: fields.may("watch", watch)?.filter(|watch| *watch != Watch::default()),
+        watch: fields.optional("watch", watch)?.filter(|watch| *watch != Watch::default()),
     })
 }
 
 /// How a loan is classed that was spread anew.
-fn watch(json: &Json, at: &Path) -> Result<Watch, Wrong> {
-    let fields = Fields::of(json, at, &["months", "class", "stage"])?;
-    let known = Watch::default();
-    let class = |json: &Json, at: &Path| {
-        let name = text(json, at)?;
+fn watch(json: &Json, path: &Path) -> Result<Watch, FieldError> {
+    let fields = Fields::of(json, path, &["months", "class", "stage"])?;
+    let defaults = Watch::default();
+    let class = |json: &Json, path: &Path| {
+        let name = text(json, path)?;
         let class = Class::ALL.into_iter().find(|class| class.name() == name);
-        class.ok_or_else(|| at.wrong(format!("must be one of {}", Class::ALL.map(Class::name).join(", "))))
+        class.ok_or_else(|| path.error(format!("must be one of {}", Class::ALL.map(Class::name).join(", "))))
     };
-    let stage = |json: &Json, at: &Path| {
-        let stage: u16 = integer(json, at)?;
+    let stage = |json: &Json, path: &Path| {
+        let stage: u16 = integer(json, path)?;
         let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
-        stage.ok_or_else(|| at.wrong("must be 1, 2 or 3"))
+        stage.ok_or_else(|| path.error("must be 1, 2 or 3"))
     };
     Ok(Watch {
-        months: fields.may("months", integer)?.unwrap_or(known.months),
-        class: fields.may("class", class)?.unwrap_or(known.class),
-        stage: fields.may("stage", stage)?.unwrap_or(known.stage),
+        months: fields.optional("months", integer)?.unwrap_or(defaults.months),
+        class: fields.optional("class", class)?.unwrap_or(defaults.class),
+        stage: fields.optional("stage", stage)?.unwrap_or(defaults.stage),
     })
 }
 
 /// Up to which day a loan bears interest that is settled early.
-fn settlement_day(fields: &Fields) -> Result<SettlementDay, Wrong> {
-    let bears_interest = fields.may("settlement_day_bears_interest", boolean)?.unwrap_or_default();
-    let of_the_day = if bears_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
-    let to = fields.may("settlement_bears_interest_to", |json, at| match text(json, at)? {
-        "settlement_day" => Ok(of_the_day),
+fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
+    let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
+    let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
+    let accrues_until = fields.optional("settlement_bears_interest_to", |json, path| match text(json, path)? {
+        "settlement_day" => Ok(same_day_rule),
         "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
-        _ => Err(at.wrong("must be settlement_day or next_due_day")),
+        _ => Err(path.error("must be settlement_day or next_due_day")),
     })?;
-    Ok(to.unwrap_or(of_the_day))
+    Ok(accrues_until.unwrap_or(same_day_rule))
 }
 
 /// What a rate is for, as products and loans name it.
@@ -143,107 +143,107 @@ pub const fn rate_per(basis: RateBasis) -> &'static str {
 }
 
 /// What `rate_min` and `rate_max` are for.
-fn read_rate_per(json: &Json, at: &Path) -> Result<RateBasis, Wrong> {
-    let name = text(json, at)?;
+fn read_rate_per(json: &Json, path: &Path) -> Result<RateBasis, FieldError> {
+    let name = text(json, path)?;
     let known = RateBasis::ALL.iter().copied().find(|basis| rate_per(*basis) == name);
-    known.ok_or_else(|| at.wrong("must be year or day"))
+    known.ok_or_else(|| path.error("must be year or day"))
 }
 
-fn down_payment_from(json: &Json, at: &Path) -> Result<DownPaymentFrom, Wrong> {
-    DownPaymentFrom::from_name(text(json, at)?).ok_or_else(|| at.wrong("must be repayment or draw"))
+fn down_payment_from(json: &Json, path: &Path) -> Result<DownPaymentFrom, FieldError> {
+    DownPaymentFrom::from_name(text(json, path)?).ok_or_else(|| path.error("must be repayment or draw"))
 }
 
 /// What is charged of itself: at disbursement, with each instalment, for a late one.
-fn fees(json: &Json, at: &Path) -> Result<Fees, Wrong> {
-    let fields = Fields::of(json, at, &["disbursement", "instalment", "late"])?;
-    let plain = |json: &Json, at: &Path| fee_rule(&Fields::of(json, at, &["amount", "percent"])?);
+fn fees(json: &Json, path: &Path) -> Result<Fees, FieldError> {
+    let fields = Fields::of(json, path, &["disbursement", "instalment", "late"])?;
+    let simple_fee = |json: &Json, path: &Path| fee_rule(&Fields::of(json, path, &["amount", "percent"])?);
     Ok(Fees {
-        disbursement: fields.may("disbursement", plain)?,
-        instalment: fields.may("instalment", plain)?,
-        late: fields.may("late", |json, at| {
-            let fields = Fields::of(json, at, &["amount", "percent", "after_days"])?;
-            let after_days = fields.may("after_days", integer)?.unwrap_or(1);
+        disbursement: fields.optional("disbursement", simple_fee)?,
+        instalment: fields.optional("instalment", simple_fee)?,
+        late: fields.optional("late", |json, path| {
+            let fields = Fields::of(json, path, &["amount", "percent", "after_days"])?;
+            let after_days = fields.optional("after_days", integer)?.unwrap_or(1);
             Ok(LateFee { rule: fee_rule(&fields)?, after_days })
         })?,
     })
 }
 
-fn fee_rule(fields: &Fields) -> Result<FeeRule, Wrong> {
+fn fee_rule(fields: &Fields) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
-        amount: fields.may("amount", minor)?.unwrap_or_default(),
-        percent: fields.may("percent", percent)?.unwrap_or(Percent::ZERO),
+        amount: fields.optional("amount", minor)?.unwrap_or_default(),
+        percent: fields.optional("percent", percent)?.unwrap_or(Percent::ZERO),
     })
 }
 
-fn holidays(json: &Json, at: &Path) -> Result<Holidays, Wrong> {
-    let fields = Fields::of(json, at, &["roll", "weekend", "days", "working_days"])?;
-    let weekday = |json: &Json, at: &Path| {
-        let name = text(json, at)?;
+fn holidays(json: &Json, path: &Path) -> Result<Holidays, FieldError> {
+    let fields = Fields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
+    let weekday = |json: &Json, path: &Path| {
+        let name = text(json, path)?;
         let known = WEEKDAYS.iter().find(|(_, known)| *known == name);
-        known.map(|(day, _)| *day).ok_or_else(|| at.wrong("must be a day of the week, such as sunday"))
+        known.map(|(day, _)| *day).ok_or_else(|| path.error("must be a day of the week, such as sunday"))
     };
     Ok(Holidays {
-        roll: fields.may("roll", roll)?.unwrap_or_default(),
-        weekend: fields.may("weekend", |json, at| each(json, at, weekday))?.unwrap_or_default(),
-        days_off: fields.may("days", days)?.unwrap_or_default(),
-        working_days: fields.may("working_days", days)?.unwrap_or_default(),
+        roll: fields.optional("roll", roll)?.unwrap_or_default(),
+        weekend: fields.optional("weekend", |json, path| parse_each(json, path, weekday))?.unwrap_or_default(),
+        days_off: fields.optional("days", days)?.unwrap_or_default(),
+        working_days: fields.optional("working_days", days)?.unwrap_or_default(),
     })
 }
 
-fn line_kind(json: &Json, at: &Path) -> Result<LineKind, Wrong> {
-    LineKind::from_name(text(json, at)?).ok_or_else(|| at.wrong("must be revolving or closed_end"))
+fn line_kind(json: &Json, path: &Path) -> Result<LineKind, FieldError> {
+    LineKind::from_name(text(json, path)?).ok_or_else(|| path.error("must be revolving or closed_end"))
 }
 
 /// Who bears a part of the interest: percentage points a year, at most a share of it, at most so much a borrower.
-fn subsidy(json: &Json, at: &Path) -> Result<Subsidy, Wrong> {
-    let fields = Fields::of(json, at, &["party", "points", "share_max", "per_borrower"])?;
+fn subsidy(json: &Json, path: &Path) -> Result<Subsidy, FieldError> {
+    let fields = Fields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
-        party: fields.must("party", id)?,
-        points: fields.must("points", percent)?,
-        share_max: fields.must("share_max", percent)?,
-        borrower_max: fields.may("per_borrower", minor)?,
+        party: fields.required("party", id)?,
+        points: fields.required("points", percent)?,
+        share_max: fields.required("share_max", percent)?,
+        borrower_max: fields.optional("per_borrower", minor)?,
     })
 }
 
 /// Who makes good a part of the loss: a share of it, at most so much a loan.
-fn compensation(json: &Json, at: &Path) -> Result<Compensation, Wrong> {
-    let fields = Fields::of(json, at, &["party", "share", "per_loan"])?;
+fn compensation(json: &Json, path: &Path) -> Result<Compensation, FieldError> {
+    let fields = Fields::of(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
-        party: fields.must("party", id)?,
-        share: fields.must("share", percent)?,
-        loan_max: fields.may("per_loan", minor)?,
+        party: fields.required("party", id)?,
+        share: fields.required("share", percent)?,
+        loan_max: fields.optional("per_loan", minor)?,
     })
 }
 
 /// An amount in minor units, no larger than loans may be.
-fn minor(json: &Json, at: &Path) -> Result<Money, Wrong> {
-    let amount: u128 = integer(json, at)?;
+fn minor(json: &Json, path: &Path) -> Result<Money, FieldError> {
+    let amount: u128 = integer(json, path)?;
     let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
-    bounded.map(Money::new).ok_or_else(|| at.wrong(format!("is beyond the largest, {MONEY_MAX}")))
+    bounded.map(Money::new).ok_or_else(|| path.error(format!("is beyond the largest, {MONEY_MAX}")))
 }
 
-fn allocation(json: &Json, at: &Path) -> Result<Allocation, Wrong> {
-    let fields = Fields::of(json, at, &["order", "direction"])?;
-    let direction = fields.may("direction", direction)?.unwrap_or_default();
-    let Some(order) = fields.may("order", targets)? else {
+fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
+    let fields = Fields::of(json, path, &["order", "direction"])?;
+    let direction = fields.optional("direction", direction)?.unwrap_or_default();
+    let Some(order) = fields.optional("order", targets)? else {
         let mut allocation = Allocation::default();
         allocation.direction = direction;
         return Ok(allocation);
     };
     Allocation::new(&order, direction)
-        .ok_or_else(|| at.field("order").wrong(format!("must name each of the {TARGETS} entries once")))
+        .ok_or_else(|| path.field("order").error(format!("must name each of the {TARGETS} entries once")))
 }
 
-fn targets(json: &Json, at: &Path) -> Result<Vec<Target>, Wrong> {
-    each(json, at, |json, at| {
-        Target::from_name(text(json, at)?).ok_or_else(|| {
-            at.wrong("must be past_due, due or in_advance, a point, and penalty, fee, interest or principal")
+fn targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
+    parse_each(json, path, |json, path| {
+        Target::from_name(text(json, path)?).ok_or_else(|| {
+            path.error("must be past_due, due or in_advance, a point, and penalty, fee, interest or principal")
         })
     })
 }
 
-fn direction(json: &Json, at: &Path) -> Result<Direction, Wrong> {
-    Direction::from_name(text(json, at)?).ok_or_else(|| at.wrong("must be horizontal or vertical"))
+fn direction(json: &Json, path: &Path) -> Result<Direction, FieldError> {
+    Direction::from_name(text(json, path)?).ok_or_else(|| path.error("must be horizontal or vertical"))
 }
 
 choices! {
@@ -251,60 +251,60 @@ choices! {
     roll(Roll);
 }
 
-fn interest_on(json: &Json, at: &Path) -> Result<InterestOn, Wrong> {
-    InterestOn::from_name(text(json, at)?).ok_or_else(|| at.wrong("must be schedule or balance"))
+fn interest_on(json: &Json, path: &Path) -> Result<InterestOn, FieldError> {
+    InterestOn::from_name(text(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
 }
 
 /// What is not stated stays as regulators' defaults have it.
-fn classes(fields: &Fields) -> Result<Classes, Wrong> {
+fn classes(fields: &Fields) -> Result<Classes, FieldError> {
     // IFRS 9 presumes a significant increase of risk when more than 30 days are past due.
     let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
     let thresholds = ["special_mention", "substandard", "doubtful", "loss"];
-    fields.may("classification", |json, at| {
+    fields.optional("classification", |json, path| {
         let known: Vec<&str> = thresholds.into_iter().chain(["non_accrual"]).collect();
-        let fields = Fields::of(json, at, &known)?;
+        let fields = Fields::of(json, path, &known)?;
         for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
-            *days = fields.may(name, integer)?.unwrap_or(*days);
+            *days = fields.optional(name, integer)?.unwrap_or(*days);
         }
-        classes.non_accrual_days = fields.may("non_accrual", integer)?.unwrap_or(classes.non_accrual_days);
+        classes.non_accrual_days = fields.optional("non_accrual", integer)?.unwrap_or(classes.non_accrual_days);
         Ok(())
     })?;
-    fields.may("stages", |json, at| {
-        let fields = Fields::of(json, at, &["stage_2", "stage_3"])?;
-        let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.may(name, integer));
-        let later = stage_3?.unwrap_or(classes.stage_days[1]);
+    fields.optional("stages", |json, path| {
+        let fields = Fields::of(json, path, &["stage_2", "stage_3"])?;
+        let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, integer));
+        let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
         // Who states only that stage 3 begins on day 31 means an earlier stage 2.
-        let presumed = classes.stage_days[0].min(later.saturating_sub(1));
-        classes.stage_days = [stage_2?.unwrap_or(presumed), later];
+        let default_stage_2_days = classes.stage_days[0].min(stage_3_days.saturating_sub(1));
+        classes.stage_days = [stage_2?.unwrap_or(default_stage_2_days), stage_3_days];
         Ok(())
     })?;
-    fields.may("provisioning", |json, at| {
+    fields.optional("provisioning", |json, path| {
         let names = ["normal", "special_mention", "substandard", "doubtful", "loss"];
-        let fields = Fields::of(json, at, &names)?;
+        let fields = Fields::of(json, path, &names)?;
         for (rate, name) in classes.provision.iter_mut().zip(names) {
-            *rate = fields.may(name, percent)?.unwrap_or(*rate);
+            *rate = fields.optional(name, percent)?.unwrap_or(*rate);
         }
         Ok(())
     })?;
     Ok(classes)
 }
 
-fn limits(json: &Json, at: &Path) -> Result<Limits, Wrong> {
+fn limits(json: &Json, path: &Path) -> Result<Limits, FieldError> {
     let fields =
-        Fields::of(json, at, &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"])?;
+        Fields::of(json, path, &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"])?;
     Ok(Limits {
-        borrowers: fields.may("borrowers", integer)?,
-        exposure: fields.may("exposure", minor)?,
-        exposure_per_borrower: fields.may("exposure_per_borrower", minor)?,
-        regions: fields.may("regions", |json, at| each(json, at, integer))?.unwrap_or_default(),
-        ends_on: fields.may("ends_on", day)?,
+        borrowers: fields.optional("borrowers", integer)?,
+        exposure: fields.optional("exposure", minor)?,
+        exposure_per_borrower: fields.optional("exposure_per_borrower", minor)?,
+        regions: fields.optional("regions", |json, path| parse_each(json, path, integer))?.unwrap_or_default(),
+        ends_on: fields.optional("ends_on", day)?,
     })
 }
 
-fn funders(json: &Json, at: &Path) -> Result<Vec<Funder>, Wrong> {
-    each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["id", "share"])?;
-        Ok(Funder { id: fields.must("id", id)?, share: fields.must("share", percent)? })
+fn funders(json: &Json, path: &Path) -> Result<Vec<Funder>, FieldError> {
+    parse_each(json, path, |json, path| {
+        let fields = Fields::of(json, path, &["id", "share"])?;
+        Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", percent)? })
     })
 }
 
@@ -314,11 +314,11 @@ mod tests {
     use crate::parse;
 
     fn read(text: &str) -> Result<Product, String> {
-        product(&parse(text).unwrap(), &Path::Line).map_err(|wrong| wrong.field)
+        product(&parse(text).unwrap(), &Path::Root).map_err(|error| error.field)
     }
 
     #[test]
-    fn a_product_states_terms_and_rules() {
+    fn product_terms_and_rules_are_parsed() {
         let read = read(
             r#"{"op":"put_product","id":"5","ledger":156,"daily_rate":"0.05","period":{"unit":"month","every":1},
             "day_count":"act/360","rounding":{"mode":"half_even","to":"1","instalment_to":"100"},
@@ -338,13 +338,13 @@ mod tests {
     }
 
     #[test]
-    fn interest_for_lateness_is_one_and_a_half_times_the_rate_unless_stated() {
+    fn penalty_multiple_defaults_to_one_and_a_half() {
         assert_eq!(read(r#"{"id":1}"#).unwrap().penalty_multiple, Percent::new(3, 2));
         assert_eq!(read(r#"{"id":1,"penalty_multiple":"0"}"#).unwrap().penalty_multiple, Some(Percent::ZERO));
     }
 
     #[test]
-    fn a_product_charges_rolls_and_shares() {
+    fn fees_holidays_and_subsidies_are_parsed() {
         let read = read(
             r#"{"id":"5","ledger":156,"fees":{"disbursement":{"percent":"1"},"instalment":{"amount":"200"},
             "late":{"amount":"1000","percent":"5","after_days":3}},
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn rounding_to_a_fraction_can_only_be_meant_in_major_units() {
+    fn fractional_rounding_unit_is_read_as_major_units() {
         let unit = |to: &str| {
             let text = format!(r#"{{"ledger":156,"rounding":{{"mode":"half_even","to":"{to}"}}}}"#);
             read(&text).unwrap().terms.rounding.unwrap().to.get()
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_a_product_is_named() {
+    fn product_error_reports_its_field() {
         for (text, field) in [
             (r#"{"allocation":{"order":["past_due.penalty"]}}"#, "allocation.order"),
             (r#"{"allocation":{"order":["past_due.tax"]}}"#, "allocation.order[0]"),

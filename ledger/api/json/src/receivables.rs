@@ -1,11 +1,11 @@
 //! Receivables in JSON: orders, and claims as they stand.
 
-use crate::answers::{Minor, answers};
+use crate::responses::{Minor, responses};
 use crate::terms::{Fields, day, percent};
-use crate::{Json, Path, Wrong, boolean, id, money};
-use fen_book::agreement::command::{AgreementAct, AgreementOrder};
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAct, ReceivableOrder};
-use fen_book::receivables::view::{HandoverView, Holding, ReceivableView};
+use crate::{Json, Path, FieldError, boolean, id, money};
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
 use std::fmt::Write as _;
@@ -52,69 +52,69 @@ pub const RECEIVABLE_OPS: [(&str, &[&str]); 3] = [
 ];
 
 /// One order, `op` being one of [`RECEIVABLE_OPS`].
-pub(crate) fn receivable(op: &str, json: &Json, at: &Path) -> Result<AgreementOrder, Wrong> {
-    let own = RECEIVABLE_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
-    let known: Vec<&str> = ["op"].into_iter().chain(own.iter().copied()).collect();
-    let fields = Fields::of(json, at, &known)?;
-    let account = |name: &str| fields.must(name, id).map(AccountId::new);
-    let amount = |name: &str| fields.must(name, money).map(Amount::new);
-    let number = fields.must("id", id)?;
-    let (debtor, receivable_id, act) = if op == "confirm_receivable" {
-        let act = ReceivableAct::Confirm {
+pub(crate) fn receivable(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, FieldError> {
+    let op_fields = RECEIVABLE_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
+    let known: Vec<&str> = ["op"].into_iter().chain(op_fields.iter().copied()).collect();
+    let fields = Fields::of(json, path, &known)?;
+    let account = |name: &str| fields.required(name, id).map(AccountId::new);
+    let amount = |name: &str| fields.required(name, money).map(Amount::new);
+    let command_id = fields.required("id", id)?;
+    let (debtor, receivable_id, action) = if op == "confirm_receivable" {
+        let action = ReceivableAction::Confirm {
             supplier: account("supplier_account_id")?,
             amount: amount("amount")?,
-            due_on: fields.must("due_on", day)?,
+            due_on: fields.required("due_on", day)?,
             is_elsewhere: false,
             late: LateTerms {
-                penalty_rate: fields.may("penalty_rate", penalty_rate)?.unwrap_or_default(),
-                product_id: fields.may("overdue_product_id", id)?.unwrap_or_default(),
+                penalty_rate: fields.optional("penalty_rate", penalty_rate)?.unwrap_or_default(),
+                product_id: fields.optional("overdue_product_id", id)?.unwrap_or_default(),
             },
         };
-        (account("debtor_account_id")?, number, act)
+        (account("debtor_account_id")?, command_id, action)
     } else {
-        let passing = Passing {
-            id: number,
+        let assignment = Passing {
+            id: command_id,
             from: account("from_account_id")?,
             to: account("to_account_id")?,
             amount: amount("amount")?,
-            with_recourse: fields.may("recourse", boolean)?.unwrap_or_default(),
+            with_recourse: fields.optional("recourse", boolean)?.unwrap_or_default(),
             is_elsewhere: false,
         };
-        let act = if op == "sell_receivable" {
-            ReceivableAct::Sell { passing, price: amount("price")? }
+        let action = if op == "sell_receivable" {
+            ReceivableAction::Sell { passing: assignment, price: amount("price")? }
         } else {
-            ReceivableAct::Pass(passing)
+            ReceivableAction::Pass(assignment)
         };
-        let debtor = fields.may("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
-        (debtor, fields.must("receivable_id", id)?, act)
+        let debtor = fields.optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
+        (debtor, fields.required("receivable_id", id)?, action)
     };
     Ok(AgreementOrder {
         account_id: debtor,
         effective_on: BusinessDate::default(),
-        act: AgreementAct::Receivable(ReceivableOrder { receivable_id, act }),
+        act: AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }),
     })
 }
 
 /// Penalty interest in per cent a year, as millionths.
-fn penalty_rate(json: &Json, at: &Path) -> Result<u32, Wrong> {
-    let rate = percent(json, at)?;
+fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
+    let rate = percent(json, path)?;
     let millionths = u128::from(rate.numerator()) * 10_000;
-    let whole = millionths.checked_div(u128::from(rate.denominator()));
-    let exact = whole.filter(|whole| whole * u128::from(rate.denominator()) == millionths);
+    let quotient = millionths.checked_div(u128::from(rate.denominator()));
+    let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
     exact
-        .and_then(|whole| u32::try_from(whole).ok())
-        .ok_or_else(|| at.wrong(format!("{rate} is too exact: penalty interest has up to four decimals")))
+        .and_then(|quotient| u32::try_from(quotient).ok())
+        .ok_or_else(|| path.error(format!("{rate} is too exact: penalty interest has up to four decimals")))
 }
 
 /// Penalty interest, if any was agreed.
-fn yearly(late: LateTerms) -> Option<Percent> {
+fn annual_penalty_rate(late: LateTerms) -> Option<Percent> {
     Percent::new(u64::from(late.penalty_rate), 10_000).filter(|rate| !rate.is_zero())
 }
 
 /// What was agreed for late payment, as fields behind others; nothing where nothing was.
 fn late_fields(late: LateTerms) -> String {
     let mut fields = String::new();
-    if let Some(rate) = yearly(late) {
+    if let Some(rate) = annual_penalty_rate(late) {
         write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("a string takes it");
     }
     if late.product_id != 0 {
@@ -126,39 +126,39 @@ fn late_fields(late: LateTerms) -> String {
 /// What an order is called, and its fields behind the name.
 pub(crate) fn write_receivable(out: &mut String, debtor: AccountId, order: &ReceivableOrder) {
     let id = order.receivable_id;
-    let told = match &order.act {
-        ReceivableAct::Confirm { supplier, amount, due_on, late, .. } => format!(
+    let fields = match &order.act {
+        ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => format!(
             "\"op\":\"confirm_receivable\",\"id\":\"{id}\",\"debtor_account_id\":\"{debtor}\",\
              \"supplier_account_id\":\"{supplier}\",\"amount\":\"{amount}\",\"due_on\":\"{due_on}\"{}",
             late_fields(*late)
         ),
-        ReceivableAct::Pass(passing) => {
-            format!("\"op\":\"pass_receivable\",{}", passing_fields(id, debtor, passing))
+        ReceivableAction::Pass(assignment) => {
+            format!("\"op\":\"pass_receivable\",{}", assignment_fields(id, debtor, assignment))
         }
-        ReceivableAct::Sell { passing, price } => {
+        ReceivableAction::Sell { passing: assignment, price } => {
             format!(
                 "\"op\":\"sell_receivable\",{},\"price\":\"{price}\"",
-                passing_fields(id, debtor, passing)
+                assignment_fields(id, debtor, assignment)
             )
         }
-        ReceivableAct::Settle { id: payment, is_paid } => format!(
+        ReceivableAction::Settle { id: payment, is_paid } => format!(
             "\"op\":\"settle_receivable\",\"id\":\"{payment}\",\"receivable_id\":\"{id}\",\"paid\":{is_paid}"
         ),
     };
-    out.push_str(&told);
+    out.push_str(&fields);
 }
 
-fn passing_fields(receivable: u128, debtor: AccountId, passing: &Passing) -> String {
-    let Passing { id, from, to, amount, with_recourse, .. } = passing;
+fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) -> String {
+    let Passing { id, from, to, amount, with_recourse, .. } = assignment;
     format!(
         "\"id\":\"{id}\",\"receivable_id\":\"{receivable}\",\"debtor_account_id\":\"{debtor}\",\
          \"from_account_id\":\"{from}\",\"to_account_id\":\"{to}\",\"amount\":\"{amount}\",\"recourse\":{with_recourse}"
     )
 }
 
-answers! {
+responses! {
     /// What somebody holds of a receivable.
-    struct HoldingPaper of |holding: &Holding| {
+    struct HoldingResponse of |holding: &Holding| {
         account_id: String,
         amount: Minor<u128>,
         /// Who pays if the debtor does not, the one who is asked first before the others.
@@ -167,42 +167,42 @@ answers! {
     }
 
     /// A part of a receivable changed hands.
-    struct HandoverPaper of |handover: &HandoverView| {
+    struct AssignmentResponse of |assignment: &AssignmentView| {
         id: String,
         how: String,
-        from_account_id: String = handover.from.to_string(),
-        to_account_id: String = handover.to.to_string(),
+        from_account_id: String = assignment.from.to_string(),
+        to_account_id: String = assignment.to.to_string(),
         amount: Minor<u128>,
         price: Minor<u128>,
         on: String,
-        recourse: bool = handover.with_recourse,
+        recourse: bool = assignment.with_recourse,
         /// `done`, `under_way` or `failed`.
-        status: String = status(handover).to_owned(),
+        status: String = status(assignment).to_owned(),
     }
 
     /// A receivable as of the business date.
-    struct ReceivablePaper of |claim: &ReceivableView| {
+    struct ReceivableResponse of |receivable: &ReceivableView| {
         id: String,
-        debtor_account_id: String = claim.debtor.to_string(),
+        debtor_account_id: String = receivable.debtor.to_string(),
         ledger: u32,
         amount: Minor<u128>,
         outstanding: Minor<u128>,
         confirmed_on: String,
         due_on: String,
         /// Per cent a year on what is late.
-        penalty_rate: Option<String> [skip_serializing_if = "Option::is_none"] = yearly(claim.late).map(|rate| rate.to_string()),
+        penalty_rate: Option<String> [skip_serializing_if = "Option::is_none"] = annual_penalty_rate(receivable.late).map(|rate| rate.to_string()),
         /// The loan product that takes over what is late.
         overdue_product_id: Option<String> [skip_serializing_if = "Option::is_none"]
-            = (claim.late.product_id != 0).then(|| claim.late.product_id.to_string()),
+            = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,
-        class: String = claim.class.name().to_owned(),
-        holdings: Vec<HoldingPaper>,
-        handovers: Vec<HandoverPaper>,
+        class: String = receivable.class.name().to_owned(),
+        holdings: Vec<HoldingResponse>,
+        handovers: Vec<AssignmentResponse>,
     }
 }
 
-fn status(handover: &HandoverView) -> &'static str {
-    match (handover.is_under_way, handover.has_failed) {
+fn status(assignment: &AssignmentView) -> &'static str {
+    match (assignment.is_under_way, assignment.has_failed) {
         (true, _) => "under_way",
         (false, true) => "failed",
         (false, false) => "done",

@@ -1,7 +1,7 @@
 //! The records of commands: accounts, transfers, changes of limits, ends of chains.
 
 use crate::fields::read_fields;
-use crate::{Json, Path, Wrong, integer, list, money, required, text};
+use crate::{Json, Path, FieldError, integer, list, money, required, text};
 use fen_book::{
     Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
 };
@@ -26,7 +26,7 @@ impl AccountEvent {
 }
 
 /// An event of `create_accounts`.
-pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, Wrong> {
+pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, FieldError> {
     let (mut opening, mut is_plain) = (AccountOpening::default(), true);
     read_fields!(json, path, {
         "id" => opening.account.id,
@@ -55,7 +55,7 @@ pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, Wrong> {
     Ok(if is_plain { AccountEvent::Plain(opening.account) } else { AccountEvent::Opening(opening) })
 }
 
-fn opening_balance(json: &Json, path: &Path, mut opening: AccountOpening) -> Result<AccountOpening, Wrong> {
+fn opening_balance(json: &Json, path: &Path, mut opening: AccountOpening) -> Result<AccountOpening, FieldError> {
     let (mut side, mut amount) = (None, Amount::ZERO);
     read_fields!(json, path, {
         "side" => side by |json, at| Some(text(json, at)?),
@@ -66,13 +66,13 @@ fn opening_balance(json: &Json, path: &Path, mut opening: AccountOpening) -> Res
     match required(side, path, "side")? {
         "debit" => opening.opening_debit = amount,
         "credit" => opening.opening_credit = amount,
-        _ => return Err(path.field("side").wrong("must be debit or credit")),
+        _ => return Err(path.field("side").error("must be debit or credit")),
     }
     Ok(opening)
 }
 
 /// An event of `create_transfers`.
-pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, Wrong> {
+pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, FieldError> {
     let mut transfer = Transfer::default();
     read_fields!(json, path, {
         "id" => transfer.id,
@@ -95,14 +95,14 @@ pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, Wrong> {
 }
 
 /// An event of `set_limits`.
-pub fn limit_change(json: &Json, path: &Path) -> Result<LimitChange, Wrong> {
+pub fn limit_change(json: &Json, path: &Path) -> Result<LimitChange, FieldError> {
     let mut change = LimitChange::default();
     read_fields!(json, path, { "account_id" => change.account_id, "limit" => change.limit, });
     Ok(change)
 }
 
 /// An event of `post_pending_chains` or `void_pending_chains`.
-pub fn chain_end(json: &Json, path: &Path, flags: TransferFlags) -> Result<ChainEnd, Wrong> {
+pub fn chain_end(json: &Json, path: &Path, flags: TransferFlags) -> Result<ChainEnd, FieldError> {
     let mut end = ChainEnd { flags, ..ChainEnd::default() };
     read_fields!(json, path, { "id" => end.id, "pending_id" => end.pending_id, });
     Ok(end)
@@ -115,16 +115,16 @@ fn flags<F: Copy>(
     none: F,
     names: &[(&'static str, F)],
     with: impl Fn(F, F) -> F,
-) -> Result<F, Wrong> {
-    let mut word = none;
+) -> Result<F, FieldError> {
+    let mut bits = none;
     for (index, value) in list(json, path)?.iter().enumerate() {
         let at = path.element(index);
         let name = text(value, &at)?;
         let Some((_, flag)) = names.iter().find(|(known, _)| *known == name) else {
             let known: Vec<&str> = names.iter().map(|(known, _)| *known).collect();
-            return Err(at.wrong(format!("is not a flag here; known are {}", known.join(", "))));
+            return Err(at.error(format!("is not a flag here; known are {}", known.join(", "))));
         };
-        word = with(word, *flag);
+        bits = with(bits, *flag);
     }
-    Ok(word)
+    Ok(bits)
 }

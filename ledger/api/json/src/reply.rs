@@ -1,32 +1,32 @@
 //! What `exec` answers, one line each. Ids, amounts, balances and `user_data_128` are strings, because most
 //! readers of JSON would round them; every other integer is a number.
 
-use crate::answers::{Id, Minor, answers};
-use crate::{Wrong, write_text};
+use crate::responses::{Id, Minor, responses};
+use crate::{FieldError, write_text};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Account, AccountFlags, BalanceLine, Balances, ChainOutcome, CreateAccountStatus, CreateTransferStatus,
-    OpenPending, OpeningStatus, Outcome, Position, Receipt, SetLimitStatus, Stamp, Transfer, TransferFlags,
+    OpenPending, OpeningStatus, Outcome, Position, Receipt, SetLimitStatus, Timestamp, Transfer, TransferFlags,
 };
 use serde::Serialize;
 use std::fmt::Write as _;
 
 /// Appends formatted text; writing to a string has no way to fail.
-macro_rules! put {
+macro_rules! append {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
 /// A result as one JSON value.
-pub trait JsonAnswer {
+pub trait JsonResponse {
     /// Appends it.
     fn write(&self, out: &mut String);
 }
 
 /// The whole reply to a command, without its line feed.
-pub fn reply<T: JsonAnswer>(op: &str, results: &[T]) -> String {
+pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
     let mut out = String::with_capacity(64 + results.len() * 64);
-    put!(out, "{{\"op\":\"{op}\",\"results\":[");
+    append!(out, "{{\"op\":\"{op}\",\"results\":[");
     for (index, result) in results.iter().enumerate() {
         if index > 0 {
             out.push(',');
@@ -38,12 +38,12 @@ pub fn reply<T: JsonAnswer>(op: &str, results: &[T]) -> String {
 }
 
 /// The reply to a line that is no command.
-pub fn refusal(line: u64, wrong: &Wrong) -> String {
+pub fn error_reply(line: u64, error: &FieldError) -> String {
     let mut out = String::new();
-    put!(out, "{{\"error\":{{\"line\":{line},\"field\":");
-    write_text(&mut out, &wrong.field);
+    append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
+    write_text(&mut out, &error.field);
     out.push_str(",\"reason\":");
-    write_text(&mut out, &wrong.reason);
+    write_text(&mut out, &error.reason);
     out.push_str("}}");
     out
 }
@@ -52,13 +52,13 @@ pub fn refusal(line: u64, wrong: &Wrong) -> String {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Document(pub String);
 
-impl JsonAnswer for Document {
+impl JsonResponse for Document {
     fn write(&self, out: &mut String) {
         out.push_str(&self.0);
     }
 }
 
-impl<T: JsonAnswer> JsonAnswer for Option<T> {
+impl<T: JsonResponse> JsonResponse for Option<T> {
     fn write(&self, out: &mut String) {
         match self {
             Some(value) => value.write(out),
@@ -67,18 +67,18 @@ impl<T: JsonAnswer> JsonAnswer for Option<T> {
     }
 }
 
-impl JsonAnswer for Stamp {
+impl JsonResponse for Timestamp {
     fn write(&self, out: &mut String) {
-        put!(out, "{self}");
+        append!(out, "{self}");
     }
 }
 
 /// Outcomes that are a status and nothing more.
 macro_rules! outcomes {
     ($($status:ty),*) => {$(
-        impl JsonAnswer for Outcome<$status> {
+        impl JsonResponse for Outcome<$status> {
             fn write(&self, out: &mut String) {
-                put!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status);
+                append!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status);
             }
         }
     )*};
@@ -86,41 +86,41 @@ macro_rules! outcomes {
 
 outcomes!(CreateAccountStatus, CreateTransferStatus, SetLimitStatus, LoanStatus, AgreementStatus);
 
-impl JsonAnswer for Outcome<OpeningStatus> {
+impl JsonResponse for Outcome<OpeningStatus> {
     fn write(&self, out: &mut String) {
         let Outcome { timestamp, status } = self;
-        put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{}\"", status.account);
+        append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{}\"", status.account);
         if let Some(transfer) = status.transfer {
-            put!(out, ",\"opening_balance\":\"{transfer}\"");
+            append!(out, ",\"opening_balance\":\"{transfer}\"");
         }
         out.push('}');
     }
 }
 
-impl JsonAnswer for Receipt {
+impl JsonResponse for Receipt {
     fn write(&self, out: &mut String) {
-        put!(out, "{{\"timestamp\":{},\"status\":\"{}\"", self.outcome.timestamp, self.outcome.status);
+        append!(out, "{{\"timestamp\":{},\"status\":\"{}\"", self.outcome.timestamp, self.outcome.status);
         for (name, balances) in [("debit_balances", self.debit), ("credit_balances", self.credit)] {
-            put!(out, ",\"{name}\":");
+            append!(out, ",\"{name}\":");
             match balances {
                 None => out.push_str("null"),
-                Some(balances) => out.push_str(&in_json(&BalancesPaper::from(&balances))),
+                Some(balances) => out.push_str(&to_json(&BalancesResponse::from(&balances))),
             }
         }
         out.push('}');
     }
 }
 
-impl JsonAnswer for ChainOutcome {
+impl JsonResponse for ChainOutcome {
     fn write(&self, out: &mut String) {
         let Outcome { timestamp, status } = self.outcome;
-        put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"members\":{}}}", self.members);
+        append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"members\":{}}}", self.members);
     }
 }
 
-answers! {
+responses! {
     /// What an account has on either side.
-    struct BalancesPaper: Copy of |balances: &Balances| {
+    struct BalancesResponse: Copy of |balances: &Balances| {
         debits_pending: Minor<u128>,
         debits_posted: Minor<u128>,
         credits_pending: Minor<u128>,
@@ -128,21 +128,21 @@ answers! {
     }
 
     /// An account.
-    struct AccountPaper of |account: &Account| {
+    struct AccountResponse of |account: &Account| {
         id: Id,
-        balances: BalancesPaper [flatten] = BalancesPaper::from(&account.balances()),
+        balances: BalancesResponse [flatten] = BalancesResponse::from(&account.balances()),
         user_data_128: Id,
         user_data_64: u64,
         user_data_32: u32,
         ledger: u32,
         code: u16,
-        flags: Vec<String> = names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
+        flags: Vec<String> = flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
         /// Nanoseconds since 1970
         timestamp: u64,
     }
 
     /// A transfer.
-    struct TransferPaper of |transfer: &Transfer| {
+    struct TransferResponse of |transfer: &Transfer| {
         id: Id,
         debit_account_id: Id,
         credit_account_id: Id,
@@ -155,13 +155,13 @@ answers! {
         timeout: u32,
         ledger: u32,
         code: u16,
-        flags: Vec<String> = names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
+        flags: Vec<String> = flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
         /// Nanoseconds since 1970
         timestamp: u64,
     }
 
     /// A reservation that is open.
-    struct PendingPaper of |pending: &OpenPending| {
+    struct PendingResponse of |pending: &OpenPending| {
         id: Id,
         amount: Minor<u128>,
         /// Nanoseconds since 1970; 0 for never
@@ -169,45 +169,45 @@ answers! {
     }
 
     /// An account, its limit, and what is reserved on it.
-    struct PositionPaper of |position: &Position| {
-        account: AccountPaper,
+    struct PositionResponse of |position: &Position| {
+        account: AccountResponse,
         limit: Minor<u128>,
-        pendings: Vec<PendingPaper>,
+        pendings: Vec<PendingResponse>,
     }
 
     /// Balances after an entry.
-    struct BalanceLinePaper of |line: &BalanceLine| {
+    struct BalanceLineResponse of |line: &BalanceLine| {
         /// Nanoseconds since 1970
         timestamp: u64,
-        balances: BalancesPaper [flatten],
+        balances: BalancesResponse [flatten],
     }
 }
 
-fn names<T: Copy>(all: &[(&'static str, T)], has: impl Fn(T) -> bool) -> Vec<String> {
+fn flag_names<T: Copy>(all: &[(&'static str, T)], has: impl Fn(T) -> bool) -> Vec<String> {
     all.iter().filter(|(_, flag)| has(*flag)).map(|(name, _)| (*name).to_owned()).collect()
 }
 
 /// What the book's records are in JSON.
-macro_rules! told_as {
+macro_rules! impl_json_response {
     ($($record:ty => $paper:ty,)*) => {$(
-        impl JsonAnswer for $record {
+        impl JsonResponse for $record {
             fn write(&self, out: &mut String) {
-                out.push_str(&in_json(&<$paper>::from(self)));
+                out.push_str(&to_json(&<$paper>::from(self)));
             }
         }
     )*};
 }
 
-told_as! {
-    Account => AccountPaper,
-    Transfer => TransferPaper,
-    Position => PositionPaper,
-    BalanceLine => BalanceLinePaper,
+impl_json_response! {
+    Account => AccountResponse,
+    Transfer => TransferResponse,
+    Position => PositionResponse,
+    BalanceLine => BalanceLineResponse,
 }
 
 /// Plain data as JSON.
-pub(crate) fn in_json(answer: &impl Serialize) -> String {
-    serde_json::to_string(answer).expect("an answer is plain data")
+pub(crate) fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("an answer is plain data")
 }
 
 #[cfg(test)]
@@ -216,7 +216,7 @@ mod tests {
     use fen_book::{AccountId, Amount, Code, LedgerCode};
 
     #[test]
-    fn an_account_shows_every_field() {
+    fn account_json_includes_every_field() {
         let account = Account {
             id: AccountId::new(u128::MAX - 1),
             credits_posted: Amount::MAX,
@@ -224,7 +224,7 @@ mod tests {
             ledger: LedgerCode::new(156),
             code: Code::new(1),
             flags: AccountFlags::HISTORY.with(AccountFlags::CLOSED),
-            timestamp: Stamp::new(9),
+            timestamp: Timestamp::new(9),
             ..Account::default()
         };
         assert_eq!(
@@ -238,10 +238,10 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_escapes_what_the_client_sent() {
-        let wrong = Wrong { field: "events[0].a\"b".into(), reason: "is not a field".into() };
+    fn error_reply_escapes_client_input() {
+        let error = FieldError { field: "events[0].a\"b".into(), reason: "is not a field".into() };
         assert_eq!(
-            refusal(3, &wrong),
+            error_reply(3, &error),
             r#"{"error":{"line":3,"field":"events[0].a\"b","reason":"is not a field"}}"#
         );
     }

@@ -5,21 +5,21 @@ pub mod export;
 pub mod feed;
 pub mod models;
 mod portfolio;
-mod questions;
+mod queries;
 mod search;
 mod statement;
 
-pub use portfolio::{PortfolioPaper, portfolio, portfolio_with};
-pub use questions::{Report, ReportAnswers, ReportRoute, ReportSubject, RequestForm, TypedReport, question};
+pub use portfolio::{PortfolioResponse, portfolio, portfolio_with_models};
+pub use queries::{Report, ReportAnswers, ReportRoute, ReportSubject, ReportParameters, TypedReport, question};
 pub use search::{
-    FoundAccountsPaper, FoundTransfersPaper, TurnoversPaper, found_accounts, found_transfers, turnover,
+    AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, transfer_page, turnover,
 };
 pub use statement::{
-    LoanStatementPaper, StatementPaper, loan_postings, loan_postings_with, statement, statement_with,
+    LoanStatementResponse, StatementResponse, loan_postings, loan_postings_with_requesters, statement, statement_with_requesters,
 };
 
-use crate::answers::{Date, Minor, answers};
-use crate::reply::in_json;
+use crate::responses::{Date, Minor, responses};
+use crate::reply::to_json;
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
@@ -30,7 +30,7 @@ pub fn date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(|| "none".to_owned(), |day| day.to_string())
 }
 
-answers! {
+responses! {
     /// The accounts of one ledger and code.
     struct TrialBalanceRow of |line: &TrialBalanceLine| {
         ledger: u32,
@@ -45,14 +45,14 @@ answers! {
     }
 
     /// The trial balance.
-    struct TrialBalancePaper {
+    struct TrialBalanceResponse {
         balanced: bool,
         lines: Vec<TrialBalanceRow>,
         as_of: Option<Date> [skip_serializing_if = "Option::is_none"],
     }
 
     /// How far day-end is: null before the first day.
-    struct DayEndPaper {
+    struct DayEndResponse {
         business_date: Option<Date>,
         last_closed: Option<Date>,
         /// Nanoseconds since 1970
@@ -77,13 +77,13 @@ pub fn sums(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
 
 /// The trial balance by ledger and code, and whether debits equal credits.
 pub fn trial_balance(lines: &[TrialBalanceLine]) -> String {
-    trial_balance_of(lines, None)
+    trial_balance_as_of(lines, None)
 }
 
 /// The same with the business date at whose end, or in whose course, the accounts stood so.
-pub fn trial_balance_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
+pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
     let balanced = sums(lines).iter().all(|(_, debits, credits)| debits == credits);
-    in_json(&TrialBalancePaper {
+    to_json(&TrialBalanceResponse {
         balanced,
         lines: lines.iter().map(TrialBalanceRow::from).collect(),
         as_of: as_of.and_then(Date::of),
@@ -92,10 +92,10 @@ pub fn trial_balance_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>)
 
 /// How far day-end is.
 pub fn day_end_status(status: &DayEndStatus) -> String {
-    in_json(&DayEndPaper {
+    to_json(&DayEndResponse {
         business_date: status.business_date.and_then(Date::of),
         last_closed: status.last_closed.and_then(|(day, _)| Date::of(day)),
-        last_closed_at: status.last_closed.map(|(_, stamp)| stamp.get()),
+        last_closed_at: status.last_closed.map(|(_, timestamp)| timestamp.get()),
     })
 }
 
@@ -105,7 +105,7 @@ mod tests {
     use fen_book::Amount;
 
     #[test]
-    fn a_trial_balance_says_whether_it_balances() {
+    fn trial_balance_reports_whether_it_balances() {
         let total = |amount| {
             let mut total = Total::default();
             total.add(Amount::new(amount));
@@ -122,7 +122,7 @@ mod tests {
         assert!(trial_balance(&lines).starts_with("{\"balanced\":true,\"lines\":[{\"ledger\":156"));
         assert!(trial_balance(&lines[..1]).starts_with("{\"balanced\":false"));
         assert_eq!(sums(&lines).len(), 2);
-        let dated = trial_balance_of(&lines, Some(BusinessDate::new(20_454)));
+        let dated = trial_balance_as_of(&lines, Some(BusinessDate::new(20_454)));
         assert!(dated.ends_with(",\"as_of\":\"2026-01-01\"}"), "{dated}");
         let none = "{\"business_date\":null,\"last_closed\":null,\"last_closed_at\":null}";
         assert_eq!(day_end_status(&DayEndStatus::default()), none);

@@ -3,9 +3,9 @@
 //! Money is in major units with the currency's decimals, rates are per cent; both are strings, so that no reader on
 //! the way turns them into floats. A JSON number is taken too, in the digits that it was written with.
 
-use crate::fields::each;
-use crate::{Json, Path, Wrong, integer, object, text, unknown_field};
-use fen_book::loan::product::StatedTerms;
+use crate::fields::parse_each;
+use crate::{Json, Path, FieldError, integer, object, text, unknown_field};
+use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,
     Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode, Terms, Timing,
@@ -37,36 +37,36 @@ const FIELDS: [&str; 20] = [
 ];
 
 /// The terms that an object states, and the currency that its money is in.
-pub fn terms(json: &Json) -> Result<(Terms, Currency), Wrong> {
-    let fields = Fields::of(json, &Path::Line, &FIELDS)?;
-    let currency = fields.must("currency", currency)?;
+pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
+    let fields = Fields::of(json, &Path::Root, &FIELDS)?;
+    let currency = fields.required("currency", currency)?;
     let terms = Terms {
-        principal: fields.must("principal", |json, at| money(json, at, currency))?,
+        principal: fields.required("principal", |json, at| money(json, at, currency))?,
         rate: rate(&fields)?,
         timing: timing(&fields)?,
-        amortisation: fields.must("amortisation", amortisation)?,
-        interest: fields.must("interest", interest)?,
-        accrual: fields.must("interest_accrual", accrual)?,
-        day_count: fields.must("day_count", day_count)?,
-        disbursed_on: fields.must("disbursed_on", day)?,
+        amortisation: fields.required("amortisation", amortisation)?,
+        interest: fields.required("interest", interest)?,
+        accrual: fields.required("interest_accrual", accrual)?,
+        day_count: fields.required("day_count", day_count)?,
+        disbursed_on: fields.required("disbursed_on", day)?,
         rounding: fields
-            .must("rounding", |json, at| rounding(json, at, |json, at| money(json, at, currency)))?,
-        down_payment: fields.may("down_payment_percent", percent)?,
-        flat_base: fields.may("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
-        grace: fields.may("grace", grace)?.unwrap_or_default(),
+            .required("rounding", |json, at| rounding(json, at, |json, at| money(json, at, currency)))?,
+        down_payment: fields.optional("down_payment_percent", percent)?,
+        flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
+        grace: fields.optional("grace", grace)?.unwrap_or_default(),
         disbursements: fields
-            .may("disbursements", |json, at| dated(json, at, currency, |on, amount| Draw { on, amount }))?
+            .optional("disbursements", |json, at| dated_amounts(json, at, currency, |on, amount| Draw { on, amount }))?
             .unwrap_or_default(),
-        later_draws: fields.may("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
+        later_draws: fields.optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
         fees: fields
-            .may("fees", |json, at| dated(json, at, currency, |on, amount| Fee { on, amount }))?
+            .optional("fees", |json, at| dated_amounts(json, at, currency, |on, amount| Fee { on, amount }))?
             .unwrap_or_default(),
     };
     Ok((terms, currency))
 }
 
 /// The terms that a product, or a loan of it, may state, by the same names.
-pub const STATED: [&str; 15] = [
+pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
     "annual_rate",
     "daily_rate",
     "periods",
@@ -86,28 +86,28 @@ pub const STATED: [&str; 15] = [
 
 /// What of [`STATED`] an object states. Money is in minor units here; an amount with a point in it can only be meant
 /// in major units, and is taken so where the currency is known.
-pub fn stated_terms(fields: &Fields, currency: Option<Currency>) -> Result<StatedTerms, Wrong> {
+pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<SpecifiedTerms, FieldError> {
     let rate = if fields.has("annual_rate") || fields.has("daily_rate") { Some(rate(fields)?) } else { None };
-    Ok(StatedTerms {
+    Ok(SpecifiedTerms {
         rate,
-        periods: fields.may("periods", integer)?,
-        period: fields.may("period", period)?,
-        first_due_on: fields.may("first_due_on", day)?,
-        due_dates: fields.may("due_dates", days)?,
-        amortisation: fields.may("amortisation", amortisation)?,
-        interest: fields.may("interest", interest)?,
-        accrual: fields.may("interest_accrual", accrual)?,
-        day_count: fields.may("day_count", day_count)?,
+        periods: fields.optional("periods", integer)?,
+        period: fields.optional("period", period)?,
+        first_due_on: fields.optional("first_due_on", day)?,
+        due_dates: fields.optional("due_dates", days)?,
+        amortisation: fields.optional("amortisation", amortisation)?,
+        interest: fields.optional("interest", interest)?,
+        accrual: fields.optional("interest_accrual", accrual)?,
+        day_count: fields.optional("day_count", day_count)?,
         rounding: fields
-            .may("rounding", |json, at| rounding(json, at, |json, at| minor_money(json, at, currency)))?,
-        down_payment: fields.may("down_payment_percent", percent)?,
-        flat_base: fields.may("flat_base", flat_base)?,
-        grace: fields.may("grace", grace)?,
-        later_draws: fields.may("later_draws", later_draws)?,
+            .optional("rounding", |json, at| rounding(json, at, |json, at| minor_money(json, at, currency)))?,
+        down_payment: fields.optional("down_payment_percent", percent)?,
+        flat_base: fields.optional("flat_base", flat_base)?,
+        grace: fields.optional("grace", grace)?,
+        later_draws: fields.optional("later_draws", later_draws)?,
     })
 }
 
-fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Money, Wrong> {
+fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Money, FieldError> {
     match (json, currency) {
         (Json::Text(text), Some(currency)) if text.contains('.') => money(json, at, currency),
         (Json::Number(digits), Some(currency)) if digits.contains('.') => money(json, at, currency),
@@ -123,7 +123,7 @@ pub struct Fields<'j, 'a> {
 
 impl<'j, 'a> Fields<'j, 'a> {
     /// The fields of `json`, which must be among `known`.
-    pub fn of(json: &'j Json<'a>, path: &'j Path<'j>, known: &[&str]) -> Result<Self, Wrong> {
+    pub fn of(json: &'j Json<'a>, path: &'j Path<'j>, known: &[&str]) -> Result<Self, FieldError> {
         let fields = object(json, path)?;
         match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(unknown_field(&path.field(name), known)),
@@ -137,37 +137,37 @@ impl<'j, 'a> Fields<'j, 'a> {
     }
 
     /// Where a field stands, whether it is there or not.
-    pub fn at<'p>(&'p self, name: &'p str) -> Path<'p> {
+    pub fn path_of<'p>(&'p self, name: &'p str) -> Path<'p> {
         self.path.field(name)
     }
 
     /// A field that may be absent; `null` is as good as absent.
-    pub fn may<T>(
+    pub fn optional<T>(
         &self,
         name: &str,
-        read: impl FnOnce(&Json, &Path) -> Result<T, Wrong>,
-    ) -> Result<Option<T>, Wrong> {
+        read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+    ) -> Result<Option<T>, FieldError> {
         let field = self.fields.iter().find(|(field, json)| field == name && *json != Json::Null);
         field.map(|(_, json)| read(json, &self.path.field(name))).transpose()
     }
 
     /// A field that must be there.
-    pub fn must<T>(
+    pub fn required<T>(
         &self,
         name: &str,
-        read: impl FnOnce(&Json, &Path) -> Result<T, Wrong>,
-    ) -> Result<T, Wrong> {
-        self.may(name, read)?.ok_or_else(|| self.path.field(name).wrong("is missing"))
+        read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+    ) -> Result<T, FieldError> {
+        self.optional(name, read)?.ok_or_else(|| self.path.field(name).error("is missing"))
     }
 }
 
 /// Reads one of the choices that a type knows by name.
 macro_rules! choices {
     ($($function:ident($choice:ty);)*) => {
-        $(pub(crate) fn $function(json: &Json, at: &Path) -> Result<$choice, Wrong> {
+        $(pub(crate) fn $function(json: &Json, at: &Path) -> Result<$choice, FieldError> {
             <$choice>::from_name(text(json, at)?).ok_or_else(|| {
                 let known: Vec<&str> = <$choice>::ALL.iter().map(|choice| choice.name()).collect();
-                at.wrong(format!("must be one of {}", known.join(", ")))
+                at.error(format!("must be one of {}", known.join(", ")))
             })
         })*
     };
@@ -186,124 +186,124 @@ choices! {
 }
 
 /// A day count, by its own or another common name.
-fn day_count(json: &Json, at: &Path) -> Result<DayCount, Wrong> {
+fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
     DayCount::from_common_name(text(json, at)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        at.wrong(format!("must be one of {}", known.join(", ")))
+        at.error(format!("must be one of {}", known.join(", ")))
     })
 }
 
 /// The digits of a figure, be it a string or a number.
-pub(crate) fn figure<'j>(json: &'j Json<'_>, at: &Path, example: &str) -> Result<&'j str, Wrong> {
+pub(crate) fn decimal_digits<'j>(json: &'j Json<'_>, at: &Path, example: &str) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         Json::Number(digits) => Ok(digits),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(at.wrong(format!("must be a string such as {example}, not {}", json.kind())))
+            Err(at.error(format!("must be a string such as {example}, not {}", json.kind())))
         }
     }
 }
 
-pub(crate) fn currency(json: &Json, at: &Path) -> Result<Currency, Wrong> {
+pub(crate) fn currency(json: &Json, at: &Path) -> Result<Currency, FieldError> {
     let code = text(json, at)?;
-    Currency::from_code(code).ok_or_else(|| at.wrong(format!("'{code}' is not an ISO 4217 code such as CNY")))
+    Currency::from_code(code).ok_or_else(|| at.error(format!("'{code}' is not an ISO 4217 code such as CNY")))
 }
 
-pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money, Wrong> {
+pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money, FieldError> {
     let decimals = currency.decimals();
     let example = format!("\"{}\"", Money::new(1_000_000).display(decimals));
-    let digits = figure(json, at, &example)?;
+    let digits = decimal_digits(json, at, &example)?;
     Money::parse(digits, decimals).ok_or_else(|| {
-        at.wrong(format!(
+        at.error(format!(
             "'{digits}' is not an amount of {currency}; write it like {example}, {decimals} decimals at most"
         ))
     })
 }
 
 /// A percentage.
-pub fn percent(json: &Json, at: &Path) -> Result<Percent, Wrong> {
-    let digits = figure(json, at, "\"7.2\"")?;
+pub fn percent(json: &Json, at: &Path) -> Result<Percent, FieldError> {
+    let digits = decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
-        at.wrong(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
+        at.error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
     })
 }
 
 /// A date.
-pub fn day(json: &Json, at: &Path) -> Result<Day, Wrong> {
+pub fn day(json: &Json, at: &Path) -> Result<Day, FieldError> {
     let date = text(json, at)?;
     Day::parse(date).ok_or_else(|| {
-        at.wrong(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
+        at.error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
     })
 }
 
 /// A day on which something is booked: business dates begin where stamps do.
-pub fn booked_day(json: &Json, at: &Path) -> Result<Day, Wrong> {
+pub fn booking_date(json: &Json, at: &Path) -> Result<Day, FieldError> {
     let day = day(json, at)?;
     if day.number() > 0 {
         Ok(day)
     } else {
-        Err(at.wrong(format!("{day} is before 1970-01-02: look at the year")))
+        Err(at.error(format!("{day} is before 1970-01-02: look at the year")))
     }
 }
 
-fn rate(fields: &Fields) -> Result<Rate, Wrong> {
-    match (fields.may("annual_rate", percent)?, fields.may("daily_rate", percent)?) {
+fn rate(fields: &Fields) -> Result<Rate, FieldError> {
+    match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
-        (None, None) => Err(fields.path.field("annual_rate").wrong("is missing; state it or daily_rate")),
+        (None, None) => Err(fields.path.field("annual_rate").error("is missing; state it or daily_rate")),
         (Some(_), Some(_)) => {
-            Err(fields.path.field("daily_rate").wrong("is given beside annual_rate; state one"))
+            Err(fields.path.field("daily_rate").error("is given beside annual_rate; state one"))
         }
     }
 }
 
-fn timing(fields: &Fields) -> Result<Timing, Wrong> {
-    let period = fields.may("period", period)?;
-    let Some(due_dates) = fields.may("due_dates", days)? else {
-        let periods = fields.must("periods", integer)?;
-        let period = period.ok_or_else(|| fields.path.field("period").wrong("is missing"))?;
-        return Ok(Timing::Regular { periods, period, first_due_on: fields.may("first_due_on", day)? });
+fn timing(fields: &Fields) -> Result<Timing, FieldError> {
+    let period = fields.optional("period", period)?;
+    let Some(due_dates) = fields.optional("due_dates", days)? else {
+        let periods = fields.required("periods", integer)?;
+        let period = period.ok_or_else(|| fields.path.field("period").error("is missing"))?;
+        return Ok(Timing::Regular { periods, period, first_due_on: fields.optional("first_due_on", day)? });
     };
     // Both may be stated beside due_dates, which say them already, as long as they say the same.
-    let counted = |periods: u16| usize::from(periods) == due_dates.len();
-    if !fields.may("periods", integer)?.is_none_or(counted) {
+    let matches_due_dates = |periods: u16| usize::from(periods) == due_dates.len();
+    if !fields.optional("periods", integer)?.is_none_or(matches_due_dates) {
         return Err(fields
             .path
             .field("periods")
-            .wrong(format!("is not {}, the number of due_dates", due_dates.len())));
+            .error(format!("is not {}, the number of due_dates", due_dates.len())));
     }
-    let first_due_on = fields.may("first_due_on", day)?;
+    let first_due_on = fields.optional("first_due_on", day)?;
     if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
-        return Err(fields.path.field("first_due_on").wrong("is not the first of due_dates"));
+        return Err(fields.path.field("first_due_on").error("is not the first of due_dates"));
     }
     Ok(Timing::Dates { due_dates, period })
 }
 
-pub(crate) fn days(json: &Json, at: &Path) -> Result<Vec<Day>, Wrong> {
-    each(json, at, day)
+pub(crate) fn days(json: &Json, at: &Path) -> Result<Vec<Day>, FieldError> {
+    parse_each(json, at, day)
 }
 
-pub(crate) fn period(json: &Json, at: &Path) -> Result<Period, Wrong> {
+pub(crate) fn period(json: &Json, at: &Path) -> Result<Period, FieldError> {
     let fields = Fields::of(json, at, &["unit", "every"])?;
-    Ok(Period { unit: fields.must("unit", period_unit)?, every: fields.may("every", integer)?.unwrap_or(1) })
+    Ok(Period { unit: fields.required("unit", period_unit)?, every: fields.optional("every", integer)?.unwrap_or(1) })
 }
 
 fn rounding(
     json: &Json,
     at: &Path,
-    unit: impl Fn(&Json, &Path) -> Result<Money, Wrong>,
-) -> Result<Rounding, Wrong> {
+    unit: impl Fn(&Json, &Path) -> Result<Money, FieldError>,
+) -> Result<Rounding, FieldError> {
     let fields = Fields::of(json, at, &["mode", "to", "instalment_to"])?;
     Ok(Rounding {
-        mode: fields.must("mode", rounding_mode)?,
-        to: fields.must("to", &unit)?,
-        instalment_to: fields.may("instalment_to", &unit)?,
+        mode: fields.required("mode", rounding_mode)?,
+        to: fields.required("to", &unit)?,
+        instalment_to: fields.optional("instalment_to", &unit)?,
     })
 }
 
-fn grace(json: &Json, at: &Path) -> Result<Grace, Wrong> {
+fn grace(json: &Json, at: &Path) -> Result<Grace, FieldError> {
     let fields = Fields::of(json, at, &["principal", "interest", "interest_free"])?;
-    let count = |name| fields.may(name, integer).map(Option::unwrap_or_default);
+    let count = |name| fields.optional(name, integer).map(Option::unwrap_or_default);
     Ok(Grace {
         principal: count("principal")?,
         interest: count("interest")?,
@@ -312,15 +312,15 @@ fn grace(json: &Json, at: &Path) -> Result<Grace, Wrong> {
 }
 
 /// A list of amounts with their days.
-fn dated<T>(
+fn dated_amounts<T>(
     json: &Json,
     at: &Path,
     currency: Currency,
     make: impl Fn(Day, Money) -> T,
-) -> Result<Vec<T>, Wrong> {
-    each(json, at, |json, at| {
+) -> Result<Vec<T>, FieldError> {
+    parse_each(json, at, |json, at| {
         let fields = Fields::of(json, at, &["on", "amount"])?;
-        Ok(make(fields.must("on", day)?, fields.must("amount", |json, at| money(json, at, currency))?))
+        Ok(make(fields.required("on", day)?, fields.required("amount", |json, at| money(json, at, currency))?))
     })
 }
 
@@ -334,12 +334,12 @@ mod tests {
         "interest_accrual":"daily","day_count":"act/365","disbursed_on":"2026-01-31",
         "rounding":{"mode":"half_even","to":"0.01"}}"#;
 
-    fn wrong_field(text: &str) -> String {
+    fn error_field(text: &str) -> String {
         terms(&parse(text).unwrap()).unwrap_err().field
     }
 
     #[test]
-    fn plain_terms_are_read() {
+    fn parses_basic_terms() {
         let (terms, currency) = terms(&parse(PLAIN).unwrap()).unwrap();
         assert_eq!(currency.code(), "CNY");
         assert_eq!(terms.principal, Money::new(1_000_000));
@@ -348,21 +348,21 @@ mod tests {
     }
 
     #[test]
-    fn null_is_absent_and_due_dates_may_be_counted() {
+    fn null_is_absent_and_periods_may_accompany_due_dates() {
         let text = PLAIN.replace(
             "\"periods\":12",
             "\"periods\":2,\"due_dates\":[\"2026-02-28\",\"2026-03-31\"],\"first_due_on\":\"2026-02-28\",\"grace\":null",
         );
         let (terms, _) = terms(&parse(&text).unwrap()).unwrap();
         assert!(matches!(terms.timing, Timing::Dates { due_dates, .. } if due_dates.len() == 2));
-        assert_eq!(wrong_field(&PLAIN.replace("\"CNY\"", "null")), "currency");
+        assert_eq!(error_field(&PLAIN.replace("\"CNY\"", "null")), "currency");
     }
 
     #[test]
-    fn every_mistake_is_named_by_its_path() {
+    fn errors_report_the_field_path() {
         let with = |from: &str, to: &str| {
             assert!(PLAIN.contains(from), "{from}");
-            wrong_field(&PLAIN.replace(from, to))
+            error_field(&PLAIN.replace(from, to))
         };
         assert_eq!(with("\"currency\":\"CNY\",", ""), "currency");
         assert_eq!(with("CNY", "cny"), "currency");

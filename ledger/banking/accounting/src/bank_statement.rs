@@ -7,7 +7,7 @@
 mod camt;
 mod mt940;
 
-use fen_tabular::{NotText, TextEncoding, TextReader};
+use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use fen_terms::{Currency, Day};
 use std::collections::HashSet;
 use std::fmt;
@@ -60,11 +60,11 @@ pub struct BankStatement {
     /// Whether another page follows, so that the closing balance is not the last.
     pub has_next_page: bool,
     /// Whether it ends before its closing balance, as a download does that was interrupted.
-    pub breaks_off: bool,
+    pub is_truncated: bool,
     /// In the order of the file.
     pub entries: Vec<BankEntry>,
     /// What stands in the file and is not booked there.
-    pub left_out: Vec<(NotBooked, BankEntry)>,
+    pub skipped: Vec<(NotBooked, BankEntry)>,
 }
 
 impl BankStatement {
@@ -76,39 +76,39 @@ impl BankStatement {
 
     /// Whether it is of the account that somebody calls so: however it is spaced, with or without the bank's own code before it and
     /// the currency behind it.
-    pub fn is_of(&self, name: &str) -> bool {
-        let (own, asked) = (plain_account(&self.account), plain_account(name));
-        let without_bank = self.account.rsplit('/').next().map(plain_account);
-        !asked.is_empty() && (own == asked || without_bank.as_ref() == Some(&asked))
+    pub fn belongs_to(&self, name: &str) -> bool {
+        let (normalized, requested) = (normalize_account(&self.account), normalize_account(name));
+        let without_bank = self.account.rsplit('/').next().map(normalize_account);
+        !requested.is_empty() && (normalized == requested || without_bank.as_ref() == Some(&requested))
     }
 
     /// What it says without any entry having been booked: nothing but an interim report.
     fn is_interim(&self) -> bool {
         self.entries.is_empty()
             && self.closing.is_none()
-            && self.left_out.iter().any(|(why, _)| *why == NotBooked::Interim)
+            && self.skipped.iter().any(|(reason, _)| *reason == NotBooked::Interim)
     }
 }
 
 /// Letters and digits of an account's name, without a currency behind its digits.
-fn plain_account(name: &str) -> String {
-    let letters: String =
-        name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_uppercase()).collect();
-    let (number, last) = letters.split_at(letters.len().saturating_sub(3));
+fn normalize_account(name: &str) -> String {
+    let normalized: String =
+        name.chars().filter(char::is_ascii_alphanumeric).map(|ch| ch.to_ascii_uppercase()).collect();
+    let (number, suffix) = normalized.split_at(normalized.len().saturating_sub(3));
     let has_currency =
-        Currency::from_code(last).is_some() && number.ends_with(|end: char| end.is_ascii_digit());
-    if has_currency { number.to_owned() } else { letters }
+        Currency::from_code(suffix).is_some() && number.ends_with(|end: char| end.is_ascii_digit());
+    if has_currency { number.to_owned() } else { normalized }
 }
 
 /// The balance behind all of some statements of one account. Of several for the last day it is the one with which no other begins.
 pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
     let closing = |statement: &BankStatement| statement.closing;
     let day = statements.iter().filter_map(closing).map(|(day, _)| day).max()?;
-    let of_day: Vec<&BankStatement> = statements
+    let on_last_day: Vec<&BankStatement> = statements
         .iter()
         .filter(|statement| closing(statement).is_some_and(|(closes_on, _)| closes_on == day))
         .collect();
-    let begun: HashSet<i128> = of_day
+    let opening_balances: HashSet<i128> = on_last_day
         .iter()
         .filter(|statement| {
             statement.opening.map(|(_, balance)| balance) != closing(statement).map(|(_, balance)| balance)
@@ -116,10 +116,10 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
         .filter_map(|statement| statement.opening.map(|(_, balance)| balance))
         .collect();
     let is_followed =
-        |statement: &&&BankStatement| closing(statement).is_some_and(|(_, balance)| begun.contains(&balance));
-    let ends = of_day.iter().filter(|statement| !statement.has_next_page);
-    let last = ends.clone().rfind(|statement| !is_followed(statement));
-    last.or(ends.clone().next_back()).or(of_day.last()).and_then(|statement| closing(statement))
+        |statement: &&&BankStatement| closing(statement).is_some_and(|(_, balance)| opening_balances.contains(&balance));
+    let final_pages = on_last_day.iter().filter(|statement| !statement.has_next_page);
+    let last = final_pages.clone().rfind(|statement| !is_followed(statement));
+    last.or(final_pages.clone().next_back()).or(on_last_day.last()).and_then(|statement| closing(statement))
 }
 
 /// What lacks in some statements of one account.
@@ -133,18 +133,18 @@ pub enum MissingPart {
 
 /// What lacks in some statements of one account, in whatever order they are: each begins with what another ends with.
 pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
-    let broken = statements.iter().filter(|statement| statement.breaks_off);
+    let truncated = statements.iter().filter(|statement| statement.is_truncated);
     let mut missing: Vec<MissingPart> =
-        broken.filter_map(|statement| statement.opening).map(MissingPart::End).collect();
+        truncated.filter_map(|statement| statement.opening).map(MissingPart::End).collect();
     let Some(first) = statements.iter().filter_map(|statement| statement.opening).min_by_key(|(day, _)| *day)
     else {
         return missing;
     };
     let mut gaps = Vec::new();
-    for (place, statement) in statements.iter().enumerate() {
+    for (index, statement) in statements.iter().enumerate() {
         let Some(opening) = statement.opening.filter(|opening| opening.1 != first.1) else { continue };
         let others = || {
-            let others = statements.iter().enumerate().filter(move |(other, _)| *other != place);
+            let others = statements.iter().enumerate().filter(move |(other, _)| *other != index);
             others.filter_map(|(_, other)| other.closing)
         };
         if others().any(|closing| closing.1 == opening.1) {
@@ -167,16 +167,16 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
 /// # Errors
 /// In words, with the place in the file.
 pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
-    if let Some(what) = NotText::of(bytes) {
-        return Err(what.to_string());
+    if let Some(kind) = NotTextError::of(bytes) {
+        return Err(kind.to_string());
     }
     let text = text(bytes)?;
-    let begin =
-        text.trim_start_matches(|sign: char| sign == '\u{feff}' || sign.is_whitespace() || sign.is_control());
-    let statements = if begin.starts_with('<') {
-        camt::read(begin)?
-    } else if mt940::is_message(begin) {
-        mt940::read(begin)?
+    let content =
+        text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
+    let statements = if content.starts_with('<') {
+        camt::read(content)?
+    } else if mt940::is_message(content) {
+        mt940::read(content)?
     } else {
         return Err(
             "this is no statement of an account: camt.053 (XML) and MT940 are read, and CSV by a mapping"
@@ -191,48 +191,48 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
     }
     match statements.iter().find(|statement| !statement.adds_up()) {
         None => Ok(statements),
-        Some(wrong) => Err(format!(
+        Some(unbalanced) => Err(format!(
             "the entries of account {} do not lead from its opening to its closing balance: a part is missing, or was changed; fetch the statement again",
-            wrong.account
+            unbalanced.account
         )),
     }
 }
 
 /// Whether a file is XML or has fields of SWIFT, so that it is no CSV, whatever is wrong with it.
-pub fn is_in_a_known_form(bytes: &[u8]) -> bool {
+pub fn has_known_format(bytes: &[u8]) -> bool {
     let text = text(bytes).unwrap_or_default();
-    let begin =
-        text.trim_start_matches(|sign: char| sign == '\u{feff}' || sign.is_whitespace() || sign.is_control());
-    begin.starts_with('<') || mt940::is_message(begin)
+    let content =
+        text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
+    content.starts_with('<') || mt940::is_message(content)
 }
 
 /// The letters of a file. Its amounts and references are ASCII in any encoding, so a letter that cannot be read costs only itself.
 fn text(bytes: &[u8]) -> Result<String, String> {
-    let read = |encoding| {
+    let decode_as = |encoding| {
         let mut text = String::new();
         TextReader::new(bytes, Some(encoding)).read_to_string(&mut text).map(|_| text)
     };
-    if let Ok(text) = read(TextEncoding::UTF_8) {
+    if let Ok(text) = decode_as(TextEncoding::UTF_8) {
         return Ok(text);
     }
-    let begin = String::from_utf8_lossy(&bytes[..bytes.len().min(200)]).into_owned();
-    let declared = begin.split_once("encoding=").map(|(_, rest)| rest.trim_start_matches(['"', '\'']));
+    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(200)]).into_owned();
+    let declared = head.split_once("encoding=").map(|(_, rest)| rest.trim_start_matches(['"', '\'']));
     let declared =
         declared.and_then(|rest| rest.split(['"', '\'']).next()).and_then(TextEncoding::from_label);
     match declared {
         Some(encoding) if encoding != TextEncoding::UTF_8 => {
-            read(encoding).map_err(|error| error.to_string())
+            decode_as(encoding).map_err(|error| error.to_string())
         }
-        _ if begin.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        _ => read(TextEncoding::likely(bytes)).or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
+        _ if head.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
+        _ => decode_as(TextEncoding::likely(bytes)).or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
     }
 }
 
 /// An amount as statements write it, in minor units; a minus before it turns its direction.
 fn amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
     let decimals = currency.map_or(2, Currency::decimals);
-    let (sign, figure) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
-    let minor = fen_payments::figure::decimal(&figure.replace(',', "."), decimals);
-    let minor = minor.map_err(|what| format!("the amount '{text}' {what}"))?;
+    let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
+    let minor = fen_payments::values::decimal(&digits.replace(',', "."), decimals);
+    let minor = minor.map_err(|problem| format!("the amount '{text}' {problem}"))?;
     i128::try_from(minor).map(|minor| sign * minor).map_err(|_| format!("the amount '{text}' is too large"))
 }

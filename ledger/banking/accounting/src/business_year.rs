@@ -1,6 +1,6 @@
 //! Business years: twelve months that begin in whichever month the chart of accounts says.
 
-use crate::fault::AccountingFault;
+use crate::error::AccountingError;
 use fen_terms::Day;
 
 /// The days whose result is closed together.
@@ -17,20 +17,20 @@ impl BusinessYear {
     ///
     /// # Errors
     /// Where the calendar has no such year.
-    pub fn of(year: i32, begins: u32) -> Result<Self, AccountingFault> {
-        let first = Day::from_ymd(year, begins, 1);
+    pub fn of(year: i32, start_month: u32) -> Result<Self, AccountingError> {
+        let first = Day::from_ymd(year, start_month, 1);
         let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
         let days = first.zip(last).map(|(first, last)| Self { first, last });
         days.ok_or_else(|| {
-            AccountingFault::refused(format!("there is no year {year} here"), "state it like 2026")
+            AccountingError::rejected(format!("there is no year {year} here"), "state it like 2026")
         })
     }
 
     /// The year that has a day, where years begin in a month.
-    pub fn with(day: Day, begins: u32) -> Self {
+    pub fn containing(day: Day, start_month: u32) -> Self {
         let (year, month, _) = day.ymd();
-        let year = if month < begins { year.saturating_sub(1) } else { year };
-        Self::of(year, begins).unwrap_or(Self { first: day, last: day })
+        let year = if month < start_month { year.saturating_sub(1) } else { year };
+        Self::of(year, start_month).unwrap_or(Self { first: day, last: day })
     }
 
     /// The calendar year that it is, if it is one.

@@ -8,9 +8,9 @@
 mod check;
 mod read;
 
-pub use check::Missing;
+pub use check::UnmappedSource;
 
-use crate::held::BalanceSource;
+use crate::balances::BalanceSource;
 use crate::sum::PostingSide;
 use fen_book::deposit::product::DepositRole;
 use fen_book::loan::codes::CONTROL_CODE;
@@ -51,7 +51,7 @@ impl AccountKind {
     }
 
     /// Whether it ends with its year, and is none of the balance sheet's.
-    pub const fn is_result(self) -> bool {
+    pub const fn is_profit_and_loss(self) -> bool {
         match self {
             Self::Income | Self::Expense => true,
             Self::Asset | Self::Liability | Self::Equity => false,
@@ -67,7 +67,7 @@ impl AccountKind {
     }
 
     /// What a control account is by nature.
-    pub const fn of_role(role: Role) -> Self {
+    pub const fn for_role(role: Role) -> Self {
         match role {
             Role::Principal
             | Role::InterestReceivable
@@ -150,7 +150,7 @@ pub struct Chart {
 
 impl Chart {
     /// Where something stands: an index of [`Chart::accounts`].
-    pub fn place(&self, source: BalanceSource) -> Option<usize> {
+    pub fn index_of(&self, source: BalanceSource) -> Option<usize> {
         match source {
             // A chart of before there were such accounts has them among other interest.
             BalanceSource::Code(DISCOUNT_INCOME_CODE) => (self.codes.get(&DISCOUNT_INCOME_CODE))
@@ -165,28 +165,28 @@ impl Chart {
     }
 
     /// Where accounts with a code stand in the balance sheet whose balance is on a side; the bank's own have one place.
-    pub fn place_of_balance(&self, source: BalanceSource, side: PostingSide) -> Option<usize> {
-        let place = self.place(source)?;
-        let is_debit = self.accounts[place].kind.is_debit();
-        let is_of_customers = matches!(source, BalanceSource::Code(code) if code < CONTROL_CODE);
-        let is_overdrawn = is_of_customers && is_debit != (side == PostingSide::Debit);
-        self.overdrawn.get(&place).copied().filter(|_| is_overdrawn).or(Some(place))
+    pub fn index_of_balance(&self, source: BalanceSource, side: PostingSide) -> Option<usize> {
+        let index_of = self.index_of(source)?;
+        let is_debit = self.accounts[index_of].kind.is_debit();
+        let is_customer_account = matches!(source, BalanceSource::Code(code) if code < CONTROL_CODE);
+        let is_overdrawn = is_customer_account && is_debit != (side == PostingSide::Debit);
+        self.overdrawn.get(&index_of).copied().filter(|_| is_overdrawn).or(Some(index_of))
     }
 
     /// Gives each account of the chart whose accounts in the books may stand on the other side a place for them: the one that it
     /// names, or for what the bank owes one of its own.
-    fn place_overdrawn(&mut self) -> Vec<String> {
-        let mut faults = Vec::new();
-        for place in 0..self.accounts.len() {
-            let account = &self.accounts[place];
+    fn map_overdrawn(&mut self) -> Vec<String> {
+        let mut errors = Vec::new();
+        for index_of in 0..self.accounts.len() {
+            let account = &self.accounts[index_of];
             if let Some(number) = &account.overdrawn {
                 let same_branch = |(_, other): &(usize, &ChartAccount)| other.branch == account.branch;
-                let found = self.numbered(number).find(same_branch).or_else(|| self.numbered(number).next());
+                let found = self.with_number(number).find(same_branch).or_else(|| self.with_number(number).next());
                 match found {
-                    Some((other, _)) if !self.accounts[other].kind.is_result() => {
-                        self.overdrawn.insert(place, other);
+                    Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
+                        self.overdrawn.insert(index_of, other);
                     }
-                    Some(_) | None => faults.push(format!(
+                    Some(_) | None => errors.push(format!(
                         "line {}: overdrawn: name an account of the balance sheet, '{number}' is none",
                         account.line
                     )),
@@ -203,45 +203,45 @@ impl Chart {
                     line: 0,
                     ..account.clone()
                 };
-                self.overdrawn.insert(place, self.accounts.len());
+                self.overdrawn.insert(index_of, self.accounts.len());
                 self.accounts.push(added);
             }
         }
-        faults
+        errors
     }
 
     /// Whether products of a role stand in several places.
-    pub fn splits(&self, role: Role) -> bool {
+    pub fn splits_by_product(&self, role: Role) -> bool {
         self.roles.keys().any(|(known, product)| *known == role && product.is_some())
     }
 
     /// The accounts with a number, of all branches.
-    pub fn numbered<'a>(&'a self, number: &'a str) -> impl Iterator<Item = (usize, &'a ChartAccount)> {
+    pub fn with_number<'a>(&'a self, number: &'a str) -> impl Iterator<Item = (usize, &'a ChartAccount)> {
         self.accounts.iter().enumerate().filter(move |(_, account)| account.number == number)
     }
 
     /// The code of the accounts in the books that take the year's result.
     pub fn retained_code(&self) -> u16 {
-        let code = self.numbered(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
+        let code = self.with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
         *code.expect("a chart is read only if its retained earnings have a code")
     }
 
     /// Gives each code, role and product its place; tells what has two.
-    fn index(&mut self) -> Vec<String> {
-        let mut faults = Vec::new();
-        let mut twice = |what: String, one: usize, other: usize| {
-            let [one, other] = [one, other].map(|place| &self.accounts[place]);
-            faults.push(format!(
-                "line {}: {what} has a place already: {} (line {}); take it out of one of them",
+    fn build_index(&mut self) -> Vec<String> {
+        let mut errors = Vec::new();
+        let mut report_duplicate = |subject: String, one: usize, other: usize| {
+            let [one, other] = [one, other].map(|index_of| &self.accounts[index_of]);
+            errors.push(format!(
+                "line {}: {subject} has a place already: {} (line {}); take it out of one of them",
                 other.line,
                 one.title(),
                 one.line
             ));
         };
-        for (place, account) in self.accounts.iter().enumerate() {
+        for (index_of, account) in self.accounts.iter().enumerate() {
             for code in &account.codes {
-                if let Some(other) = self.codes.insert(*code, place) {
-                    twice(format!("code {code}"), other, place);
+                if let Some(other) = self.codes.insert(*code, index_of) {
+                    report_duplicate(format!("code {code}"), other, index_of);
                 }
             }
             for role in &account.roles {
@@ -249,13 +249,13 @@ impl Chart {
                 let products: Vec<Option<u128>> =
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
-                    if let Some(other) = self.roles.insert((*role, product.map(product_bits)), place) {
-                        let of = product.map_or_else(String::new, |product| format!(" of product {product}"));
-                        twice(format!("role {}{of}", role.name()), other, place);
+                    if let Some(other) = self.roles.insert((*role, product.map(product_bits)), index_of) {
+                        let product_suffix = product.map_or_else(String::new, |product| format!(" of product {product}"));
+                        report_duplicate(format!("role {}{product_suffix}", role.name()), other, index_of);
                     }
                 }
             }
         }
-        faults
+        errors
     }
 }

@@ -12,16 +12,16 @@
 //! **Invariants.** A year is closed by what counts on its days, whatever was closed before it, and only when its last day is closed.
 //! Its income statement stays. A year begins with the first day of any month, and is as long as it says.
 
-use crate::abroad;
+use crate::foreign_currency;
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
-use crate::days::{date, must_be_closed};
-use crate::fault::AccountingFault;
-use crate::held::{BalanceSource, accounts, ends, posted};
+use crate::days::{date, ensure_closed};
+use crate::error::AccountingError;
+use crate::balances::{BalanceSource, accounts, opening_and_closing, posted};
 use crate::late;
-use crate::own;
+use crate::internal;
 use crate::rates::Rates;
-use crate::statements::{closed, placed};
+use crate::statements::{closing_transfers, chart_index};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer, TransferId,
@@ -35,7 +35,7 @@ pub struct ClosingLine {
     /// The account of income or expense.
     pub account: AccountId,
     /// Its place in the chart.
-    pub place: usize,
+    pub chart_index: usize,
     /// Its ledger.
     pub ledger: u32,
     /// The side on which the year left it.
@@ -60,18 +60,18 @@ pub struct Closing {
     /// What is posted, and what was when the year was closed before.
     pub transfers: Vec<Transfer>,
     /// Ledgers of which something is closed now.
-    fresh: BTreeSet<u32>,
+    changed_ledgers: BTreeSet<u32>,
 }
 
 /// What a year left on an account, and what earlier closes of the year took of it.
-struct Left {
+struct YearActivity {
     account: Account,
-    place: usize,
+    chart_index: usize,
     counterpart: Account,
-    moved: DebitsAndCredits,
+    turnover: DebitsAndCredits,
     /// The account that is moved instead of a control account, or the same.
-    closed: Account,
-    known: Vec<Transfer>,
+    closing_account: Account,
+    prior_transfers: Vec<Transfer>,
 }
 
 /// What closes a year; nothing is done yet. Rates are needed where something was earned in a foreign currency.
@@ -83,21 +83,21 @@ pub fn plan(
     chart: &Chart,
     year: BusinessYear,
     rates: Option<&Rates>,
-) -> Result<Closing, AccountingFault> {
-    must_be_closed(books, year.last)?;
+) -> Result<Closing, AccountingError> {
+    ensure_closed(books, year.last)?;
     let mut closing = Closing {
         year,
         lines: Vec::new(),
         results: BTreeMap::new(),
         open: Vec::new(),
         transfers: Vec::new(),
-        fresh: BTreeSet::new(),
+        changed_ledgers: BTreeSet::new(),
     };
     let retained = retained(books, chart)?;
-    let mut all = left(books, chart, year, &retained)?;
-    closing.find_known(books, &mut all)?;
-    for left in &all {
-        closing.take(left)?;
+    let mut all = year_activity(books, chart, year, &retained)?;
+    closing.load_prior_transfers(books, &mut all)?;
+    for activity in &all {
+        closing.close_account(activity)?;
     }
     closing.convert(books, chart, &retained, rates)?;
     let mut seen = BTreeSet::new();
@@ -106,23 +106,23 @@ pub fn plan(
 }
 
 /// What a year left on each account of income and expense.
-fn left(
+fn year_activity(
     books: &dyn Connection,
     chart: &Chart,
     year: BusinessYear,
     retained: &Account,
-) -> Result<Vec<Left>, AccountingFault> {
+) -> Result<Vec<YearActivity>, AccountingError> {
     let BusinessYear { first, last } = year;
     let earlier: BTreeMap<AccountId, DebitsAndCredits> =
-        closed(books, first, last)?.into_iter().map(|(account, sum)| (account.id, sum)).collect();
-    let late = late::after(books, last)?;
-    let late_before = first.plus_days(-1).map(|eve| late::after(books, eve)).transpose()?.unwrap_or_default();
+        closing_transfers(books, first, last)?.into_iter().map(|(account, sum)| (account.id, sum)).collect();
+    let late = late::booked_after(books, last)?;
+    let late_before = first.plus_days(-1).map(|day_before| late::booked_after(books, day_before)).transpose()?.unwrap_or_default();
     // An account for late entries may be younger than the year.
     let as_of = if late.is_empty() { Some(date(last)) } else { None };
-    let of = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
+    let late_sum = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
     let mut all = Vec::new();
     for kind in books.trial_balance(as_of)? {
-        if kind.code == own::CLOSING
+        if kind.code == internal::CLOSING
             || (kind.role.is_none() && !is_result(chart, BalanceSource::Code(kind.code))?)
         {
             continue;
@@ -132,38 +132,38 @@ fn left(
             if !is_result(chart, source)? {
                 continue;
             }
-            let (opening, end) = ends(books, account.id, Some(first), date(last))?;
+            let (opening, end) = opening_and_closing(books, account.id, Some(first), date(last))?;
             let (mut opening, mut end) = (posted(&opening), posted(&end));
-            opening.include(&of(&late_before, account.id));
-            end.include(&of(&late, account.id));
-            let mut moved = end.since(&opening).unwrap_or_default();
+            opening.include(&late_sum(&late_before, account.id));
+            end.include(&late_sum(&late, account.id));
+            let mut turnover = end.since(&opening).unwrap_or_default();
             if let Some(earlier) = earlier.get(&account.id) {
-                moved.include(&earlier.turned());
+                turnover.include(&earlier.reversed());
             }
             let counterpart =
-                if kind.ledger == chart.currency.number() { *retained } else { own::position(kind.ledger) };
-            let closed = if own::is_control(&account) { own::closing(&account) } else { account };
-            let place = placed(chart, source)?;
-            all.push(Left { account, place, counterpart, moved, closed, known: Vec::new() });
+                if kind.ledger == chart.currency.number() { *retained } else { internal::position(kind.ledger) };
+            let closing_account = if internal::is_control(&account) { internal::closing(&account) } else { account };
+            let chart_index = chart_index(chart, source)?;
+            all.push(YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers: Vec::new() });
         }
     }
     Ok(all)
 }
 
-fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingFault> {
-    Ok(chart.accounts[placed(chart, source)?].kind.is_result())
+fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingError> {
+    Ok(chart.accounts[chart_index(chart, source)?].kind.is_profit_and_loss())
 }
 
 /// The account for retained earnings: the bank's, if it has one with that code, or one that is opened.
-fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingFault> {
+fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
     let (ledger, code) = (chart.currency.number(), chart.retained_code());
-    let own = own::retained(chart.currency, code);
+    let default_account = internal::retained(chart.currency, code);
     let found = accounts(books, ledger, code)?;
     match &found[..] {
-        [] => Ok(own),
+        [] => Ok(default_account),
         [one] => Ok(*one),
-        several => several.iter().find(|account| account.id == own.id).copied().ok_or_else(|| {
-            AccountingFault::refused(
+        several => several.iter().find(|account| account.id == default_account.id).copied().ok_or_else(|| {
+            AccountingError::rejected(
                 format!("{} accounts have code {code}, that of retained earnings", several.len()),
                 "give one of them a code of its own, and state it for that account of the chart",
             )
@@ -172,18 +172,18 @@ fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, Accounting
 }
 
 /// The id of the transfer that closes something of a year, the first time or once more.
-fn closing_id(year: BusinessYear, what: (&[u8], &[u8]), count: usize) -> TransferId {
-    let (key, (label, of)) = (year.key(), what);
+fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> TransferId {
+    let (key, (label, subject_id)) = (year.key(), subject);
     match u32::try_from(count).unwrap_or(u32::MAX) {
-        0 => own::transfer_id(&[label, &key, of]),
-        again => own::transfer_id(&[label, &key, of, &again.to_le_bytes()]),
+        0 => internal::transfer_id(&[label, &key, subject_id]),
+        repeat => internal::transfer_id(&[label, &key, subject_id, &repeat.to_le_bytes()]),
     }
 }
 
 /// The transfers of earlier closes that took a balance off an account, as what they took.
-fn taken(known: &[Transfer], from: AccountId) -> DebitsAndCredits {
+fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCredits {
     let mut sum = DebitsAndCredits::default();
-    for transfer in known {
+    for transfer in prior_transfers {
         let side = if transfer.debit_account_id == from { PostingSide::Credit } else { PostingSide::Debit };
         sum.include(&of(side, transfer.amount.get()));
     }
@@ -192,31 +192,31 @@ fn taken(known: &[Transfer], from: AccountId) -> DebitsAndCredits {
 
 impl Closing {
     /// Looks up what earlier closes of the year took of each account: few questions, however many accounts there are.
-    fn find_known(&self, books: &dyn Connection, all: &mut [Left]) -> Result<(), AccountingFault> {
-        let mut asked: Vec<&mut Left> = all.iter_mut().collect();
-        while !asked.is_empty() {
-            let id = |left: &&mut Left| {
-                let account = left.account.id.get().to_le_bytes();
-                closing_id(self.year, (b"close", &account), left.known.len())
+    fn load_prior_transfers(&self, books: &dyn Connection, all: &mut [YearActivity]) -> Result<(), AccountingError> {
+        let mut pending: Vec<&mut YearActivity> = all.iter_mut().collect();
+        while !pending.is_empty() {
+            let id = |activity: &&mut YearActivity| {
+                let account = activity.account.id.get().to_le_bytes();
+                closing_id(self.year, (b"close", &account), activity.prior_transfers.len())
             };
-            let found = books.transfers(asked.iter().map(id).collect())?;
-            let further = asked.into_iter().zip(found).filter_map(|(left, found)| {
-                left.known.push(found?);
-                Some(left)
+            let found = books.transfers(pending.iter().map(id).collect())?;
+            let remaining = pending.into_iter().zip(found).filter_map(|(activity, found)| {
+                activity.prior_transfers.push(found?);
+                Some(activity)
             });
-            asked = further.collect();
+            pending = remaining.collect();
         }
         Ok(())
     }
 
     /// Adds the transfers that take away what a year left on an account.
-    fn take(&mut self, left: &Left) -> Result<(), AccountingFault> {
-        let Left { account, place, counterpart, moved, closed, known } = left;
+    fn close_account(&mut self, activity: &YearActivity) -> Result<(), AccountingError> {
+        let YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers } = activity;
         let ledger = account.ledger.get();
         let mut line = |side: PostingSide, amount: u128, transfer: Transfer| {
             let line = ClosingLine {
                 account: account.id,
-                place: *place,
+                chart_index: *chart_index,
                 ledger,
                 side,
                 amount,
@@ -226,19 +226,19 @@ impl Closing {
             self.results.entry(ledger).or_default().include(&of(side, amount));
             self.transfers.push(transfer);
         };
-        for transfer in known {
-            let (side, amount) = taken(core::slice::from_ref(transfer), closed.id).net();
-            line(side, amount.get().ok_or_else(too_much)?, *transfer);
+        for transfer in prior_transfers {
+            let (side, amount) = cleared_balance(core::slice::from_ref(transfer), closing_account.id).net();
+            line(side, amount.get().ok_or_else(overflow_error)?, *transfer);
         }
-        let mut rest = *moved;
-        rest.include(&taken(known, closed.id).turned());
-        let (side, amount) = rest.net();
-        let amount = amount.get().ok_or_else(too_much)?;
+        let mut remaining = *turnover;
+        remaining.include(&cleared_balance(prior_transfers, closing_account.id).reversed());
+        let (side, amount) = remaining.net();
+        let amount = amount.get().ok_or_else(overflow_error)?;
         if amount > 0 {
-            let id = closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), known.len());
-            line(side, amount, transfer(id, side, (closed.id, counterpart.id), amount, ledger));
-            self.fresh.insert(ledger);
-            self.open.extend([closed, counterpart].into_iter().filter(|account| account.timestamp.is_zero()));
+            let id = closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), prior_transfers.len());
+            line(side, amount, transfer(id, side, (closing_account.id, counterpart.id), amount, ledger));
+            self.changed_ledgers.insert(ledger);
+            self.open.extend([closing_account, counterpart].into_iter().filter(|account| account.timestamp.is_zero()));
         }
         Ok(())
     }
@@ -250,41 +250,41 @@ impl Closing {
         chart: &Chart,
         retained: &Account,
         rates: Option<&Rates>,
-    ) -> Result<(), AccountingFault> {
-        let own = chart.currency.number();
-        let foreign: Vec<u32> = self.results.keys().copied().filter(|ledger| *ledger != own).collect();
+    ) -> Result<(), AccountingError> {
+        let base_ledger = chart.currency.number();
+        let foreign: Vec<u32> = self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
         let mut values = None;
         for ledger in foreign {
-            let equivalent = own::equivalent(ledger, chart.currency);
+            let equivalent = internal::equivalent(ledger, chart.currency);
             let id = |count: usize| closing_id(self.year, (b"close result", &ledger.to_le_bytes()), count);
-            let mut known: Vec<Transfer> = Vec::new();
-            while let Some(before) = books.transfers(vec![id(known.len())])?.into_iter().next().flatten() {
-                known.push(before);
+            let mut prior_transfers: Vec<Transfer> = Vec::new();
+            while let Some(before) = books.transfers(vec![id(prior_transfers.len())])?.into_iter().next().flatten() {
+                prior_transfers.push(before);
             }
-            if self.fresh.contains(&ledger) || known.is_empty() {
+            if self.changed_ledgers.contains(&ledger) || prior_transfers.is_empty() {
                 let rates = rates.ok_or_else(|| {
-                    AccountingFault::refused(
+                    AccountingError::rejected(
                         format!("the year has income or expense in other currencies than {}", chart.currency),
                         "state the rates of its days: --rates FILE",
                     )
                 })?;
                 if values.is_none() {
-                    values = Some(abroad::valued(books, chart, rates, (self.year.first, self.year.last))?);
+                    values = Some(foreign_currency::translated_income(books, chart, rates, (self.year.first, self.year.last))?);
                 }
-                let mut rest = taken(&known, equivalent.id).turned();
-                let of_ledger = values.iter().flatten().filter(|((of, _), _)| *of == ledger);
-                of_ledger.for_each(|(_, value)| rest.include(value));
-                let (side, value) = rest.net();
-                let value = value.get().ok_or_else(too_much)?;
+                let mut remaining = cleared_balance(&prior_transfers, equivalent.id).reversed();
+                let ledger_values = values.iter().flatten().filter(|((of, _), _)| *of == ledger);
+                ledger_values.for_each(|(_, value)| remaining.include(value));
+                let (side, value) = remaining.net();
+                let value = value.get().ok_or_else(overflow_error)?;
                 if value > 0 {
-                    let id = id(known.len());
-                    known.push(transfer(id, side, (equivalent.id, retained.id), value, own));
+                    let id = id(prior_transfers.len());
+                    prior_transfers.push(transfer(id, side, (equivalent.id, retained.id), value, base_ledger));
                     let new =
                         [equivalent, *retained].into_iter().filter(|account| account.timestamp.is_zero());
                     self.open.extend(new);
                 }
             }
-            self.transfers.extend(known);
+            self.transfers.extend(prior_transfers);
         }
         Ok(())
     }
@@ -293,57 +293,57 @@ impl Closing {
     ///
     /// # Errors
     /// Where the books give no answer or refuse. Sent again, the rest is done.
-    pub fn carry_out(&self, books: &dyn Connection) -> Result<(usize, usize), AccountingFault> {
+    pub fn execute(&self, books: &dyn Connection) -> Result<(usize, usize), AccountingError> {
         open(books, &self.open)?;
-        let (mut posted, mut known) = (0, 0);
+        let (mut posted, mut already_posted) = (0, 0);
         // What has a stamp was posted by an earlier close.
         let new: Vec<Transfer> =
             self.transfers.iter().filter(|transfer| transfer.timestamp.is_zero()).copied().collect();
-        known += self.transfers.len() - new.len();
+        already_posted += self.transfers.len() - new.len();
         for events in new.chunks(EVENTS_MAX) {
             for (event, outcome) in events.iter().zip(books.create_transfers(events)?) {
                 if outcome.status == CreateTransferStatus::Created {
                     posted += 1;
                 } else if outcome.status == CreateTransferStatus::Exists {
-                    known += 1;
+                    already_posted += 1;
                 } else {
-                    return Err(refused(self.year, event, outcome.status));
+                    return Err(rejection_error(self.year, event, outcome.status));
                 }
             }
         }
-        Ok((posted, known))
+        Ok((posted, already_posted))
     }
 }
 
-fn refused(year: BusinessYear, event: &Transfer, status: CreateTransferStatus) -> AccountingFault {
-    let what = format!(
+fn rejection_error(year: BusinessYear, event: &Transfer, status: CreateTransferStatus) -> AccountingError {
+    let message = format!(
         "transfer {} of the close of {year} was refused: {}",
         event.id.get(),
         status.name().replace('_', " ")
     );
     let help =
         "put right what stands in the way and close the year again: what was posted is not posted twice";
-    AccountingFault::refused(what, help)
+    AccountingError::rejected(message, help)
 }
 
 /// Opens accounts of the general ledger's own, unless they are there.
 ///
 /// # Errors
 /// Where the books give no answer, or have another account under such an id.
-pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), AccountingFault> {
+pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), AccountingError> {
     if accounts.is_empty() {
         return Ok(());
     }
     for (account, outcome) in accounts.iter().zip(books.create_accounts(accounts)?) {
         let status = outcome.status.name();
         if !["created", "exists"].contains(&status) {
-            let what = format!(
+            let message = format!(
                 "account {} of the general ledger cannot be opened: {}",
                 account.id.get(),
                 status.replace('_', " ")
             );
-            return Err(AccountingFault::refused(
-                what,
+            return Err(AccountingError::rejected(
+                message,
                 "ids whose upper half is all ones are for the bank's own accounts",
             ));
         }
@@ -377,13 +377,13 @@ fn transfer(
         credit_account_id,
         amount: Amount::new(amount),
         ledger: LedgerCode::new(ledger),
-        code: Code::new(own::CLOSING),
+        code: Code::new(internal::CLOSING),
         ..Transfer::default()
     }
 }
 
-fn too_much() -> AccountingFault {
-    AccountingFault::refused(
+fn overflow_error() -> AccountingError {
+    AccountingError::rejected(
         "a balance is too large for an amount",
         "`fen verify` tells whether the books are sound",
     )

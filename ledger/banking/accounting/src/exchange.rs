@@ -13,16 +13,16 @@
 //! An exchange is one linked chain: all of it happens, or nothing. The bank's own accounts have a part on every shard, so both
 //! accounts of the customer must lie on one shard, as all accounts of a customer do.
 
-use crate::abroad::unclosed;
+use crate::foreign_currency::unclosed_income;
 use crate::chart::Chart;
 use crate::close::open;
 use crate::days::{date, today};
-use crate::fault::AccountingFault;
-use crate::held::{ends, held, posted};
+use crate::error::AccountingError;
+use crate::balances::{opening_and_closing, source_balances, posted};
 use crate::late::{self, LateSums};
-use crate::own;
+use crate::internal;
 use crate::rates::{PARTS, Rates};
-use crate::statements::placed;
+use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::reversal::further_reversal_id;
 use fen_book::{
@@ -53,8 +53,8 @@ fn sum(account: Option<&Account>) -> DebitsAndCredits {
 ///
 /// # Errors
 /// Where the books give no answer.
-pub fn positions(books: &dyn Connection, own: Currency) -> Result<Vec<CurrencyPosition>, AccountingFault> {
-    positions_with(books, own, &BTreeSet::new(), &|account| Ok(sum(account)))
+pub fn positions(books: &dyn Connection, base_currency: Currency) -> Result<Vec<CurrencyPosition>, AccountingError> {
+    positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(sum(account)))
 }
 
 /// The same, each with what was earned in its currency and no year's close has brought to the position yet: income on the credit side.
@@ -64,17 +64,17 @@ pub fn positions(books: &dyn Connection, own: Currency) -> Result<Vec<CurrencyPo
 pub fn positions_and_results(
     books: &dyn Connection,
     chart: &Chart,
-) -> Result<Vec<(CurrencyPosition, DebitsAndCredits)>, AccountingFault> {
-    let own = chart.currency;
+) -> Result<Vec<(CurrencyPosition, DebitsAndCredits)>, AccountingError> {
+    let base_currency = chart.currency;
     let mut results: BTreeMap<u32, DebitsAndCredits> = BTreeMap::new();
-    for held in held(books, None, &|role| chart.splits(role))? {
-        let is_result = chart.place(held.source).is_some_and(|place| chart.accounts[place].kind.is_result());
-        if is_result && held.ledger != own.number() {
-            results.entry(held.ledger).or_default().include(&held.sum);
+    for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
+        let is_result = chart.index_of(balance.source).is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
+        if is_result && balance.ledger != base_currency.number() {
+            results.entry(balance.ledger).or_default().include(&balance.sum);
         }
     }
-    results.retain(|_, result| !result.is_even());
-    let all = positions_with(books, own, &results.keys().copied().collect(), &|account| Ok(sum(account)))?;
+    results.retain(|_, result| !result.is_balanced());
+    let all = positions_with(books, base_currency, &results.keys().copied().collect(), &|account| Ok(sum(account)))?;
     let result = |ledger: u32| results.get(&ledger).copied().unwrap_or_default();
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
 }
@@ -84,31 +84,31 @@ pub fn positions_and_results(
 ///
 /// # Errors
 /// Where the books give no answer.
-pub fn not_in_positions(books: &dyn Connection, chart: &Chart) -> Result<Vec<String>, AccountingFault> {
-    let mut left_out = Vec::new();
-    for held in held(books, None, &|role| chart.splits(role))? {
-        let is_foreign = held.ledger != chart.currency.number() && !held.sum.is_even();
-        if let Some(fault) = placed(chart, held.source).err().filter(|_| is_foreign) {
-            let currency = Currency::from_number(held.ledger)
-                .map_or_else(|| format!("ledger {}", held.ledger), |known| known.code().to_owned());
-            left_out.push(format!("{currency}: {fault}"));
+pub fn unmapped_foreign_balances(books: &dyn Connection, chart: &Chart) -> Result<Vec<String>, AccountingError> {
+    let mut omitted = Vec::new();
+    for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
+        let is_foreign = balance.ledger != chart.currency.number() && !balance.sum.is_balanced();
+        if let Some(error) = chart_index(chart, balance.source).err().filter(|_| is_foreign) {
+            let currency = Currency::from_number(balance.ledger)
+                .map_or_else(|| format!("ledger {}", balance.ledger), |known| known.code().to_owned());
+            omitted.push(format!("{currency}: {error}"));
         }
     }
-    Ok(left_out)
+    Ok(omitted)
 }
 
 /// The positions in all foreign currencies that have one, and in others that are named; `read` says what an account had.
 fn positions_with(
     books: &dyn Connection,
-    own: Currency,
+    base_currency: Currency,
     others: &BTreeSet<u32>,
-    read: &dyn Fn(Option<&Account>) -> Result<DebitsAndCredits, AccountingFault>,
-) -> Result<Vec<CurrencyPosition>, AccountingFault> {
+    read: &dyn Fn(Option<&Account>) -> Result<DebitsAndCredits, AccountingError>,
+) -> Result<Vec<CurrencyPosition>, AccountingError> {
     let lines = books.trial_balance(None)?;
-    let known = lines.iter().filter(|line| line.code == own::POSITION && line.ledger != own.number());
+    let known = lines.iter().filter(|line| line.code == internal::POSITION && line.ledger != base_currency.number());
     let mut ledgers: Vec<u32> = known.map(|line| line.ledger).collect();
     ledgers.extend(others.iter().filter(|ledger| !ledgers.contains(ledger)).copied().collect::<Vec<_>>());
-    let ids = ledgers.iter().flat_map(|ledger| [own::position(*ledger).id, own::equivalent(*ledger, own).id]);
+    let ids = ledgers.iter().flat_map(|ledger| [internal::position(*ledger).id, internal::equivalent(*ledger, base_currency).id]);
     let accounts = books.accounts(ids.collect())?;
     let pairs = ledgers.iter().zip(accounts.chunks(2));
     let position = |(ledger, pair): (&u32, &[Option<Account>])| {
@@ -123,20 +123,20 @@ fn positions_with(
 
 /// What a revaluation does to one position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Revalued {
+pub struct PositionRevaluation {
     /// As it was, with what was earned in its currency and no year's close has brought to it yet.
     pub position: CurrencyPosition,
     /// What it is worth: debit for what the bank has.
-    pub worth: (PostingSide, u128),
+    pub market_value: (PostingSide, u128),
     /// What that is more, which is a gain (credit), or less.
     pub result: (PostingSide, u128),
     /// The entry; none where nothing changed.
     pub entry: Option<Transfer>,
 }
 
-fn small(amount: fen_ledger::Total) -> Result<u128, AccountingFault> {
+fn to_amount(amount: fen_ledger::Total) -> Result<u128, AccountingError> {
     amount.get().ok_or_else(|| {
-        AccountingFault::refused("a position is too large for an amount", "`fen verify` checks the books")
+        AccountingError::rejected("a position is too large for an amount", "`fen verify` checks the books")
     })
 }
 
@@ -151,23 +151,23 @@ pub fn revaluation(
     chart: &Chart,
     rates: &Rates,
     day: Day,
-) -> Result<Vec<Revalued>, AccountingFault> {
-    let own = rates.own();
+) -> Result<Vec<PositionRevaluation>, AccountingError> {
+    let base_currency = rates.base_currency();
     let is_closed = today(books)?.is_some_and(|today| day < today);
-    let late = if is_closed { late::after(books, day)? } else { LateSums::new() };
+    let late = if is_closed { late::booked_after(books, day)? } else { LateSums::new() };
     let read = |account: Option<&Account>| {
         let Some(account) = account.filter(|_| is_closed) else { return Ok(sum(account)) };
-        let mut then = posted(&ends(books, account.id, None, date(day))?.1);
-        then.include(&late.get(&account.id).copied().unwrap_or_default());
-        Ok(then)
+        let mut balance = posted(&opening_and_closing(books, account.id, None, date(day))?.1);
+        balance.include(&late.get(&account.id).copied().unwrap_or_default());
+        Ok(balance)
     };
     // Books without business dates have no years.
-    let unclosed = if day == Day::MAX { BTreeMap::new() } else { unclosed(books, chart, rates, day)? };
+    let unclosed = if day == Day::MAX { BTreeMap::new() } else { unclosed_income(books, chart, rates, day)? };
     let mut all = Vec::new();
-    for mut position in positions_with(books, own, &unclosed.keys().copied().collect(), &read)? {
+    for mut position in positions_with(books, base_currency, &unclosed.keys().copied().collect(), &read)? {
         if let Some(earned) = unclosed.get(&position.ledger) {
             position.position.include(&earned.amount);
-            position.equivalent.include(&earned.value.turned());
+            position.equivalent.include(&earned.value.reversed());
         }
         all.push(revalued(position, rates, (day, is_closed))?);
     }
@@ -178,10 +178,10 @@ fn revalued(
     position: CurrencyPosition,
     rates: &Rates,
     (day, is_closed): (Day, bool),
-) -> Result<Revalued, AccountingFault> {
-    let own = rates.own();
+) -> Result<PositionRevaluation, AccountingError> {
+    let base_currency = rates.base_currency();
     let (side, amount) = position.position.net();
-    let value = Amount::new(rates.value(position.ledger, small(amount)?, day)?);
+    let value = Amount::new(rates.value(position.ledger, to_amount(amount)?, day)?);
     // What the bank has stands on the credit of the position, and on the debit of its equivalent.
     let worth = if side == PostingSide::Credit {
         DebitsAndCredits::of(value, Amount::ZERO)
@@ -189,15 +189,15 @@ fn revalued(
         DebitsAndCredits::of(Amount::ZERO, value)
     };
     let mut change = worth;
-    change.include(&position.equivalent.turned());
+    change.include(&position.equivalent.reversed());
     let (side, amount) = change.net();
-    let amount = small(amount)?;
-    let (equivalent, result) = (own::equivalent(position.ledger, own), own::revaluation(own));
+    let amount = to_amount(amount)?;
+    let (equivalent, result) = (internal::equivalent(position.ledger, base_currency), internal::revaluation(base_currency));
     let (debit, credit) =
         if side == PostingSide::Debit { (equivalent.id, result.id) } else { (result.id, equivalent.id) };
     // Two that revalue at the same moment see the same equivalent, and post one entry.
     let before = position.equivalent.debits.to_string() + "/" + &position.equivalent.credits.to_string();
-    let id = own::transfer_id(&[
+    let id = internal::transfer_id(&[
         b"revalue",
         &day.number().to_le_bytes(),
         &position.ledger.to_le_bytes(),
@@ -205,14 +205,14 @@ fn revalued(
     ]);
     let entry = (amount > 0).then(|| {
         if is_closed {
-            late::entry(id, (debit, credit), (amount, own.number()), day)
+            late::entry(id, (debit, credit), (amount, base_currency.number()), day)
         } else {
-            leg(id, (debit, credit), amount, own.number(), own::REVALUED)
+            leg(id, (debit, credit), amount, base_currency.number(), internal::REVALUED)
         }
     });
     let result = (if side == PostingSide::Debit { PostingSide::Credit } else { PostingSide::Debit }, amount);
     let (worth_side, worth) = worth.net();
-    Ok(Revalued { position, worth: (worth_side, small(worth)?), result, entry })
+    Ok(PositionRevaluation { position, market_value: (worth_side, to_amount(worth)?), result, entry })
 }
 
 /// Posts the entries of a revaluation; tells how many there were.
@@ -221,19 +221,19 @@ fn revalued(
 /// Where the books give no answer or refuse.
 pub fn revalue(
     books: &dyn Connection,
-    own: Currency,
-    revalued: &[Revalued],
-) -> Result<usize, AccountingFault> {
+    base_currency: Currency,
+    revalued: &[PositionRevaluation],
+) -> Result<usize, AccountingError> {
     let entries: Vec<Transfer> = revalued.iter().filter_map(|revalued| revalued.entry).collect();
     if entries.is_empty() {
         return Ok(0);
     }
-    let mut accounts = vec![own::revaluation(own)];
-    accounts.extend(revalued.iter().map(|revalued| own::equivalent(revalued.position.ledger, own)));
+    let mut accounts = vec![internal::revaluation(base_currency)];
+    accounts.extend(revalued.iter().map(|revalued| internal::equivalent(revalued.position.ledger, base_currency)));
     open(books, &accounts)?;
     for outcome in books.create_transfers(&entries)? {
         if ![CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&outcome.status) {
-            return Err(AccountingFault::refused(
+            return Err(AccountingError::rejected(
                 format!("an entry was refused: {}", outcome.status.name().replace('_', " ")),
                 "put right what stands in the way and revalue again: what was posted is not posted twice",
             ));
@@ -254,7 +254,7 @@ pub struct ExchangeOrder {
     /// What is paid, in minor units of the payer's currency.
     pub amount: u128,
     /// What the bank keeps, in parts of a million.
-    pub kept: u128,
+    pub margin_ppm: u128,
 }
 
 /// An exchange as it will be posted.
@@ -293,52 +293,52 @@ impl ExchangeOrder {
     ///
     /// # Errors
     /// Where there is no rate, or so little is paid that nothing would be received.
-    pub fn plan(&self, rates: &Rates, day: Day) -> Result<Exchange, AccountingFault> {
-        let own = rates.own();
+    pub fn plan(&self, rates: &Rates, day: Day) -> Result<Exchange, AccountingError> {
+        let base_currency = rates.base_currency();
         let (from, to) = (self.payer.ledger.get(), self.payee.ledger.get());
         if from == to {
-            return Err(AccountingFault::refused(
+            return Err(AccountingError::rejected(
                 "both accounts are in the same currency",
                 "`fen pay` pays within one",
             ));
         }
-        let received = rates.exchanged(self.amount, (from, to), self.kept.min(PARTS), day)?;
+        let received = rates.exchanged(self.amount, (from, to), self.margin_ppm.min(PARTS), day)?;
         if received == 0 {
-            let what = "nothing would be received for so little";
-            return Err(AccountingFault::refused(what, "state a larger amount, or look at its rate"));
+            let message = "nothing would be received for so little";
+            return Err(AccountingError::rejected(message, "state a larger amount, or look at its rate"));
         }
         let paid_value = rates.value(from, self.amount, day)?;
         let value = rates.value(to, received, day)?;
         let margin = paid_value.checked_sub(value).ok_or_else(|| {
-            AccountingFault::refused(
+            AccountingError::rejected(
                 "more would be received than is paid",
                 "look at the rates of both currencies",
             )
         })?;
         let mut exchange = Exchange { received, margin, open: Vec::new(), legs: Vec::new() };
         // The own currency's side of each of the two: the customer's account, or the equivalent of a position.
-        let (is_bought, is_sold) = (to != own.number(), from != own.number());
-        let taken = if is_sold { own::equivalent(from, own) } else { own::equivalent(to, own) };
+        let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
+        let source_equivalent = if is_sold { internal::equivalent(from, base_currency) } else { internal::equivalent(to, base_currency) };
         if is_sold {
-            exchange.open.extend([own::position(from), taken]);
-            exchange.leg(self, (self.payer.id, own::position(from).id), self.amount, from);
+            exchange.open.extend([internal::position(from), source_equivalent]);
+            exchange.leg(self, (self.payer.id, internal::position(from).id), self.amount, from);
         } else {
-            exchange.open.push(taken);
-            exchange.leg(self, (self.payer.id, taken.id), self.amount, from);
+            exchange.open.push(source_equivalent);
+            exchange.leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
         }
         if is_bought {
-            let given = own::equivalent(to, own);
-            exchange.open.extend([own::position(to), given]);
+            let target_equivalent = internal::equivalent(to, base_currency);
+            exchange.open.extend([internal::position(to), target_equivalent]);
             if is_sold {
-                exchange.leg(self, (taken.id, given.id), value, own.number());
+                exchange.leg(self, (source_equivalent.id, target_equivalent.id), value, base_currency.number());
             }
-            exchange.leg(self, (own::position(to).id, self.payee.id), received, to);
+            exchange.leg(self, (internal::position(to).id, self.payee.id), received, to);
         } else {
-            exchange.leg(self, (taken.id, self.payee.id), received, to);
+            exchange.leg(self, (source_equivalent.id, self.payee.id), received, to);
         }
         if margin > 0 {
-            exchange.open.push(own::margin(own));
-            exchange.leg(self, (taken.id, own::margin(own).id), margin, own.number());
+            exchange.open.push(internal::margin(base_currency));
+            exchange.leg(self, (source_equivalent.id, internal::margin(base_currency).id), margin, base_currency.number());
         }
         if let Some(last) = exchange.legs.last_mut() {
             last.flags = TransferFlags::NONE;
@@ -351,13 +351,13 @@ impl Exchange {
     /// Adds a leg, linked with the next one.
     fn leg(&mut self, order: &ExchangeOrder, sides: (AccountId, AccountId), amount: u128, ledger: u32) {
         let number = [u8::try_from(self.legs.len()).unwrap_or(u8::MAX)];
-        let of_order = order.id.get().to_le_bytes();
+        let order_id_bytes = order.id.get().to_le_bytes();
         let id = if self.legs.is_empty() {
             order.id
         } else {
-            own::transfer_id_beside(order.payer.id, &[b"exchange", &of_order, &number])
+            internal::colocated_transfer_id(order.payer.id, &[b"exchange", &order_id_bytes, &number])
         };
-        let leg = leg(id, sides, amount, ledger, own::EXCHANGED);
+        let leg = leg(id, sides, amount, ledger, internal::EXCHANGED);
         self.legs.push(Transfer { flags: TransferFlags::LINKED, user_data_128: order.id.get(), ..leg });
     }
 
@@ -365,7 +365,7 @@ impl Exchange {
     ///
     /// # Errors
     /// Where the books give no answer or refuse.
-    pub fn carry_out(&self, books: &dyn Connection) -> Result<bool, AccountingFault> {
+    pub fn execute(&self, books: &dyn Connection) -> Result<bool, AccountingError> {
         open(books, &self.open)?;
         let outcomes = books.create_transfers(&self.legs)?;
         let statuses: Vec<CreateTransferStatus> = outcomes.iter().map(|outcome| outcome.status).collect();
@@ -388,7 +388,7 @@ impl Exchange {
             }
             _ => "nothing was exchanged",
         };
-        Err(AccountingFault::refused(format!("refused: {}", name.replace('_', " ")), help))
+        Err(AccountingError::rejected(format!("refused: {}", name.replace('_', " ")), help))
     }
 }
 
@@ -401,32 +401,32 @@ const LEGS_MAX: u8 = 5;
 ///
 /// # Errors
 /// Where the books give no answer.
-pub fn taken_back(
+pub fn reversal_chain(
     books: &dyn Connection,
     leg: &Transfer,
-    refused: u64,
-) -> Result<Option<Vec<Transfer>>, AccountingFault> {
+    rejected_attempts: u64,
+) -> Result<Option<Vec<Transfer>>, AccountingError> {
     let order = TransferId::new(leg.user_data_128);
-    let first = if leg.code.get() == own::EXCHANGED { books.transfer(order)? } else { None };
+    let first = if leg.code.get() == internal::EXCHANGED { books.transfer(order)? } else { None };
     let Some(first) = first else { return Ok(None) };
-    let (payer, of_order) = (first.debit_account_id, order.get().to_le_bytes());
-    let further = (1..LEGS_MAX).map(|n| own::transfer_id_beside(payer, &[b"exchange", &of_order, &[n]]));
+    let (payer, order_id_bytes) = (first.debit_account_id, order.get().to_le_bytes());
+    let other_leg_ids = (1..LEGS_MAX).map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
     let mut legs = vec![first];
-    legs.extend(books.transfers(further.collect())?.into_iter().flatten());
+    legs.extend(books.transfers(other_leg_ids.collect())?.into_iter().flatten());
     if legs.iter().all(|known| known.id != leg.id) {
         return Ok(None);
     }
-    let is_own = |account: AccountId| account.get() >> 64 == u128::from(u64::MAX);
-    let mut back: Vec<Transfer> = (0_u8..)
+    let is_internal = |account: AccountId| account.get() >> 64 == u128::from(u64::MAX);
+    let mut reversals: Vec<Transfer> = (0_u8..)
         .zip(&legs)
         .map(|(n, leg)| {
-            let is_between_own = is_own(leg.debit_account_id) && is_own(leg.credit_account_id);
+            let is_between_internal = is_internal(leg.debit_account_id) && is_internal(leg.credit_account_id);
             // A chain that fails uses up the id of the leg that was refused, and no other.
-            let refused = if is_own(leg.credit_account_id) { 0 } else { refused };
-            let id = if is_between_own {
-                own::transfer_id_beside(payer, &[b"exchange back", &of_order, &[n]])
+            let rejected_attempts = if is_internal(leg.credit_account_id) { 0 } else { rejected_attempts };
+            let id = if is_between_internal {
+                internal::colocated_transfer_id(payer, &[b"exchange back", &order_id_bytes, &[n]])
             } else {
-                further_reversal_id(leg.id, refused)
+                further_reversal_id(leg.id, rejected_attempts)
             };
             Transfer {
                 id,
@@ -434,7 +434,7 @@ pub fn taken_back(
                 credit_account_id: leg.debit_account_id,
                 amount: leg.amount,
                 user_data_128: leg.id.get(),
-                user_data_64: refused,
+                user_data_64: rejected_attempts,
                 ledger: leg.ledger,
                 code: leg.code,
                 flags: TransferFlags::LINKED,
@@ -442,18 +442,18 @@ pub fn taken_back(
             }
         })
         .collect();
-    back.sort_by_key(|leg| is_own(leg.debit_account_id));
-    if let Some(last) = back.last_mut() {
+    reversals.sort_by_key(|leg| is_internal(leg.debit_account_id));
+    if let Some(last) = reversals.last_mut() {
         last.flags = TransferFlags::NONE;
     }
-    Ok(Some(back))
+    Ok(Some(reversals))
 }
 
 /// The day whose rates count now: the business date.
 ///
 /// # Errors
 /// Where the books give no answer.
-pub fn rates_day(books: &dyn Connection) -> Result<Day, AccountingFault> {
+pub fn rate_date(books: &dyn Connection) -> Result<Day, AccountingError> {
     // Books without business dates have no day of their own: the newest rates count.
     Ok(today(books)?.unwrap_or(Day::MAX))
 }

@@ -8,15 +8,15 @@
 //! Memory: what is needed of each account that had an entry on the day.
 
 use crate::chart::Chart;
-use crate::days::{date, must_be_closed};
-use crate::fault::AccountingFault;
-use crate::held::{BalanceSource, moves};
+use crate::days::{date, ensure_closed};
+use crate::error::AccountingError;
+use crate::balances::{BalanceSource, is_posting};
 use crate::late;
-use crate::statements::placed;
+use crate::statements::chart_index;
 use crate::sum::DebitsAndCredits;
 use fen_book::{AccountId, BusinessDate};
 use fen_connection::Connection;
-use fen_ledger::export::ExportAsked;
+use fen_ledger::export::ExportRequest;
 use fen_ledger::{Period, Total, Transfer};
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
@@ -35,7 +35,7 @@ pub struct JournalEntry {
     /// In how many transfers.
     pub transfers: u64,
     /// The day they count on: that of the journal, but for late entries.
-    pub counts_on: Day,
+    pub effective_date: Day,
 }
 
 /// One side of an entry, as accounting systems take them.
@@ -58,7 +58,7 @@ pub struct JournalLine<'a> {
     /// In how many transfers.
     pub transfers: u64,
     /// The day it counts on: that of the journal, but for late entries.
-    pub counts_on: Day,
+    pub effective_date: Day,
 }
 
 /// The journal of a day.
@@ -75,16 +75,16 @@ impl DayJournal {
     /// are four: each branch's books balance by themselves.
     pub fn lines<'a>(&self, chart: &'a Chart) -> Vec<JournalLine<'a>> {
         let mut lines = Vec::with_capacity(self.entries.len() * 2);
-        let between = chart.between_branches.as_deref().and_then(|number| chart.numbered(number).next());
-        for (place, entry) in self.entries.iter().enumerate() {
+        let inter_branch = chart.between_branches.as_deref().and_then(|number| chart.with_number(number).next());
+        for (index, entry) in self.entries.iter().enumerate() {
             let (debited, credited) = (&chart.accounts[entry.debit], &chart.accounts[entry.credit]);
-            let nothing = Total::default();
+            let zero = Total::default();
             let mut line = |branch: &'a str, (number, name): (&'a str, &'a str), is_debit: bool| {
                 let (debit, credit) =
-                    if is_debit { (entry.amount, nothing) } else { (nothing, entry.amount) };
-                let JournalEntry { ledger, transfers, counts_on, .. } = *entry;
+                    if is_debit { (entry.amount, zero) } else { (zero, entry.amount) };
+                let JournalEntry { ledger, transfers, effective_date, .. } = *entry;
                 lines.push(JournalLine {
-                    entry: place + 1,
+                    entry: index + 1,
                     branch,
                     ledger,
                     number,
@@ -92,13 +92,13 @@ impl DayJournal {
                     debit,
                     credit,
                     transfers,
-                    counts_on,
+                    effective_date,
                 });
             };
             line(&debited.branch, (&debited.number, &debited.name), true);
-            if let Some((_, between)) = between.filter(|_| debited.branch != credited.branch) {
-                line(&debited.branch, (&between.number, &between.name), false);
-                line(&credited.branch, (&between.number, &between.name), true);
+            if let Some((_, inter_branch)) = inter_branch.filter(|_| debited.branch != credited.branch) {
+                line(&debited.branch, (&inter_branch.number, &inter_branch.name), false);
+                line(&credited.branch, (&inter_branch.number, &inter_branch.name), true);
             }
             line(&credited.branch, (&credited.number, &credited.name), false);
         }
@@ -110,13 +110,13 @@ impl DayJournal {
 #[derive(Clone, Copy)]
 struct JournalAccount {
     code: u16,
-    place: usize,
+    chart_index: usize,
 }
 
 /// What is being summed.
 #[derive(Default)]
 struct JournalTally {
-    known: HashMap<AccountId, JournalAccount>,
+    accounts: HashMap<AccountId, JournalAccount>,
     /// By ledger, the places of both accounts, and the day they count on.
     entries: BTreeMap<(u32, usize, usize, Day), (Total, u64)>,
     by_code: BTreeMap<(u32, u16), DebitsAndCredits>,
@@ -127,36 +127,36 @@ struct JournalTally {
 /// # Errors
 /// Any [`AccountingFault`]: the day is not closed, something has no place in the chart, history is damaged, or the journal does
 /// not agree with the trial balance.
-pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal, AccountingFault> {
-    must_be_closed(books, day)?;
+pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal, AccountingError> {
+    ensure_closed(books, day)?;
     let period = Period::Booked { first: date(day), last: date(day) };
-    let asked = ExportAsked { period, ..ExportAsked::default() };
+    let request = ExportRequest { period, ..ExportRequest::default() };
     let (mut tally, mut after) = (JournalTally::default(), None);
     loop {
-        let page = books.export(asked.clone(), after)?;
-        if !page.faults.is_empty() {
-            return Err(AccountingFault::Damaged(page.faults.join("; ")));
+        let page = books.export(request.clone(), after)?;
+        if !page.errors.is_empty() {
+            return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
-        let records: Vec<Transfer> = page.lines.iter().map(|(_, line)| line.record).filter(moves).collect();
-        tally.learn(books, chart, &records)?;
+        let records: Vec<Transfer> = page.lines.iter().map(|(_, line)| line.record).filter(is_posting).collect();
+        tally.load_accounts(books, chart, &records)?;
         for record in &records {
-            tally.add(record, late::counts_on(record).unwrap_or(day));
+            tally.add(record, late::effective_date(record).unwrap_or(day));
         }
         after = page.next;
         if after.is_none() {
             break;
         }
     }
-    tally.must_agree(&moved(books, day)?)?;
+    tally.check_against(&movements(books, day)?)?;
     Ok(DayJournal { day, entries: tally.into_entries(chart) })
 }
 
 /// What the trial balance of a day has more than that of the day before, by ledger and code.
-fn moved(
+fn movements(
     books: &dyn Connection,
     day: Day,
-) -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingFault> {
-    let balances = |date: BusinessDate| -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingFault> {
+) -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingError> {
+    let balances = |date: BusinessDate| -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingError> {
         let lines = books.trial_balance(Some(date))?;
         let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
             debits: line.debits,
@@ -164,21 +164,21 @@ fn moved(
         };
         Ok(lines.iter().map(|line| ((line.ledger, line.code), sum(line))).collect())
     };
-    let mut moved = balances(date(day))?;
+    let mut movements = balances(date(day))?;
     let before = day.plus_days(-1).map(|before| balances(date(before))).transpose()?.unwrap_or_default();
     for (key, earlier) in before {
-        let sum = moved.entry(key).or_default();
-        *sum = sum.since(&earlier).ok_or_else(|| disagree(key, "the trial balance fell within the day"))?;
+        let sum = movements.entry(key).or_default();
+        *sum = sum.since(&earlier).ok_or_else(|| mismatch_error(key, "the trial balance fell within the day"))?;
     }
-    Ok(moved)
+    Ok(movements)
 }
 
-fn disagree((ledger, code): (u32, u16), what: &str) -> AccountingFault {
+fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
     let currency =
-        Currency::from_number(ledger).map_or_else(|| ledger.to_string(), |known| known.code().to_owned());
-    AccountingFault::refused(
+        Currency::from_number(ledger).map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned());
+    AccountingError::rejected(
         format!(
-            "the journal and the trial balance do not agree: {currency}, accounts with code {code}: {what}"
+            "the journal and the trial balance do not agree: {currency}, accounts with code {code}: {detail}"
         ),
         "`fen verify` adds everything up again and names what is wrong",
     )
@@ -186,33 +186,33 @@ fn disagree((ledger, code): (u32, u16), what: &str) -> AccountingFault {
 
 impl JournalTally {
     /// Looks up the accounts that are met for the first time.
-    fn learn(
+    fn load_accounts(
         &mut self,
         books: &dyn Connection,
         chart: &Chart,
         records: &[Transfer],
-    ) -> Result<(), AccountingFault> {
+    ) -> Result<(), AccountingError> {
         let sides = records.iter().flat_map(|record| [record.debit_account_id, record.credit_account_id]);
-        let mut new: Vec<AccountId> = sides.filter(|id| !self.known.contains_key(id)).collect();
-        new.sort_unstable();
-        new.dedup();
-        if new.is_empty() {
+        let mut unseen: Vec<AccountId> = sides.filter(|id| !self.accounts.contains_key(id)).collect();
+        unseen.sort_unstable();
+        unseen.dedup();
+        if unseen.is_empty() {
             return Ok(());
         }
-        for (id, account) in new.iter().zip(books.accounts(new.clone())?) {
+        for (id, account) in unseen.iter().zip(books.accounts(unseen.clone())?) {
             let account = account.ok_or_else(|| {
-                AccountingFault::Damaged(format!("account {} has entries and cannot be found", id.get()))
+                AccountingError::Corrupt(format!("account {} has entries and cannot be found", id.get()))
             })?;
-            let place = placed(chart, BalanceSource::of(&account))?;
-            self.known.insert(*id, JournalAccount { code: account.code.get(), place });
+            let chart_index = chart_index(chart, BalanceSource::of(&account))?;
+            self.accounts.insert(*id, JournalAccount { code: account.code.get(), chart_index });
         }
         Ok(())
     }
 
-    fn add(&mut self, record: &Transfer, counts_on: Day) {
-        let [debit, credit] = [record.debit_account_id, record.credit_account_id].map(|id| self.known[&id]);
+    fn add(&mut self, record: &Transfer, effective_date: Day) {
+        let [debit, credit] = [record.debit_account_id, record.credit_account_id].map(|id| self.accounts[&id]);
         let ledger = record.ledger.get();
-        let key = (ledger, debit.place, credit.place, counts_on);
+        let key = (ledger, debit.chart_index, credit.chart_index, effective_date);
         let (amount, transfers) = self.entries.entry(key).or_default();
         amount.add(record.amount);
         *transfers += 1;
@@ -221,34 +221,34 @@ impl JournalTally {
     }
 
     /// Holds the sums of the records against those of the accounts.
-    fn must_agree(&self, moved: &BTreeMap<(u32, u16), DebitsAndCredits>) -> Result<(), AccountingFault> {
-        for key in self.by_code.keys().chain(moved.keys()) {
+    fn check_against(&self, movements: &BTreeMap<(u32, u16), DebitsAndCredits>) -> Result<(), AccountingError> {
+        for key in self.by_code.keys().chain(movements.keys()) {
             let [journal, balance] =
-                [&self.by_code, moved].map(|sums| sums.get(key).copied().unwrap_or_default());
+                [&self.by_code, movements].map(|sums| sums.get(key).copied().unwrap_or_default());
             if journal != balance {
-                let what = format!(
+                let detail = format!(
                     "debits {} and credits {} in the journal, {} and {} in the trial balance, in minor units",
                     journal.debits, journal.credits, balance.debits, balance.credits
                 );
-                return Err(disagree(*key, &what));
+                return Err(mismatch_error(*key, &detail));
             }
         }
         Ok(())
     }
 
     fn into_entries(self, chart: &Chart) -> Vec<JournalEntry> {
-        let entry = |((ledger, debit, credit, counts_on), (amount, transfers))| JournalEntry {
+        let entry = |((ledger, debit, credit, effective_date), (amount, transfers))| JournalEntry {
             ledger,
             debit,
             credit,
             amount,
             transfers,
-            counts_on,
+            effective_date,
         };
         let mut entries: Vec<JournalEntry> =
             self.entries.into_iter().map(entry).filter(|entry| entry.amount != Total::default()).collect();
-        let name = |place: usize| (&chart.accounts[place].number, &chart.accounts[place].branch);
-        entries.sort_by_key(|entry| (entry.ledger, name(entry.debit), name(entry.credit), entry.counts_on));
+        let name = |index: usize| (&chart.accounts[index].number, &chart.accounts[index].branch);
+        entries.sort_by_key(|entry| (entry.ledger, name(entry.debit), name(entry.credit), entry.effective_date));
         entries
     }
 }

@@ -6,8 +6,8 @@
 //! that of the day on which it came, with the day it counts on.
 
 use crate::days::{date, today};
-use crate::fault::AccountingFault;
-use crate::held::moves;
+use crate::error::AccountingError;
+use crate::balances::is_posting;
 use crate::sum::DebitsAndCredits;
 use fen_book::purpose::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};
@@ -28,7 +28,7 @@ pub fn entry(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
     (amount, ledger): (u128, u32),
-    counts_on: Day,
+    effective_date: Day,
 ) -> Transfer {
     Transfer {
         id,
@@ -36,7 +36,7 @@ pub fn entry(
         credit_account_id: credit,
         amount: Amount::new(amount),
         user_data_128: REFERENCE,
-        user_data_32: counts_on.number().cast_unsigned(),
+        user_data_32: effective_date.number().cast_unsigned(),
         ledger: LedgerCode::new(ledger),
         code: Code::new(LATE_ENTRY_CODE),
         ..Transfer::default()
@@ -44,7 +44,7 @@ pub fn entry(
 }
 
 /// The day that a late entry counts on; nothing for any other transfer.
-pub fn counts_on(entry: &Transfer) -> Option<Day> {
+pub fn effective_date(entry: &Transfer) -> Option<Day> {
     let is_late = entry.code.get() == LATE_ENTRY_CODE && entry.user_data_128 == REFERENCE;
     Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late)
 }
@@ -53,7 +53,7 @@ pub fn counts_on(entry: &Transfer) -> Option<Day> {
 ///
 /// # Errors
 /// Where the books give no answer, or history is damaged.
-pub fn after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingFault> {
+pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingError> {
     let mut sums = LateSums::new();
     let (Some(next), Some(today)) = (day.plus_days(1), today(books)?) else { return Ok(sums) };
     if next > today {
@@ -70,11 +70,11 @@ pub fn after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingFau
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, cursor)?;
         if !found.faults.is_empty() {
-            let faults: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
-            return Err(AccountingFault::Damaged(faults.join("; ")));
+            let errors: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
+            return Err(AccountingError::Corrupt(errors.join("; ")));
         }
-        let counts = |entry: &&Transfer| entry.user_data_32.cast_signed() <= day.number();
-        for entry in found.transfers.iter().filter(|entry| moves(entry)).filter(counts) {
+        let is_effective = |entry: &&Transfer| entry.user_data_32.cast_signed() <= day.number();
+        for entry in found.transfers.iter().filter(|entry| is_posting(entry)).filter(is_effective) {
             sums.entry(entry.debit_account_id).or_default().debits.add(entry.amount);
             sums.entry(entry.credit_account_id).or_default().credits.add(entry.amount);
         }

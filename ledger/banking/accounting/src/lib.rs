@@ -21,25 +21,25 @@
 //! **Deliberately absent.** Refusing value dates in a month or a quarter that is closed: the book does that
 //! (`AgreementAct::ClosePeriod`).
 
-pub mod abroad;
+pub mod foreign_currency;
 pub mod bank_statement;
 pub mod business_year;
 pub mod chart;
 pub mod close;
 pub mod days;
 pub mod exchange;
-mod fault;
-pub mod forgotten;
-pub mod held;
+mod error;
+pub mod omissions;
+pub mod balances;
 pub mod journal;
 pub mod late;
-pub mod own;
+pub mod internal;
 pub mod rates;
 pub mod reconcile;
 pub mod statements;
 pub mod sum;
 
 pub use chart::{AccountKind, Chart, ChartAccount};
-pub use fault::AccountingFault;
-pub use held::{BalanceSource, SourceBalance};
+pub use error::AccountingError;
+pub use balances::{BalanceSource, SourceBalance};
 pub use sum::{DebitsAndCredits, PostingSide};

@@ -12,19 +12,19 @@
 
 use crate::bank_statement::{BankEntry, BankStatement, last_balance};
 use crate::days::date;
-use crate::fault::AccountingFault;
-use crate::held::{ends, moves, posted};
+use crate::error::AccountingError;
+use crate::balances::{opening_and_closing, is_posting, posted};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{AccountId, Transfer};
 use fen_connection::Connection;
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Direction, Period, StatementAsked};
+use fen_ledger::{Direction, Period, StatementQuery};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 /// An entry of ours.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct OwnEntry {
+pub struct LedgerEntry {
     /// The business date on which it was booked.
     pub booked_on: Day,
     /// What it did to the account, in minor units: above zero is a debit, for the account is ours.
@@ -35,7 +35,7 @@ pub struct OwnEntry {
 
 /// What came of it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Reconciled {
+pub struct Reconciliation {
     /// The first day and the last that the statements tell of.
     pub days: (Day, Day),
     /// How many entries agree.
@@ -43,7 +43,7 @@ pub struct Reconciled {
     /// The other bank has them, and we do not.
     pub only_theirs: Vec<BankEntry>,
     /// We have them, and the other bank does not.
-    pub only_ours: Vec<OwnEntry>,
+    pub only_ours: Vec<LedgerEntry>,
     /// What agrees, but was booked here after the last day: it is missing in our balance.
     pub booked_later: i128,
     /// Our balance at the end of the last day.
@@ -52,9 +52,9 @@ pub struct Reconciled {
     pub their_balance: Option<i128>,
 }
 
-impl Reconciled {
+impl Reconciliation {
     /// What the balances differ by that no open entry of these days explains: it was open before.
-    pub fn carried(&self) -> Option<i128> {
+    pub fn carried_forward(&self) -> Option<i128> {
         let theirs: i128 = self.only_theirs.iter().map(|entry| entry.amount).sum();
         let ours: i128 = self.only_ours.iter().map(|entry| entry.amount).sum();
         let ours = self.our_balance + self.booked_later - ours;
@@ -62,8 +62,8 @@ impl Reconciled {
     }
 
     /// Whether nothing is open.
-    pub fn agrees(&self) -> bool {
-        self.only_theirs.is_empty() && self.only_ours.is_empty() && self.carried().unwrap_or(0) == 0
+    pub fn is_reconciled(&self) -> bool {
+        self.only_theirs.is_empty() && self.only_ours.is_empty() && self.carried_forward().unwrap_or(0) == 0
     }
 }
 
@@ -75,59 +75,59 @@ pub fn reconcile(
     books: &dyn Connection,
     account: AccountId,
     statements: &[BankStatement],
-    apart: u16,
-) -> Result<Reconciled, AccountingFault> {
-    let nothing =
-        || AccountingFault::refused("the statements have no entry and no balance", "fetch them again");
+    tolerance_days: u16,
+) -> Result<Reconciliation, AccountingError> {
+    let empty_error =
+        || AccountingError::rejected("the statements have no entry and no balance", "fetch them again");
     let balances = |statement: &BankStatement| {
         [statement.opening, statement.closing].into_iter().flatten().map(|(day, _)| day)
     };
-    let of_entries =
+    let entry_dates =
         statements.iter().flat_map(|statement| statement.entries.iter().map(|entry| entry.booked_on));
     let closing = last_balance(statements);
     // An opening balance may bear the day before: without entries its day is all there is.
-    let mut days: Vec<Day> = of_entries.chain(closing.map(|(day, _)| day)).collect();
+    let mut days: Vec<Day> = entry_dates.chain(closing.map(|(day, _)| day)).collect();
     if days.is_empty() {
         days.extend(statements.iter().flat_map(balances));
     }
-    let (first, last) = days.iter().min().copied().zip(days.iter().max().copied()).ok_or_else(nothing)?;
-    let margin = i64::from(apart);
-    let wide = (first.plus_days(-margin).unwrap_or(first), last.plus_days(margin).unwrap_or(last));
-    let ours = entries(books, account, wide)?;
+    let (first, last) = days.iter().min().copied().zip(days.iter().max().copied()).ok_or_else(empty_error)?;
+    let margin = i64::from(tolerance_days);
+    let search_range = (first.plus_days(-margin).unwrap_or(first), last.plus_days(margin).unwrap_or(last));
+    let ours = entries(books, account, search_range)?;
     // An entry of nothing, as banks print for a notice, has no counterpart.
     let all = statements.iter().flat_map(|statement| &statement.entries);
     let mut theirs: Vec<&BankEntry> = all.filter(|entry| entry.amount != 0).collect();
-    let (mut our_open, mut their_open) = open(&ours, &theirs, i32::from(apart));
-    if their_open.iter().any(|place| !theirs[*place].parts.is_empty()) {
-        theirs = in_parts(&theirs, &their_open);
-        (our_open, their_open) = open(&ours, &theirs, i32::from(apart));
+    let (mut our_unmatched, mut their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
+    if their_unmatched.iter().any(|index| !theirs[*index].parts.is_empty()) {
+        theirs = split_batches(&theirs, &their_unmatched);
+        (our_unmatched, their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
     }
-    let is_asked = |entry: &&OwnEntry| first <= entry.booked_on && entry.booked_on <= last;
-    let only_ours: Vec<OwnEntry> =
-        our_open.iter().map(|place| &ours[*place]).filter(is_asked).copied().collect();
-    let only_theirs: Vec<BankEntry> = their_open.iter().map(|place| theirs[*place].clone()).collect();
-    let still_open: HashSet<usize> = our_open.into_iter().collect();
+    let is_in_period = |entry: &&LedgerEntry| first <= entry.booked_on && entry.booked_on <= last;
+    let only_ours: Vec<LedgerEntry> =
+        our_unmatched.iter().map(|index| &ours[*index]).filter(is_in_period).copied().collect();
+    let only_theirs: Vec<BankEntry> = their_unmatched.iter().map(|index| theirs[*index].clone()).collect();
+    let still_unmatched: HashSet<usize> = our_unmatched.into_iter().collect();
     let later = ours
         .iter()
         .enumerate()
-        .filter(|(place, entry)| entry.booked_on > last && !still_open.contains(place));
+        .filter(|(index, entry)| entry.booked_on > last && !still_unmatched.contains(index));
     let booked_later = later.map(|(_, entry)| entry.amount).sum();
-    Ok(Reconciled {
+    Ok(Reconciliation {
         days: (first, last),
         matched: theirs.len() - only_theirs.len(),
         only_theirs,
         only_ours,
         booked_later,
-        our_balance: signed(posted(&ends(books, account, None, date(last))?.1))?,
+        our_balance: signed(posted(&opening_and_closing(books, account, None, date(last))?.1))?,
         their_balance: closing.map(|(_, balance)| balance),
     })
 }
 
-fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingFault> {
+fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
     let (side, amount) = sum.net();
     let amount = amount.get().and_then(|amount| i128::try_from(amount).ok());
     let amount = amount.ok_or_else(|| {
-        AccountingFault::refused("a balance is too large for an amount", "name a nostro account")
+        AccountingError::rejected("a balance is too large for an amount", "name a nostro account")
     })?;
     Ok(if side == PostingSide::Debit { amount } else { -amount })
 }
@@ -137,8 +137,8 @@ fn entries(
     books: &dyn Connection,
     account: AccountId,
     (first, last): (Day, Day),
-) -> Result<Vec<OwnEntry>, AccountingFault> {
-    let asked = StatementAsked {
+) -> Result<Vec<LedgerEntry>, AccountingError> {
+    let request = StatementQuery {
         account_id: account,
         period: Period::Booked { first: date(first), last: date(last) },
         direction: Direction::OldestFirst,
@@ -147,25 +147,25 @@ fn entries(
     };
     let (mut entries, mut after) = (Vec::new(), None);
     loop {
-        let Some((page, next)) = books.statement(asked, after)? else {
-            let what = format!("there is no account {}", account.get());
-            return Err(AccountingFault::refused(what, "`fen search accounts` lists accounts"));
+        let Some((page, next)) = books.statement(request, after)? else {
+            let message = format!("there is no account {}", account.get());
+            return Err(AccountingError::rejected(message, "`fen search accounts` lists accounts"));
         };
         if !page.faults.is_empty() {
-            let faults: Vec<&str> = page.faults.iter().map(AsRef::as_ref).collect();
-            return Err(AccountingFault::Damaged(faults.join("; ")));
+            let errors: Vec<&str> = page.faults.iter().map(AsRef::as_ref).collect();
+            return Err(AccountingError::Corrupt(errors.join("; ")));
         }
-        for line in page.lines.iter().filter(|line| moves(&line.transfer)) {
+        for line in page.lines.iter().filter(|line| is_posting(&line.transfer)) {
             let amount = line.transfer.amount;
-            let none = fen_book::Amount::ZERO;
+            let zero = fen_book::Amount::ZERO;
             let is_debit = line.transfer.debit_account_id == account;
             let sum = if is_debit {
-                DebitsAndCredits::of(amount, none)
+                DebitsAndCredits::of(amount, zero)
             } else {
-                DebitsAndCredits::of(none, amount)
+                DebitsAndCredits::of(zero, amount)
             };
             let booked_on = Day::from_number(line.booked_on.get()).unwrap_or(Day::MAX);
-            entries.push(OwnEntry { booked_on, amount: signed(sum)?, transfer: line.transfer });
+            entries.push(LedgerEntry { booked_on, amount: signed(sum)?, transfer: line.transfer });
         }
         after = next;
         if after.is_none() {
@@ -175,62 +175,62 @@ fn entries(
 }
 
 /// What the other bank booked as one sum may be several transfers here: those that are open stand as their parts.
-fn in_parts<'e>(theirs: &[&'e BankEntry], open: &[usize]) -> Vec<&'e BankEntry> {
-    let open: HashSet<usize> = open.iter().copied().collect();
-    let parted = |(place, entry): (usize, &&'e BankEntry)| -> Vec<&'e BankEntry> {
-        let has_parts = open.contains(&place) && !entry.parts.is_empty();
+fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> Vec<&'e BankEntry> {
+    let unmatched_indexes: HashSet<usize> = unmatched_indexes.iter().copied().collect();
+    let split = |(index, entry): (usize, &&'e BankEntry)| -> Vec<&'e BankEntry> {
+        let has_parts = unmatched_indexes.contains(&index) && !entry.parts.is_empty();
         if has_parts { entry.parts.iter().collect() } else { vec![*entry] }
     };
-    theirs.iter().enumerate().flat_map(parted).collect()
+    theirs.iter().enumerate().flat_map(split).collect()
 }
 
 /// What has no counterpart, by place: of ours, of theirs.
-fn open(ours: &[OwnEntry], theirs: &[&BankEntry], apart: i32) -> (Vec<usize>, Vec<usize>) {
+fn find_unmatched(ours: &[LedgerEntry], theirs: &[&BankEntry], tolerance_days: i32) -> (Vec<usize>, Vec<usize>) {
     let mut by_reference: HashMap<(u128, i128), Vec<usize>> = HashMap::new();
-    for (place, entry) in ours.iter().enumerate().rev() {
+    for (index, entry) in ours.iter().enumerate().rev() {
         let Transfer { id, user_data_128, .. } = entry.transfer;
         for reference in [id.get(), user_data_128].into_iter().filter(|reference| *reference != 0) {
-            by_reference.entry((reference, entry.amount)).or_default().push(place);
+            by_reference.entry((reference, entry.amount)).or_default().push(index);
         }
     }
-    let mut taken = HashSet::new();
-    let mut left: Vec<usize> = Vec::new();
-    for (place, entry) in theirs.iter().enumerate() {
-        let references = entry.references.iter().filter_map(|text| fen_payments::figure::id(text));
+    let mut matched_ours = HashSet::new();
+    let mut remaining: Vec<usize> = Vec::new();
+    for (index, entry) in theirs.iter().enumerate() {
+        let references = entry.references.iter().filter_map(|text| fen_payments::values::id(text));
         let found = references.into_iter().find_map(|reference| {
-            let places = by_reference.get(&(reference, entry.amount))?;
-            places.iter().rev().find(|place| !taken.contains(*place)).copied()
+            let indexes = by_reference.get(&(reference, entry.amount))?;
+            indexes.iter().rev().find(|index| !matched_ours.contains(*index)).copied()
         });
         if let Some(found) = found {
-            taken.insert(found);
+            matched_ours.insert(found);
         } else {
-            left.push(place);
+            remaining.push(index);
         }
     }
     // By amount, both in the order of their days: the first line takes the first transfer that is near enough, which leaves as few
     // open as can be.
     let mut by_amount: BTreeMap<i128, VecDeque<usize>> = BTreeMap::new();
-    for (place, entry) in ours.iter().enumerate().filter(|(place, _)| !taken.contains(place)) {
-        by_amount.entry(entry.amount).or_default().push_back(place);
+    for (index, entry) in ours.iter().enumerate().filter(|(index, _)| !matched_ours.contains(index)) {
+        by_amount.entry(entry.amount).or_default().push_back(index);
     }
-    left.sort_by_key(|place| theirs[*place].booked_on);
+    remaining.sort_by_key(|index| theirs[*index].booked_on);
     let mut found = HashSet::new();
-    for place in &left {
-        let Some(candidates) = by_amount.get_mut(&theirs[*place].amount) else { continue };
-        while let Some(own) = candidates.front().copied() {
-            let days = ours[own].booked_on.days_until(theirs[*place].booked_on);
-            if days < -apart {
+    for index in &remaining {
+        let Some(candidates) = by_amount.get_mut(&theirs[*index].amount) else { continue };
+        while let Some(our_index) = candidates.front().copied() {
+            let days = ours[our_index].booked_on.days_until(theirs[*index].booked_on);
+            if days < -tolerance_days {
                 break;
             }
             // What is too old for this one is too old for all that follow.
             candidates.pop_front();
-            if days <= apart {
-                taken.insert(own);
-                found.insert(*place);
+            if days <= tolerance_days {
+                matched_ours.insert(our_index);
+                found.insert(*index);
                 break;
             }
         }
     }
-    left.retain(|place| !found.contains(place));
-    ((0..ours.len()).filter(|place| !taken.contains(place)).collect(), left)
+    remaining.retain(|index| !found.contains(index));
+    ((0..ours.len()).filter(|index| !matched_ours.contains(index)).collect(), remaining)
 }

@@ -6,11 +6,11 @@
 //! closed year stays what it was.
 
 use crate::chart::Chart;
-use crate::days::{date, must_have_begun};
-use crate::fault::AccountingFault;
-use crate::held::{BalanceSource, SourceBalance, accounts_page, ends, held, moves, posted};
+use crate::days::{date, ensure_not_future};
+use crate::error::AccountingError;
+use crate::balances::{BalanceSource, SourceBalance, accounts_page, opening_and_closing, source_balances, is_posting, posted};
 use crate::late;
-use crate::own;
+use crate::internal;
 use crate::rates::Rates;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{Account, AccountId, Amount, Code};
@@ -21,25 +21,25 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 /// What the accounts of the chart come to, by ledger and place in [`Chart::accounts`]. Accounts without an entry are left out.
-pub type Figures = BTreeMap<(u32, usize), DebitsAndCredits>;
+pub type ChartTotals = BTreeMap<(u32, usize), DebitsAndCredits>;
 
 /// The balance sheet of one ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Sheet {
+pub struct BalanceSheetReport {
     /// The currency, or another asset, by its number.
     pub ledger: u32,
     /// By place in the chart: assets, liabilities, equity.
-    pub figures: Vec<(usize, DebitsAndCredits)>,
+    pub totals: Vec<(usize, DebitsAndCredits)>,
     /// What income and expense come to that no closing has taken.
     pub result: DebitsAndCredits,
 }
 
-impl Sheet {
+impl BalanceSheetReport {
     /// All of it: where debits equal credits, the sheet is balanced.
-    pub fn whole(&self) -> DebitsAndCredits {
-        let mut whole = self.result;
-        self.figures.iter().for_each(|(_, sum)| whole.include(sum));
-        whole
+    pub fn total(&self) -> DebitsAndCredits {
+        let mut total = self.result;
+        self.totals.iter().for_each(|(_, sum)| total.include(sum));
+        total
     }
 }
 
@@ -47,32 +47,32 @@ impl Sheet {
 ///
 /// # Errors
 /// Any [`AccountingFault`]; where something in the books has no place in the chart, it is refused.
-pub fn figures(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<Figures, AccountingFault> {
-    Ok(figures_of(books, chart, as_of)?.0)
+pub fn totals(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
+    Ok(totals_with_sources(books, chart, as_of)?.0)
 }
 
 /// The same, and what they were added up from.
-fn figures_of(
+fn totals_with_sources(
     books: &dyn Connection,
     chart: &Chart,
     as_of: Day,
-) -> Result<(Figures, Vec<SourceBalance>), AccountingFault> {
-    must_have_begun(books, as_of)?;
-    let held = held(books, Some(date(as_of)), &|role| chart.splits(role))?;
-    let mut figures = Figures::new();
-    for held in &held {
-        let place = placed(chart, held.source)?;
-        figures.entry((held.ledger, place)).or_default().include(&held.sum);
+) -> Result<(ChartTotals, Vec<SourceBalance>), AccountingError> {
+    ensure_not_future(books, as_of)?;
+    let sources = source_balances(books, Some(date(as_of)), &|role| chart.splits_by_product(role))?;
+    let mut totals = ChartTotals::new();
+    for sources in &sources {
+        let index = chart_index(chart, sources.source)?;
+        totals.entry((sources.ledger, index)).or_default().include(&sources.sum);
     }
-    let late = late::after(books, as_of)?;
+    let late = late::booked_after(books, as_of)?;
     for (account, sum) in books.accounts(late.keys().copied().collect())?.into_iter().zip(late.values()) {
         if let Some(account) = account {
-            let place = placed(chart, BalanceSource::of(&account))?;
-            figures.entry((account.ledger.get(), place)).or_default().include(sum);
+            let index = chart_index(chart, BalanceSource::of(&account))?;
+            totals.entry((account.ledger.get(), index)).or_default().include(sum);
         }
     }
-    figures.retain(|_, sum| *sum != DebitsAndCredits::default());
-    Ok((figures, held))
+    totals.retain(|_, sum| *sum != DebitsAndCredits::default());
+    Ok((totals, sources))
 }
 
 /// The same as a balance sheet shows it: what customers owe on overdrawn accounts is an asset, and not set off against what the bank
@@ -80,56 +80,56 @@ fn figures_of(
 ///
 /// # Errors
 /// As [`figures`].
-pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<Figures, AccountingFault> {
-    let (mut figures, held) = figures_of(books, chart, as_of)?;
-    let none = fen_ledger::Total::default();
-    for held in &held {
-        let own = placed(chart, held.source)?;
-        let DebitsAndCredits { debits, credits } = held.balances;
+pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
+    let (mut totals, sources) = totals_with_sources(books, chart, as_of)?;
+    let zero = fen_ledger::Total::default();
+    for sources in &sources {
+        let default_index = chart_index(chart, sources.source)?;
+        let DebitsAndCredits { debits, credits } = sources.balances;
         let sides = [
-            (PostingSide::Debit, DebitsAndCredits { debits, credits: none }),
-            (PostingSide::Credit, DebitsAndCredits { debits: none, credits }),
+            (PostingSide::Debit, DebitsAndCredits { debits, credits: zero }),
+            (PostingSide::Credit, DebitsAndCredits { debits: zero, credits }),
         ];
-        for (side, moved) in sides {
-            let place = chart.place_of_balance(held.source, side).unwrap_or(own);
-            if place != own && !moved.is_even() {
-                figures.entry((held.ledger, own)).or_default().include(&moved.turned());
-                figures.entry((held.ledger, place)).or_default().include(&moved);
+        for (side, movement) in sides {
+            let index = chart.index_of_balance(sources.source, side).unwrap_or(default_index);
+            if index != default_index && !movement.is_balanced() {
+                totals.entry((sources.ledger, default_index)).or_default().include(&movement.reversed());
+                totals.entry((sources.ledger, index)).or_default().include(&movement);
             }
         }
     }
-    Ok(figures)
+    Ok(totals)
 }
 
 /// The place of something in the books, which must have one.
 ///
 /// # Errors
 /// Where it has none.
-pub fn placed(chart: &Chart, source: BalanceSource) -> Result<usize, AccountingFault> {
-    chart.place(source).ok_or_else(|| {
-        let what = match source {
+pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, AccountingError> {
+    chart.index_of(source).ok_or_else(|| {
+        let subject = match source {
             BalanceSource::Code(code) => format!("accounts with code {code}"),
             BalanceSource::Loans { role, .. } => {
                 format!("loans' accounts for {}", role.name().replace('_', " "))
             }
         };
-        AccountingFault::refused(
-            format!("{what} have no place in the chart"),
+        AccountingError::rejected(
+            format!("{subject} have no place in the chart"),
             "`fen gl chart FILE` with the books lists what is missing, with the lines to add",
         )
     })
 }
 
 /// The balance sheets that figures come to: one for each ledger.
-pub fn sheets(figures: &Figures, chart: &Chart) -> Vec<Sheet> {
-    let mut sheets: BTreeMap<u32, Sheet> = BTreeMap::new();
-    for ((ledger, place), sum) in figures {
-        let none = Sheet { ledger: *ledger, figures: Vec::new(), result: DebitsAndCredits::default() };
-        let sheet = sheets.entry(*ledger).or_insert(none);
-        if chart.accounts[*place].kind.is_result() {
+pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
+    let mut sheets: BTreeMap<u32, BalanceSheetReport> = BTreeMap::new();
+    for ((ledger, index), sum) in totals {
+        let empty = BalanceSheetReport { ledger: *ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let sheet = sheets.entry(*ledger).or_insert(empty);
+        if chart.accounts[*index].kind.is_profit_and_loss() {
             sheet.result.include(sum);
         } else {
-            sheet.figures.push((*place, *sum));
+            sheet.totals.push((*index, *sum));
         }
     }
     sheets.into_values().collect()
@@ -144,37 +144,37 @@ pub fn income(
     chart: &Chart,
     first: Day,
     last: Day,
-) -> Result<Figures, AccountingFault> {
-    let mut moved = figures(books, chart, last)?;
+) -> Result<ChartTotals, AccountingError> {
+    let mut movement = totals(books, chart, last)?;
     if let Some(before) = first.plus_days(-1) {
-        for (key, earlier) in figures(books, chart, before)? {
-            let sum = moved.entry(key).or_default();
+        for (key, earlier) in totals(books, chart, before)? {
+            let sum = movement.entry(key).or_default();
             *sum = sum.since(&earlier).ok_or_else(|| {
-                AccountingFault::Damaged(
+                AccountingError::Corrupt(
                     "an account had more posted on an earlier day than on a later one".into(),
                 )
             })?;
         }
     }
-    for (account, sum) in closed(books, first, last)? {
-        let place = placed(chart, BalanceSource::of(&account))?;
-        moved.entry((account.ledger.get(), place)).or_default().include(&sum.turned());
+    for (account, sum) in closing_transfers(books, first, last)? {
+        let index = chart_index(chart, BalanceSource::of(&account))?;
+        movement.entry((account.ledger.get(), index)).or_default().include(&sum.reversed());
     }
-    moved.retain(|(_, place), sum| chart.accounts[*place].kind.is_result() && !sum.is_even());
-    Ok(moved)
+    movement.retain(|(_, index), sum| chart.accounts[*index].kind.is_profit_and_loss() && !sum.is_balanced());
+    Ok(movement)
 }
 
 /// What the transfers that closed a year moved between two days, account by account.
 ///
 /// # Errors
 /// Any [`AccountingFault`].
-pub fn closed(
+pub fn closing_transfers(
     books: &dyn Connection,
     first: Day,
     last: Day,
-) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingFault> {
+) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingError> {
     let search = TransferSearch {
-        code: Bounds::only(Code::new(own::CLOSING)),
+        code: Bounds::only(Code::new(internal::CLOSING)),
         limit: FOUND_MAX,
         ..Default::default()
     };
@@ -183,10 +183,10 @@ pub fn closed(
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, after)?;
         if !found.faults.is_empty() {
-            let faults: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
-            return Err(AccountingFault::Damaged(faults.join("; ")));
+            let errors: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
+            return Err(AccountingError::Corrupt(errors.join("; ")));
         }
-        for transfer in found.transfers.iter().filter(|transfer| moves(transfer)) {
+        for transfer in found.transfers.iter().filter(|transfer| is_posting(transfer)) {
             sums.entry(transfer.debit_account_id).or_default().debits.add(transfer.amount);
             sums.entry(transfer.credit_account_id).or_default().credits.add(transfer.amount);
         }
@@ -205,7 +205,7 @@ pub fn closed(
 
 /// An account of the books behind a figure.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Behind {
+pub struct DrillDownAccount {
     /// As it is now.
     pub account: Account,
     /// What it had at the end of the last day; less what it had before the first one, where a period is asked for.
@@ -213,7 +213,7 @@ pub struct Behind {
     /// Whether a year's close moved it in that period: its sum leaves that out.
     pub was_closed: bool,
     /// Whether late entries count in it, or were booked in these days and count before: they stand in its statement by value dates.
-    pub has_late: bool,
+    pub has_late_entries: bool,
 }
 
 /// The accounts of the books behind an account of the chart, by ledger and code, those with something in the period; at most
@@ -221,74 +221,74 @@ pub struct Behind {
 ///
 /// # Errors
 /// Any [`AccountingFault`].
-pub fn behind(
+pub fn drill_down(
     books: &dyn Connection,
     chart: &Chart,
     number: &str,
     (first, last): (Option<Day>, Day),
     limit: usize,
-) -> Result<(Vec<Behind>, bool), AccountingFault> {
-    if chart.numbered(number).next().is_none() {
-        let what = format!("the chart has no account {number}");
-        return Err(AccountingFault::refused(what, "`fen gl chart FILE` lists its accounts"));
+) -> Result<(Vec<DrillDownAccount>, bool), AccountingError> {
+    if chart.with_number(number).next().is_none() {
+        let message = format!("the chart has no account {number}");
+        return Err(AccountingError::rejected(message, "`fen gl chart FILE` lists its accounts"));
     }
-    let has_number = |place: Option<usize>| place.is_some_and(|place| chart.accounts[place].number == number);
-    let is_shown_on = |source, side| has_number(chart.place_of_balance(source, side));
-    let is_meant = |source| {
-        has_number(chart.place(source))
+    let has_number = |index: Option<usize>| index.is_some_and(|index| chart.accounts[index].number == number);
+    let is_shown_on = |source, side| has_number(chart.index_of_balance(source, side));
+    let is_selected = |source| {
+        has_number(chart.index_of(source))
             || [PostingSide::Debit, PostingSide::Credit].iter().any(|side| is_shown_on(source, *side))
     };
-    let late_by = |day: Option<Day>| day.map(|day| late::after(books, day)).transpose();
-    let late_before = late_by(first.and_then(|first| first.plus_days(-1)))?.unwrap_or_default();
-    let late = late_by(Some(last))?.unwrap_or_default();
+    let late_as_of = |day: Option<Day>| day.map(|day| late::booked_after(books, day)).transpose();
+    let late_before = late_as_of(first.and_then(|first| first.plus_days(-1)))?.unwrap_or_default();
+    let late = late_as_of(Some(last))?.unwrap_or_default();
     let with_late = |mut sum: DebitsAndCredits, late: &late::LateSums, id: AccountId| {
         sum.include(&late.get(&id).copied().unwrap_or_default());
         sum
     };
-    let closed = first.map(|first| closed(books, first, last)).transpose()?.unwrap_or_default();
-    let closed: BTreeMap<AccountId, DebitsAndCredits> =
-        closed.iter().map(|(account, sum)| (account.id, *sum)).collect();
+    let closing_transfers = first.map(|first| closing_transfers(books, first, last)).transpose()?.unwrap_or_default();
+    let closing_transfers: BTreeMap<AccountId, DebitsAndCredits> =
+        closing_transfers.iter().map(|(account, sum)| (account.id, *sum)).collect();
     let mut found = Vec::new();
     for line in books.trial_balance(Some(date(last)))? {
-        let may_be =
-            line.role.is_some() || line.code == own::CLOSING || is_meant(BalanceSource::Code(line.code));
-        if !may_be {
+        let is_candidate =
+            line.role.is_some() || line.code == internal::CLOSING || is_selected(BalanceSource::Code(line.code));
+        if !is_candidate {
             continue;
         }
         let mut after = None;
         loop {
             let (page, next) = accounts_page(books, line.ledger, line.code, after)?;
-            for account in page.into_iter().filter(|account| is_meant(BalanceSource::of(account))) {
-                let (opening, closing) = ends(books, account.id, first, date(last))?;
+            for account in page.into_iter().filter(|account| is_selected(BalanceSource::of(account))) {
+                let (opening, closing) = opening_and_closing(books, account.id, first, date(last))?;
                 let before = if first.is_some() {
                     with_late(posted(&opening), &late_before, account.id)
                 } else {
                     DebitsAndCredits::default()
                 };
-                let Some(moved) = with_late(posted(&closing), &late, account.id).since(&before) else {
+                let Some(movement) = with_late(posted(&closing), &late, account.id).since(&before) else {
                     continue;
                 };
-                let by_closing = closed.get(&account.id).copied().unwrap_or_default();
-                let Some(sum) = moved.since(&by_closing).filter(|sum| *sum != DebitsAndCredits::default())
+                let closing_totals = closing_transfers.get(&account.id).copied().unwrap_or_default();
+                let Some(sum) = movement.since(&closing_totals).filter(|sum| *sum != DebitsAndCredits::default())
                 else {
                     continue;
                 };
                 // In the balance sheet an overdrawn account stands apart from the others of its code.
                 let source = BalanceSource::of(&account);
-                let is_here = if sum.debits == sum.credits {
-                    has_number(chart.place(source))
+                let is_included = if sum.debits == sum.credits {
+                    has_number(chart.index_of(source))
                 } else {
                     is_shown_on(source, sum.net().0)
                 };
-                if first.is_none() && !is_here {
+                if first.is_none() && !is_included {
                     continue;
                 }
                 if found.len() == limit {
                     return Ok((found, true));
                 }
-                let was_closed = by_closing != DebitsAndCredits::default();
-                let has_late = late.contains_key(&account.id) || late_before.contains_key(&account.id);
-                found.push(Behind { account, sum, was_closed, has_late });
+                let was_closed = closing_totals != DebitsAndCredits::default();
+                let has_late_entries = late.contains_key(&account.id) || late_before.contains_key(&account.id);
+                found.push(DrillDownAccount { account, sum, was_closed, has_late_entries });
             }
             after = next;
             if after.is_none() {
@@ -303,12 +303,12 @@ pub fn behind(
 ///
 /// # Errors
 /// Where a rate is missing.
-pub fn in_own_currency(figures: &Figures, rates: &Rates, day: Day) -> Result<Figures, AccountingFault> {
-    let mut own = Figures::new();
-    for ((ledger, place), sum) in figures {
+pub fn in_base_currency(totals: &ChartTotals, rates: &Rates, day: Day) -> Result<ChartTotals, AccountingError> {
+    let mut consolidated = ChartTotals::new();
+    for ((ledger, index), sum) in totals {
         let (side, amount) = sum.net();
         let amount = amount.get().ok_or_else(|| {
-            AccountingFault::refused(
+            AccountingError::rejected(
                 "a sum is too large for an amount",
                 "leave out --rates: each currency is then told by itself",
             )
@@ -319,7 +319,7 @@ pub fn in_own_currency(figures: &Figures, rates: &Rates, day: Day) -> Result<Fig
         } else {
             DebitsAndCredits::of(Amount::ZERO, value)
         };
-        own.entry((rates.own().number(), *place)).or_default().include(&value);
+        consolidated.entry((rates.base_currency().number(), *index)).or_default().include(&value);
     }
-    Ok(own)
+    Ok(consolidated)
 }

@@ -38,7 +38,7 @@ impl DebitsAndCredits {
 
     /// This one with its sides changed: added, it takes a balance back.
     #[must_use]
-    pub fn turned(self) -> Self {
+    pub fn reversed(self) -> Self {
         Self { debits: self.credits, credits: self.debits }
     }
 
@@ -60,7 +60,7 @@ impl DebitsAndCredits {
     }
 
     /// Whether both sides are the same.
-    pub fn is_even(&self) -> bool {
+    pub fn is_balanced(&self) -> bool {
         self.debits == self.credits
     }
 }
@@ -70,17 +70,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_pass_128_bits_and_come_back() {
-        let most = Amount::new(u128::MAX);
-        let mut sum = DebitsAndCredits::of(most, Amount::ZERO);
-        sum.include(&DebitsAndCredits::of(most, most));
-        assert_eq!(sum.net(), (PostingSide::Debit, DebitsAndCredits::of(most, Amount::ZERO).debits));
-        assert_eq!(sum.turned().net().0, PostingSide::Credit);
+    fn totals_can_exceed_128_bits() {
+        let max = Amount::new(u128::MAX);
+        let mut sum = DebitsAndCredits::of(max, Amount::ZERO);
+        sum.include(&DebitsAndCredits::of(max, max));
+        assert_eq!(sum.net(), (PostingSide::Debit, DebitsAndCredits::of(max, Amount::ZERO).debits));
+        assert_eq!(sum.reversed().net().0, PostingSide::Credit);
         assert_eq!(
-            sum.since(&DebitsAndCredits::of(most, most)),
-            Some(DebitsAndCredits::of(most, Amount::ZERO))
+            sum.since(&DebitsAndCredits::of(max, max)),
+            Some(DebitsAndCredits::of(max, Amount::ZERO))
         );
         assert_eq!(DebitsAndCredits::default().since(&sum), None);
-        assert!(DebitsAndCredits::default().is_even() && DebitsAndCredits::of(most, most).is_even());
+        assert!(DebitsAndCredits::default().is_balanced() && DebitsAndCredits::of(max, max).is_balanced());
     }
 }

@@ -6,5 +6,5 @@ mod bank;
 mod charts;
 mod currencies;
 mod december;
-mod forms_of_banks;
-mod statements_of_banks;
+mod statement_formats;
+mod reconciliation;

@@ -3,7 +3,7 @@
 use fen_accounting::Chart;
 use fen_accounting::business_year::BusinessYear;
 use fen_connection::Connection;
-use fen_ledger::{Ledger, Stamp};
+use fen_ledger::{Ledger, Timestamp};
 use fen_terms::Day;
 use serde_json::{Value, json};
 
@@ -27,32 +27,32 @@ pub(crate) fn chart() -> Chart {
 }
 
 /// Sends a line and expects that all of it was done.
-pub(crate) fn does(books: &dyn Connection, line: &Value) {
+pub(crate) fn execute_ok(books: &dyn Connection, line: &Value) {
     let reply: Value = serde_json::from_str(&books.execute_line(&line.to_string()).unwrap()).unwrap();
     let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
     assert!(results.iter().all(|result| result["status"] == "created"), "{line}: {reply}");
 }
 
 pub(crate) fn open(books: &dyn Connection, id: u32, ledger: u32, code: u16) {
-    does(books, &json!({"op": "create_accounts", "events": [{"id": id, "ledger": ledger, "code": code}]}));
+    execute_ok(books, &json!({"op": "create_accounts", "events": [{"id": id, "ledger": ledger, "code": code}]}));
 }
 
 pub(crate) fn pay(books: &dyn Connection, id: u32, (from, to): (u32, u32), amount: u32, ledger: u32) {
     let event = json!({"id": id, "debit_account_id": from, "credit_account_id": to, "amount": amount, "ledger": ledger, "code": 1});
-    does(books, &json!({"op": "create_transfers", "events": [event]}));
+    execute_ok(books, &json!({"op": "create_transfers", "events": [event]}));
 }
 
 pub(crate) fn close_days(books: &dyn Connection, through: &str) {
-    does(books, &json!({"op": "day_end", "through": through}));
+    execute_ok(books, &json!({"op": "day_end", "through": through}));
 }
 
 /// The books on 1 December 2026, with accounts and nothing in them.
 pub(crate) fn books() -> Ledger {
     let midnight = u64::try_from(day("2026-11-30").number()).unwrap() * 86_400_000_000_000;
-    let ledger = Ledger::in_memory(Stamp::new(midnight));
+    let ledger = Ledger::in_memory(Timestamp::new(midnight));
     let product: toml::Table =
         include_str!("../../../../ops/examples/products/consumer-loan.toml").parse().unwrap();
-    does(&ledger, &json!({"op": "put_product", "events": [serde_json::to_value(product).unwrap()]}));
+    execute_ok(&ledger, &json!({"op": "put_product", "events": [serde_json::to_value(product).unwrap()]}));
     for (id, code) in [(CASH, 1001), (CAPITAL, 3001), (FEES, 4101), (STAFF, 5201), (CUSTOMER, 1)] {
         open(&ledger, id, 156, code);
     }

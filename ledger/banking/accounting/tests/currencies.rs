@@ -1,14 +1,14 @@
 //! Foreign currencies: exchange in one step, positions, revaluation, and income in dollars at the year's end.
 
 use crate::bank::{CASH, CUSTOMER, books, chart, close_days, day, open, pay, year};
-use fen_accounting::abroad::income_in_own_currency;
+use fen_accounting::foreign_currency::income_in_functional_currency;
 use fen_accounting::exchange::{
-    ExchangeOrder, not_in_positions, positions, positions_and_results, revaluation, revalue, taken_back,
+    ExchangeOrder, unmapped_foreign_balances, positions, positions_and_results, revaluation, revalue, reversal_chain,
 };
-use fen_accounting::forgotten::{Forgotten, at_the_end};
+use fen_accounting::omissions::{Omission, check_period_end};
 use fen_accounting::rates::Rates;
-use fen_accounting::statements::{figures, in_own_currency, income, sheets};
-use fen_accounting::{DebitsAndCredits, PostingSide, close, own};
+use fen_accounting::statements::{totals, in_base_currency, income, sheets};
+use fen_accounting::{DebitsAndCredits, PostingSide, close, internal};
 use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::Connection;
 use fen_terms::Currency;
@@ -23,7 +23,7 @@ fn rates(rate: &str) -> Rates {
 
 fn order(books: &dyn Connection, id: u128, (from, to): (u32, u32), amount: u128) -> ExchangeOrder {
     let account = |id: u32| books.account(AccountId::new(id.into())).unwrap().unwrap();
-    ExchangeOrder { id: TransferId::new(id), payer: account(from), payee: account(to), amount, kept: 5_000 }
+    ExchangeOrder { id: TransferId::new(id), payer: account(from), payee: account(to), amount, margin_ppm: 5_000 }
 }
 
 fn balance(books: &dyn Connection, id: AccountId) -> i128 {
@@ -36,7 +36,7 @@ fn balance(books: &dyn Connection, id: AccountId) -> i128 {
 #[test]
 fn a_customer_buys_and_sells_dollars() {
     let (books, chart) = (books(), chart());
-    let own = chart.currency;
+    let base_currency = chart.currency;
     open(&books, DOLLARS, 840, 1);
     open(&books, EUROS, 978, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
@@ -44,85 +44,85 @@ fn a_customer_buys_and_sells_dollars() {
     let bought =
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((bought.received, bought.margin, bought.legs.len()), (99_500, 3_600, 3));
-    assert!(bought.carry_out(&books).unwrap());
-    assert!(!bought.carry_out(&books).unwrap(), "sent again, it is done once");
+    assert!(bought.execute(&books).unwrap());
+    assert!(!bought.execute(&books).unwrap(), "sent again, it is done once");
     // Dollars for euros pass yuan; the margin is in yuan again.
-    let crossed =
+    let cross_currency =
         order(&books, 101, (DOLLARS, EUROS), 50_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
-    assert_eq!((crossed.received, crossed.margin, crossed.legs.len()), (44_775, 1_800, 4));
-    assert!(crossed.carry_out(&books).unwrap());
+    assert_eq!((cross_currency.received, cross_currency.margin, cross_currency.legs.len()), (44_775, 1_800, 4));
+    assert!(cross_currency.execute(&books).unwrap());
     let sold = order(&books, 102, (DOLLARS, CUSTOMER), 9_500).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((sold.received, sold.margin), (68_058, 342));
-    assert!(sold.carry_out(&books).unwrap());
-    assert_eq!(balance(&books, own::margin(own).id), 3_600 + 1_800 + 342);
+    assert!(sold.execute(&books).unwrap());
+    assert_eq!(balance(&books, internal::margin(base_currency).id), 3_600 + 1_800 + 342);
     // The bank owes 400.00 dollars that it does not have, and has 2,880.00 yuan for them.
-    let found = positions(&books, own).unwrap();
+    let found = positions(&books, base_currency).unwrap();
     assert_eq!(
         found[0].position.net(),
         (PostingSide::Debit, DebitsAndCredits::of(Amount::new(40_000), Amount::ZERO).debits)
     );
-    assert_eq!(balance(&books, own::equivalent(840, own).id), 288_000);
+    assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), 288_000);
     assert_eq!(balance(&books, AccountId::new(DOLLARS.into())), 40_000);
-    let same = order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
-    assert!(same.to_string().contains("the same currency"), "{same}");
+    let same_currency_error = order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
+    assert!(same_currency_error.to_string().contains("the same currency"), "{same_currency_error}");
 }
 
 #[test]
-fn positions_are_brought_to_what_they_are_worth() {
+fn positions_are_revalued() {
     let (books, chart) = (books(), chart());
-    let own = chart.currency;
+    let base_currency = chart.currency;
     open(&books, DOLLARS, 840, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
     let bought =
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
-    bought.carry_out(&books).unwrap();
+    bought.execute(&books).unwrap();
     // Dollars become dearer, and the bank owes 995.00 of them: a loss of 99.50.
     let revalued = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!(
-        (revalued[0].worth, revalued[0].result),
+        (revalued[0].market_value, revalued[0].result),
         ((PostingSide::Credit, 726_350), (PostingSide::Debit, 9_950))
     );
-    assert_eq!(revalue(&books, own, &revalued).unwrap(), 1);
-    assert_eq!(revalue(&books, own, &revalued).unwrap(), 1, "the same entry, which exists");
-    assert_eq!(balance(&books, own::revaluation(own).id), -9_950);
+    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
+    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1, "the same entry, which exists");
+    assert_eq!(balance(&books, internal::revaluation(base_currency).id), -9_950);
     let again = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
-    assert_eq!((again[0].entry, revalue(&books, own, &again).unwrap()), (None, 0));
+    assert_eq!((again[0].entry, revalue(&books, base_currency, &again).unwrap()), (None, 0));
     // In one currency the sheet balances to the fen: positions and their equivalents come to nothing.
-    let all = figures(&books, &chart, day("2026-12-01")).unwrap();
-    let whole = in_own_currency(&all, &rates("7.3"), day("2026-12-01")).unwrap();
-    let sheet = &sheets(&whole, &chart)[0];
-    assert!(sheet.whole().is_even(), "{sheet:?}");
+    let all = totals(&books, &chart, day("2026-12-01")).unwrap();
+    let consolidated = in_base_currency(&all, &rates("7.3"), day("2026-12-01")).unwrap();
+    let sheet = &sheets(&consolidated, &chart)[0];
+    assert!(sheet.total().is_balanced(), "{sheet:?}");
 }
 
 #[test]
-fn income_in_dollars_joins_the_position_when_the_year_is_closed() {
+fn year_end_close_moves_foreign_income_to_the_position() {
     let (books, chart) = (books(), chart());
-    let own = chart.currency;
+    let base_currency = chart.currency;
     open(&books, DOLLARS, 840, 1);
     open(&books, 4_200, 840, 4101);
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
     close_days(&books, "2026-12-31");
-    let without = close::plan(&books, &chart, year(2026), None).unwrap_err();
-    assert!(without.help().unwrap().contains("--rates"), "{without}");
+    let missing_rates_error = close::plan(&books, &chart, year(2026), None).unwrap_err();
+    assert!(missing_rates_error.help().unwrap().contains("--rates"), "{missing_rates_error}");
     let closing = close::plan(&books, &chart, year(2026), Some(&rates("7.1"))).unwrap();
-    assert_eq!(closing.carry_out(&books).unwrap(), (2, 0));
-    assert_eq!(balance(&books, own::position(840).id), 10_000);
-    assert_eq!(balance(&books, own::equivalent(840, own).id), -71_000);
-    assert_eq!(balance(&books, own::retained(own, 3201).id), 71_000);
+    assert_eq!(closing.execute(&books).unwrap(), (2, 0));
+    assert_eq!(balance(&books, internal::position(840).id), 10_000);
+    assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), -71_000);
+    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 71_000);
     let again = close::plan(&books, &chart, year(2026), None).unwrap();
-    assert_eq!(again.carry_out(&books).unwrap(), (0, 2), "what is closed needs no rates any more");
+    assert_eq!(again.execute(&books).unwrap(), (0, 2), "what is closed needs no rates any more");
 }
 
 /// Rates of 1 and of 31 December.
-fn dated(first: &str, last: &str) -> Rates {
+fn dated_rates(first: &str, last: &str) -> Rates {
     let table = format!("currency,rate,date\nUSD,{first},2026-12-01\nUSD,{last},2026-12-31\n");
     Rates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
 }
 
 #[test]
-fn income_in_dollars_counts_at_the_rate_of_its_day() {
-    let (books, chart, rates) = (books(), chart(), dated("7.0", "7.5"));
-    let own = chart.currency;
+fn foreign_income_uses_transaction_date_rate() {
+    let (books, chart, rates) = (books(), chart(), dated_rates("7.0", "7.5"));
+    let base_currency = chart.currency;
     open(&books, DOLLARS, 840, 1);
     open(&books, 4_200, 840, 4101);
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
@@ -130,46 +130,46 @@ fn income_in_dollars_counts_at_the_rate_of_its_day() {
     // 100.00 dollars were 700.00 yuan, and are 750.00.
     let revalued = revaluation(&books, &chart, &rates, day("2026-12-31")).unwrap();
     assert_eq!((revalued.len(), revalued[0].result), (1, (PostingSide::Credit, 5_000)));
-    assert_eq!(revalue(&books, own, &revalued).unwrap(), 1);
+    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
     close_days(&books, "2026-12-31");
     let days = (day("2026-12-01"), day("2026-12-31"));
-    let income = income_in_own_currency(&books, &chart, &rates, days).unwrap();
-    let fees = income.iter().find(|((_, place), _)| chart.accounts[*place].number == "4100").unwrap().1;
+    let income = income_in_functional_currency(&books, &chart, &rates, days).unwrap();
+    let fees = income.iter().find(|((_, index), _)| chart.accounts[*index].number == "4100").unwrap().1;
     assert_eq!((fees.net().0, fees.net().1.get()), (PostingSide::Credit, Some(70_000)));
-    assert_eq!(at_the_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
-    close::plan(&books, &chart, year(2026), Some(&rates)).unwrap().carry_out(&books).unwrap();
-    assert_eq!(balance(&books, own::retained(own, 3201).id), 75_000);
+    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
+    close::plan(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
+    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 75_000);
     assert_eq!(
-        (balance(&books, own::position(840).id), balance(&books, own::equivalent(840, own).id)),
+        (balance(&books, internal::position(840).id), balance(&books, internal::equivalent(840, base_currency).id)),
         (10_000, -75_000)
     );
     assert_eq!(revaluation(&books, &chart, &rates, day("2027-01-01")).unwrap()[0].entry, None);
 }
 
 #[test]
-fn a_forgotten_revaluation_is_named_and_booked_into_the_closed_year() {
-    let (books, chart, rates) = (books(), chart(), dated("7.2", "7.3"));
-    let (own, last) = (chart.currency, day("2026-12-31"));
+fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
+    let (books, chart, rates) = (books(), chart(), dated_rates("7.2", "7.3"));
+    let (base_currency, last) = (chart.currency, day("2026-12-31"));
     open(&books, DOLLARS, 840, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
     order(&books, 100, (CUSTOMER, DOLLARS), 720_000)
         .plan(&rates, day("2026-12-01"))
         .unwrap()
-        .carry_out(&books)
+        .execute(&books)
         .unwrap();
     close_days(&books, "2026-12-31");
     // The bank owes 995.00 dollars, which have become dearer by 0.10.
-    let forgotten = at_the_end(&books, &chart, Some(&rates), year(2026)).unwrap();
+    let omissions = check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap();
     assert!(
-        matches!(forgotten[..], [Forgotten::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),
-        "{forgotten:?}"
+        matches!(omissions[..], [Omission::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),
+        "{omissions:?}"
     );
     let closing = close::plan(&books, &chart, year(2026), Some(&rates)).unwrap();
-    assert_eq!(closing.carry_out(&books).unwrap(), (1, 0), "the margin of 36.00");
+    assert_eq!(closing.execute(&books).unwrap(), (1, 0), "the margin of 36.00");
     close_days(&books, "2027-01-10");
     let late = revaluation(&books, &chart, &rates, last).unwrap();
-    assert_eq!(revalue(&books, own, &late).unwrap(), 1);
-    assert_eq!(at_the_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
+    assert_eq!(revalue(&books, base_currency, &late).unwrap(), 1);
+    assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
     let result = |first: &str, last: &str| {
         let mut sum = DebitsAndCredits::default();
         income(&books, &chart, day(first), day(last)).unwrap().values().for_each(|moved| sum.include(moved));
@@ -178,53 +178,53 @@ fn a_forgotten_revaluation_is_named_and_booked_into_the_closed_year() {
     assert_eq!(result("2026-01-01", "2026-12-31"), (PostingSide::Debit, 9_950 - 3_600));
     assert_eq!(result("2027-01-01", "2027-01-11").1, 0, "the new year has none of it");
     let again = close::plan(&books, &chart, year(2026), Some(&rates)).unwrap();
-    assert_eq!(again.carry_out(&books).unwrap(), (1, 1), "closed again, it takes what is new");
-    assert_eq!(balance(&books, own::retained(own, 3201).id), 3_600 - 9_950);
+    assert_eq!(again.execute(&books).unwrap(), (1, 1), "closed again, it takes what is new");
+    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 3_600 - 9_950);
 }
 
 #[test]
-fn all_legs_of_an_exchange_are_taken_back() {
+fn reversal_covers_all_legs_of_an_exchange() {
     let (books, chart) = (books(), chart());
     open(&books, DOLLARS, 840, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
     order(&books, 100, (CUSTOMER, DOLLARS), 720_000)
         .plan(&rates("7.2"), day("2026-12-01"))
         .unwrap()
-        .carry_out(&books)
+        .execute(&books)
         .unwrap();
-    let back = |id: u128, refused: u64| {
+    let reversal_legs = |id: u128, rejected: u64| {
         let leg = (&books as &dyn Connection).transfer(TransferId::new(id)).unwrap().unwrap();
-        taken_back(&books, &leg, refused).unwrap()
+        reversal_chain(&books, &leg, rejected).unwrap()
     };
-    let legs = back(100, 0).unwrap();
+    let legs = reversal_legs(100, 0).unwrap();
     assert_eq!((legs.len(), legs[0].debit_account_id), (3, AccountId::new(DOLLARS.into())));
-    let again = back(100, 1).unwrap();
+    let again = reversal_legs(100, 1).unwrap();
     let is_same: Vec<bool> = legs.iter().zip(&again).map(|(one, other)| one.id == other.id).collect();
     assert_eq!(is_same, [false, true, true], "what the customer gives back was refused, and used its id up");
     let outcomes = books.create_transfers(&legs).unwrap();
     assert!(outcomes.iter().all(|outcome| outcome.status.name() == "created"), "{outcomes:?}");
     for id in [
         AccountId::new(DOLLARS.into()),
-        own::margin(chart.currency).id,
-        own::equivalent(840, chart.currency).id,
+        internal::margin(chart.currency).id,
+        internal::equivalent(840, chart.currency).id,
     ] {
         assert_eq!(balance(&books, id), 0);
     }
     assert_eq!(balance(&books, AccountId::new(CUSTOMER.into())), 1_000_000);
-    assert_eq!(back(1, 0), None, "an ordinary payment");
+    assert_eq!(reversal_legs(1, 0), None, "an ordinary payment");
 }
 
 #[test]
-fn what_the_chart_does_not_place_is_named_beside_positions() {
+fn unmapped_accounts_are_reported_with_positions() {
     let (books, chart) = (books(), chart());
     open(&books, DOLLARS, 840, 1);
     open(&books, 4_200, 840, 4101);
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
-    assert_eq!(not_in_positions(&books, &chart).unwrap(), [] as [&str; 0]);
+    assert_eq!(unmapped_foreign_balances(&books, &chart).unwrap(), [] as [&str; 0]);
     open(&books, 4_300, 840, 4_999);
     pay(&books, 2, (DOLLARS, 4_300), 700, 840);
-    let left_out = not_in_positions(&books, &chart).unwrap();
-    assert_eq!(left_out, ["USD: accounts with code 4999 have no place in the chart"]);
+    let unmapped = unmapped_foreign_balances(&books, &chart).unwrap();
+    assert_eq!(unmapped, ["USD: accounts with code 4999 have no place in the chart"]);
     let positions = positions_and_results(&books, &chart).unwrap();
     assert_eq!((positions.len(), positions[0].1.net().1.get()), (1, Some(10_000)));
 }

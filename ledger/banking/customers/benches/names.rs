@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// Customers that are entered at once.
-const AT_ONCE: u64 = 1_000;
+const BATCH_SIZE: u64 = 1_000;
 
-const FAMILIES: [(&str, &str); 8] = [
+const FAMILY_NAMES: [(&str, &str); 8] = [
     ("王", "Wang"),
     ("李", "Li"),
     ("张", "Zhang"),
@@ -22,14 +22,14 @@ const SYLLABLES: [&str; 10] = ["wei", "fang", "na", "min", "jing", "qiang", "lei
 
 /// A customer whose names follow from the number.
 fn customer(number: u64) -> CustomerDetails {
-    let mixed = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let part = |from: u32, end: usize| usize::try_from(mixed >> from & 0xffff).unwrap_or(0) % end;
-    let (family, latin) = FAMILIES[part(0, FAMILIES.len())];
-    let letter =
+    let hash = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let part = |from: u32, end: usize| usize::try_from(hash >> from & 0xffff).unwrap_or(0) % end;
+    let (family, latin) = FAMILY_NAMES[part(0, FAMILY_NAMES.len())];
+    let character =
         |from| char::from_u32(0x4e00 + u32::try_from(part(from, 3_000)).unwrap_or(0)).unwrap_or('一');
     let given = [SYLLABLES[part(16, 10)], SYLLABLES[part(32, 10)]].concat();
     let details = CustomerDetails::default();
-    let details = details.with(DetailField::Name, &format!("{family}{}{}", letter(20), letter(40)));
+    let details = details.with(DetailField::Name, &format!("{family}{}{}", character(20), character(40)));
     details.with(DetailField::OtherName, &format!("{latin} {given}"))
 }
 
@@ -42,19 +42,19 @@ fn memory_mib() -> u64 {
 
 fn main() {
     let count = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(100_000_u64);
-    let named = std::env::args().skip(1).find(|argument| argument.contains('/')).map(PathBuf::from);
-    let folder = tempfile::tempdir().expect("a folder for the files");
-    let path = named.unwrap_or_else(|| folder.path().join("customers"));
+    let path_argument = std::env::args().skip(1).find(|argument| argument.contains('/')).map(PathBuf::from);
+    let dir = tempfile::tempdir().expect("a folder for the files");
+    let path = path_argument.unwrap_or_else(|| dir.path().join("customers"));
     let is_new = !path.exists();
     let store = CustomerStore::new(path, 0);
     let file: &dyn CustomerFile = &store;
     for first in (1..=count).step_by(1_000).take_while(|_| is_new) {
-        let some = (first..(first + AT_ONCE).min(count + 1)).map(|number| (number, customer(number)));
-        file.change(some.collect()).expect("customers are entered");
+        let batch = (first..(first + BATCH_SIZE).min(count + 1)).map(|number| (number, customer(number)));
+        file.change(batch.collect()).expect("customers are entered");
     }
-    let begun = Instant::now();
-    store.read_names().expect("names are read");
-    println!("{count} customers, read into memory in {:?}; {} MiB", begun.elapsed(), memory_mib());
+    let started = Instant::now();
+    store.load_names().expect("names are read");
+    println!("{count} customers, read into memory in {:?}; {} MiB", started.elapsed(), memory_mib());
     let last = customer(count);
     for text in [
         last.get(DetailField::Name),
@@ -67,14 +67,14 @@ fn main() {
         "nobody",
         "138 0013 8000",
     ] {
-        let mut times: Vec<Duration> = Vec::new();
+        let mut latencies: Vec<Duration> = Vec::new();
         let mut found = 0;
         for _ in 0..15 {
-            let begun = Instant::now();
+            let started = Instant::now();
             found = file.find(text, 50).expect("an answer").len();
-            times.push(begun.elapsed());
+            latencies.push(started.elapsed());
         }
-        times.sort();
-        println!("{text}: {found} found in {:?}, at most {:?}", times[7], times[14]);
+        latencies.sort();
+        println!("{text}: {found} found in {:?}, at most {:?}", latencies[7], latencies[14]);
     }
 }

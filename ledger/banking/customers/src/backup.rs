@@ -8,10 +8,10 @@
 //! ```
 
 use crate::request::{CustomerFile, CustomerReply, CustomerRequest};
-use crate::sealed::{EntryKind, HEAD_BYTES, SealedEntry};
+use crate::sealed::{EntryKind, HEADER_BYTES, SealedEntry};
 use crate::store::{BUCKETS, CustomerStore};
 use data_encoding::BASE64;
-use fen_connection::BooksFault;
+use fen_connection::ConnectionError;
 pub use fen_encryption::Keys;
 use fen_encryption::{EncryptedWriter, FileContent};
 use jiff::{SignedDuration, Timestamp};
@@ -22,53 +22,53 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// For how many days copies of keys stay, where nobody says otherwise.
-pub const KEY_DAYS: u32 = 30;
+pub const KEY_RETENTION_DAYS: u32 = 30;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
-const NAME: &str = "customers-";
-const TIME: &str = "%Y-%m-%dT%H-%M-%SZ";
+const FILE_PREFIX: &str = "customers-";
+const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%SZ";
 
 /// Customers that are put back at once.
-const RESTORED_AT_ONCE: usize = 10_000;
+const RESTORE_BATCH_SIZE: usize = 10_000;
 
 /// Where copies lie.
 #[derive(Clone, Debug)]
-pub struct BackupFolders {
+pub struct BackupDirs {
     /// Of what the keys open.
     pub records: PathBuf,
     /// Of the keys.
     pub keys: PathBuf,
     /// Under which copies of keys are encrypted, if they are.
-    pub sealed_by: Option<Arc<Keys>>,
+    pub encryption_keys: Option<Arc<Keys>>,
 }
 
 /// What a backup has done.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct CustomersCopied {
+pub struct CustomerBackupSummary {
     /// Customers in it.
     pub customers: u64,
     /// Older copies of keys that were destroyed.
     pub expired: u64,
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> BooksFault {
+fn path_error(path: &Path) -> impl FnOnce(io::Error) -> ConnectionError {
     let path = path.display().to_string();
-    move |error| BooksFault::Unreachable(format!("{path}: {error}"))
+    move |error| ConnectionError::Unreachable(format!("{path}: {error}"))
 }
 
 /// The copies in a folder with the time at which each was begun, the oldest first.
-fn copies(folder: &Path, kind: &str) -> io::Result<Vec<(Timestamp, PathBuf)>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder)? {
+fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathBuf)>> {
+    let mut backups = Vec::new();
+    for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let time = name.strip_prefix(NAME).and_then(|rest| rest.strip_suffix(kind));
-        let time = time.and_then(|time| jiff::fmt::strtime::parse(TIME, time).ok()?.to_datetime().ok());
+        let time = name.strip_prefix(FILE_PREFIX).and_then(|rest| rest.strip_suffix(extension));
+        let time = time.and_then(|time| jiff::fmt::strtime::parse(TIME_FORMAT, time).ok()?.to_datetime().ok());
         let time = time.and_then(|time| time.to_zoned(jiff::tz::TimeZone::UTC).ok());
-        found.extend(time.map(|time| (time.timestamp(), path)));
+        backups.extend(time.map(|time| (time.timestamp(), path)));
     }
-    found.sort();
-    Ok(found)
+    backups.sort();
+    Ok(backups)
 }
 
 /// Copies all customers, and destroys copies of keys that are older than so many days.
@@ -77,47 +77,47 @@ fn copies(folder: &Path, kind: &str) -> io::Result<Vec<(Timestamp, PathBuf)>> {
 /// The file does not answer, or a folder cannot be written.
 pub fn back_up(
     file: &dyn CustomerFile,
-    to: &BackupFolders,
+    dirs: &BackupDirs,
     days: u32,
-) -> Result<CustomersCopied, BooksFault> {
-    if to.records == to.keys {
-        return Err(BooksFault::Setup(
+) -> Result<CustomerBackupSummary, ConnectionError> {
+    if dirs.records == dirs.keys {
+        return Err(ConnectionError::Config(
             "keys lie apart from the rest: name another folder for them".to_owned(),
         ));
     }
     let now = Timestamp::now();
-    let name = |kind: &str| format!("{NAME}{}{kind}", now.strftime(TIME));
+    let name = |extension: &str| format!("{FILE_PREFIX}{}{extension}", now.strftime(TIME_FORMAT));
     let [records, keys] =
-        [(&to.records, ".records"), (&to.keys, ".keys")].map(|(folder, kind)| folder.join(name(kind)));
-    let mut done = CustomersCopied::default();
+        [(&dirs.records, ".records"), (&dirs.keys, ".keys")].map(|(dir, extension)| dir.join(name(extension)));
+    let mut summary = CustomerBackupSummary::default();
     {
-        let mut records = BackupDraft::create(&records, None).map_err(at(&records))?;
-        let mut keys = BackupDraft::create(&keys, to.sealed_by.clone()).map_err(at(&keys))?;
+        let mut records = PendingBackup::create(&records, None).map_err(path_error(&records))?;
+        let mut keys = PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
         for bucket in 0..BUCKETS {
-            let CustomerReply::Copied(text) = file.ask(CustomerRequest::Copy(bucket))? else {
-                return Err(BooksFault::Unreachable("the customer file answers something else".to_owned()));
+            let CustomerReply::Copied(text) = file.execute(CustomerRequest::Copy(bucket))? else {
+                return Err(ConnectionError::Unreachable("the customer file answers something else".to_owned()));
             };
             let bytes =
-                BASE64.decode(text.as_bytes()).map_err(|error| BooksFault::Unreachable(error.to_string()))?;
-            let all = SealedEntry::decode_all(&bytes).map_err(at(&to.records))?;
-            for customer in all.into_iter().filter(|customer| !customer.is_erased()) {
+                BASE64.decode(text.as_bytes()).map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
+            let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records))?;
+            for customer in entries.into_iter().filter(|customer| !customer.is_erased()) {
                 let key = SealedEntry { content: Vec::new(), ..customer.clone() };
-                keys.write(&key).map_err(at(&to.keys))?;
-                records.write(&SealedEntry { key: [0; 32], ..customer }).map_err(at(&to.records))?;
-                done.customers += u64::from(key.kind == EntryKind::Customer);
+                keys.write(&key).map_err(path_error(&dirs.keys))?;
+                records.write(&SealedEntry { key: [0; 32], ..customer }).map_err(path_error(&dirs.records))?;
+                summary.customers += u64::from(key.kind == EntryKind::Customer);
             }
         }
-        records.finish().map_err(at(&to.records))?;
-        keys.finish().map_err(at(&to.keys))?;
+        records.finish().map_err(path_error(&dirs.records))?;
+        keys.finish().map_err(path_error(&dirs.keys))?;
     }
-    let oldest = now - SignedDuration::from_hours(24 * i64::from(days));
-    for (time, path) in copies(&to.keys, ".keys").map_err(at(&to.keys))? {
-        if time < oldest {
-            fs::remove_file(&path).map_err(at(&path))?;
-            done.expired += 1;
+    let cutoff = now - SignedDuration::from_hours(24 * i64::from(days));
+    for (time, path) in list_backups(&dirs.keys, ".keys").map_err(path_error(&dirs.keys))? {
+        if time < cutoff {
+            fs::remove_file(&path).map_err(path_error(&path))?;
+            summary.expired += 1;
         }
     }
-    Ok(done)
+    Ok(summary)
 }
 
 /// Puts the newest copies back beside books, where later entries stay; how many customers could be read. Who was erased since has no key
@@ -125,66 +125,66 @@ pub fn back_up(
 ///
 /// # Errors
 /// There are none, or they cannot be read.
-pub fn restore(from: &BackupFolders, into: &CustomerStore) -> Result<u64, BooksFault> {
-    let newest = |folder: &Path, kind: &str| {
-        let found = copies(folder, kind).map_err(at(folder))?.pop().map(|(_, path)| path);
-        found.ok_or_else(|| {
-            BooksFault::Setup(format!("{}: there is no copy of {kind} in it", folder.display()))
+pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, ConnectionError> {
+    let newest = |dir: &Path, extension: &str| {
+        let latest = list_backups(dir, extension).map_err(path_error(dir))?.pop().map(|(_, path)| path);
+        latest.ok_or_else(|| {
+            ConnectionError::Config(format!("{}: there is no copy of {extension} in it", dir.display()))
         })
     };
     let (records, keys) = (newest(&from.records, ".records")?, newest(&from.keys, ".keys")?);
-    let mut known = HashMap::new();
-    each(&keys, from.sealed_by.clone(), &mut |customer| {
-        known.insert((customer.kind as u8, customer.number), customer.key);
+    let mut keys_by_entry = HashMap::new();
+    for_each_entry(&keys, from.encryption_keys.clone(), &mut |customer| {
+        keys_by_entry.insert((customer.kind as u8, customer.number), customer.key);
         Ok(())
     })
-    .map_err(at(&keys))?;
-    let (mut some, mut restored) = (Vec::new(), 0);
-    let put = |some: &mut Vec<SealedEntry>| into.put(std::mem::take(some)).map(|_| ());
-    each(&records, None, &mut |customer| {
-        let key = known.get(&(customer.kind as u8, customer.number)).copied();
+    .map_err(path_error(&keys))?;
+    let (mut batch, mut restored) = (Vec::new(), 0);
+    let flush = |batch: &mut Vec<SealedEntry>| into.put(std::mem::take(batch)).map(|_| ());
+    for_each_entry(&records, None, &mut |customer| {
+        let key = keys_by_entry.get(&(customer.kind as u8, customer.number)).copied();
         let customer = key.map(|key| SealedEntry { key, ..customer });
         // Who was entered anew has another key by now.
         if let Some(customer) = customer.filter(|customer| customer.clone().open().is_ok()) {
             restored += u64::from(customer.kind == EntryKind::Customer);
-            some.push(customer);
+            batch.push(customer);
         }
-        if some.len() >= RESTORED_AT_ONCE { put(&mut some) } else { Ok(()) }
+        if batch.len() >= RESTORE_BATCH_SIZE { flush(&mut batch) } else { Ok(()) }
     })
-    .map_err(at(&records))?;
-    put(&mut some).map_err(at(&records))?;
+    .map_err(path_error(&records))?;
+    flush(&mut batch).map_err(path_error(&records))?;
     Ok(restored)
 }
 
 /// A copy that is being written; it has its name once it is whole.
-struct BackupDraft {
+struct PendingBackup {
     path: PathBuf,
-    to: DraftWriter,
+    writer: BackupWriter,
     bytes: Vec<u8>,
 }
 
-enum DraftWriter {
+enum BackupWriter {
     Plain(BufWriter<File>),
-    Sealed(EncryptedWriter<BufWriter<File>>),
+    Encrypted(EncryptedWriter<BufWriter<File>>),
 }
 
-impl BackupDraft {
+impl PendingBackup {
     fn create(path: &Path, keys: Option<Arc<Keys>>) -> io::Result<Self> {
         fs::create_dir_all(path.parent().unwrap_or(Path::new(".")))?;
         let file = BufWriter::new(File::create(path.with_extension("draft"))?);
-        let to = match keys {
-            Some(keys) => DraftWriter::Sealed(EncryptedWriter::new(file, keys)?),
-            None => DraftWriter::Plain(file),
+        let writer = match keys {
+            Some(keys) => BackupWriter::Encrypted(EncryptedWriter::new(file, keys)?),
+            None => BackupWriter::Plain(file),
         };
-        let mut draft = Self { path: path.to_owned(), to, bytes: MAGIC.to_vec() };
-        draft.send()?;
+        let mut draft = Self { path: path.to_owned(), writer, bytes: MAGIC.to_vec() };
+        draft.write_buffer()?;
         Ok(draft)
     }
 
-    fn send(&mut self) -> io::Result<()> {
-        match &mut self.to {
-            DraftWriter::Plain(to) => to.write_all(&self.bytes)?,
-            DraftWriter::Sealed(to) => to.write_all(&self.bytes)?,
+    fn write_buffer(&mut self) -> io::Result<()> {
+        match &mut self.writer {
+            BackupWriter::Plain(writer) => writer.write_all(&self.bytes)?,
+            BackupWriter::Encrypted(writer) => writer.write_all(&self.bytes)?,
         }
         self.bytes.clear();
         Ok(())
@@ -192,13 +192,13 @@ impl BackupDraft {
 
     fn write(&mut self, customer: &SealedEntry) -> io::Result<()> {
         customer.encode(&mut self.bytes);
-        self.send()
+        self.write_buffer()
     }
 
     fn finish(self) -> io::Result<()> {
-        let file = match self.to {
-            DraftWriter::Plain(to) => to,
-            DraftWriter::Sealed(to) => to.finish()?,
+        let file = match self.writer {
+            BackupWriter::Plain(writer) => writer,
+            BackupWriter::Encrypted(writer) => writer.finish()?,
         };
         file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
         fs::rename(self.path.with_extension("draft"), &self.path)?;
@@ -207,29 +207,29 @@ impl BackupDraft {
 }
 
 /// Goes through a copy.
-fn each(
+fn for_each_entry(
     path: &Path,
     keys: Option<Arc<Keys>>,
-    take: &mut dyn FnMut(SealedEntry) -> io::Result<()>,
+    visit: &mut dyn FnMut(SealedEntry) -> io::Result<()>,
 ) -> io::Result<()> {
     let content = FileContent::open(path, || Ok(keys))?;
-    let mut reader = BufReader::with_capacity(256 << 10, content.from(0));
+    let mut reader = BufReader::with_capacity(256 << 10, content.reader_at(0));
     let mut magic = [0; MAGIC.len()];
     reader.read_exact(&mut magic)?;
     if magic != *MAGIC {
         return Err(io::Error::other("this is no copy of a customer file, or one of a newer release"));
     }
-    let mut head = [0; HEAD_BYTES];
+    let mut header = [0; HEADER_BYTES];
     loop {
-        match reader.read(&mut head[..1])? {
+        match reader.read(&mut header[..1])? {
             0 => return Ok(()),
-            _one => reader.read_exact(&mut head[1..])?,
+            _one => reader.read_exact(&mut header[1..])?,
         }
-        let length = head[HEAD_BYTES - 4..].try_into().map_or(0, u32::from_le_bytes);
-        let mut bytes = head.to_vec();
+        let length = header[HEADER_BYTES - 4..].try_into().map_or(0, u32::from_le_bytes);
+        let mut bytes = header.to_vec();
         reader.by_ref().take(length.into()).read_to_end(&mut bytes)?;
         let customer = SealedEntry::decode(&mut &*bytes);
-        take(customer.ok_or_else(|| io::Error::other("it is cut off"))?)?;
+        visit(customer.ok_or_else(|| io::Error::other("it is cut off"))?)?;
     }
 }
 
@@ -241,7 +241,7 @@ mod tests {
     use crate::{CustomerDetails, DetailField};
 
     fn names(store: &CustomerStore) -> Vec<Option<String>> {
-        let CustomerReply::Names(names) = store.answer(&CustomerRequest::Names(vec![1, 2, 3])).unwrap()
+        let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap()
         else {
             panic!("no names")
         };
@@ -249,36 +249,36 @@ mod tests {
     }
 
     #[test]
-    fn who_was_erased_is_gone_from_copies_when_their_keys_have_expired() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        let file = CustomerStore::new(at("customers"), 0);
+    fn erased_customer_is_unrecoverable_after_key_backups_expire() {
+        let dir = tempfile::tempdir().unwrap();
+        let temp_path = |name: &str| dir.path().join(name);
+        let file = CustomerStore::new(temp_path("customers"), 0);
         let named = |customer: u64| {
             (customer, CustomerDetails::default().with(DetailField::Name, &customer.to_string()))
         };
-        let books: &dyn CustomerFile = &file;
-        books.change(vec![named(1), named(2), named(3)]).unwrap();
+        let customer_file: &dyn CustomerFile = &file;
+        customer_file.change(vec![named(1), named(2), named(3)]).unwrap();
         let keys = Keys::read(&"11".repeat(32)).unwrap();
-        let to = BackupFolders { records: at("records"), keys: at("keys"), sealed_by: Some(Arc::new(keys)) };
-        assert!(back_up(books, &BackupFolders { keys: at("records"), ..to.clone() }, 30).is_err());
-        assert_eq!(back_up(books, &to, 30).unwrap(), CustomersCopied { customers: 3, expired: 0 });
-        let rename = |folder: &Path, kind: &str, time: &str| {
-            let (_, path) = copies(folder, kind).unwrap().pop().unwrap();
-            fs::rename(path, folder.join(format!("{NAME}{time}{kind}"))).unwrap();
+        let dirs = BackupDirs { records: temp_path("records"), keys: temp_path("keys"), encryption_keys: Some(Arc::new(keys)) };
+        assert!(back_up(customer_file, &BackupDirs { keys: temp_path("records"), ..dirs.clone() }, 30).is_err());
+        assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 3, expired: 0 });
+        let rename = |dir: &Path, extension: &str, time: &str| {
+            let (_, path) = list_backups(dir, extension).unwrap().pop().unwrap();
+            fs::rename(path, dir.join(format!("{FILE_PREFIX}{time}{extension}"))).unwrap();
         };
-        rename(&to.records, ".records", "2020-01-01T00-00-00Z");
-        rename(&to.keys, ".keys", "2020-01-01T00-00-00Z");
-        books.erase(2).unwrap();
-        let restored = CustomerStore::new(at("restored"), 0);
-        assert_eq!(restore(&to, &restored).unwrap(), 3, "the old copies have all of them");
+        rename(&dirs.records, ".records", "2020-01-01T00-00-00Z");
+        rename(&dirs.keys, ".keys", "2020-01-01T00-00-00Z");
+        customer_file.erase(2).unwrap();
+        let restored = CustomerStore::new(temp_path("restored"), 0);
+        assert_eq!(restore(&dirs, &restored).unwrap(), 3, "the old copies have all of them");
 
-        assert_eq!(back_up(books, &to, 30).unwrap(), CustomersCopied { customers: 2, expired: 1 });
-        let restored = CustomerStore::new(at("restored again"), 0);
+        assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 2, expired: 1 });
+        let restored = CustomerStore::new(temp_path("restored again"), 0);
         // Of the old records, the new keys open what was not erased.
-        fs::remove_file(copies(&to.records, ".records").unwrap().pop().unwrap().1).unwrap();
-        assert_eq!(restore(&to, &restored).unwrap(), 2);
+        fs::remove_file(list_backups(&dirs.records, ".records").unwrap().pop().unwrap().1).unwrap();
+        assert_eq!(restore(&dirs, &restored).unwrap(), 2);
         assert_eq!(names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);
-        let without = BackupFolders { sealed_by: None, ..to };
-        assert!(restore(&without, &restored).unwrap_err().to_string().contains("no key is named"));
+        let without_keys = BackupDirs { encryption_keys: None, ..dirs };
+        assert!(restore(&without_keys, &restored).unwrap_err().to_string().contains("no key is named"));
     }
 }

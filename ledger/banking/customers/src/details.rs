@@ -67,7 +67,7 @@ impl CustomerDetails {
     /// The same, with this text in a field: letters in one form, without signs that are not seen.
     #[must_use]
     pub fn with(mut self, field: DetailField, text: &str) -> Self {
-        self.0.insert(field.name().to_owned(), plain(text));
+        self.0.insert(field.name().to_owned(), sanitize(text));
         self
     }
 
@@ -77,10 +77,10 @@ impl CustomerDetails {
     }
 
     /// What is wrong with it, if anything is.
-    pub fn fault(&self) -> Option<String> {
-        let known = |name: &str| DetailField::ALL.iter().any(|field| field.name() == name);
+    pub fn validation_error(&self) -> Option<String> {
+        let is_known = |name: &str| DetailField::ALL.iter().any(|field| field.name() == name);
         self.0.iter().find_map(|(name, text)| {
-            if !known(name) {
+            if !is_known(name) {
                 return Some(format!("{name}: the customer file has no such field"));
             }
             (text.len() > TEXT_BYTES_MAX)
@@ -89,23 +89,23 @@ impl CustomerDetails {
     }
 
     /// Says what `later` says, too.
-    pub(crate) fn join(&mut self, later: &Self) {
+    pub(crate) fn merge(&mut self, later: &Self) {
         self.0.extend(later.0.clone());
     }
 
     /// Takes over what `changes` says.
-    pub(crate) fn change(&mut self, changes: &Self) {
+    pub(crate) fn apply(&mut self, changes: &Self) {
         for (name, text) in &changes.0 {
             if text.is_empty() {
                 self.0.remove(name);
             } else {
-                self.0.insert(name.clone(), plain(text));
+                self.0.insert(name.clone(), sanitize(text));
             }
         }
     }
 }
 
-fn plain(text: &str) -> String {
-    let kept = |letter: char| if letter.is_control() && letter != '\n' { ' ' } else { letter };
-    tidy(text).replace("\r\n", "\n").chars().map(kept).collect()
+fn sanitize(text: &str) -> String {
+    let replace_control = |character: char| if character.is_control() && character != '\n' { ' ' } else { character };
+    tidy(text).replace("\r\n", "\n").chars().map(replace_control).collect()
 }

@@ -25,17 +25,17 @@ const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
 const ENTRY_BYTES: usize = 64;
 
 /// Read at once where all customers are gone through.
-const AHEAD_BYTES: usize = 1 << 20;
+const READ_AHEAD_BYTES: usize = 1 << 20;
 
 /// Customers that a thread reads, at least.
-const SHARE_MIN: usize = 10_000;
+const ROWS_PER_THREAD_MIN: usize = 10_000;
 
 /// Where an entry's key and content are.
 #[derive(Clone, Copy)]
 struct KeyEntry {
     number: u64,
     version: u64,
-    at: u64,
+    offset: u64,
     length: u32,
     key: [u8; 32],
 }
@@ -45,79 +45,79 @@ impl KeyEntry {
         let mut bytes = [0; ENTRY_BYTES];
         bytes[..8].copy_from_slice(&self.number.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.version.to_le_bytes());
-        bytes[16..24].copy_from_slice(&self.at.to_le_bytes());
+        bytes[16..24].copy_from_slice(&self.offset.to_le_bytes());
         bytes[24..28].copy_from_slice(&self.length.to_le_bytes());
         bytes[28..60].copy_from_slice(&self.key);
-        let sum = crc32c::crc32c(&bytes[..60]);
-        bytes[60..].copy_from_slice(&sum.to_le_bytes());
+        let checksum = crc32c::crc32c(&bytes[..60]);
+        bytes[60..].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
     /// Nothing where it was written in part only.
     fn decode(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; ENTRY_BYTES] = bytes.try_into().ok()?;
-        let long = |from: usize| bytes[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
-        let short = |from: usize| bytes[from..from + 4].try_into().map_or(0, u32::from_le_bytes);
+        let read_u64 = |from: usize| bytes[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
+        let read_u32 = |from: usize| bytes[from..from + 4].try_into().map_or(0, u32::from_le_bytes);
         let key = bytes[28..60].try_into().ok()?;
-        (short(60) == crc32c::crc32c(&bytes[..60])).then(|| Self {
-            number: long(0),
-            version: long(8),
-            at: long(16),
-            length: short(24),
+        (read_u32(60) == crc32c::crc32c(&bytes[..60])).then(|| Self {
+            number: read_u64(0),
+            version: read_u64(8),
+            offset: read_u64(16),
+            length: read_u32(24),
             key,
         })
     }
 
     fn end(&self) -> u64 {
-        self.at + u64::from(self.length)
+        self.offset + u64::from(self.length)
     }
 }
 
 /// Where an entry stands.
-fn place_of(row: usize) -> u64 {
+fn key_offset(row: usize) -> u64 {
     (row as u64 + 1) * ENTRY_BYTES as u64
 }
 
 /// Reads forward through a file in large steps.
 struct ForwardReader<'a> {
     file: &'a File,
-    from: u64,
+    buffer_offset: u64,
     bytes: Vec<u8>,
 }
 
 impl<'a> ForwardReader<'a> {
     fn new(file: &'a File) -> Self {
-        Self { file, from: 0, bytes: Vec::new() }
+        Self { file, buffer_offset: 0, bytes: Vec::new() }
     }
 
-    fn read(&mut self, at: u64, length: usize) -> io::Result<&[u8]> {
-        let is_there = at >= self.from && at + length as u64 <= self.from + self.bytes.len() as u64;
-        if !is_there {
-            self.bytes.resize(AHEAD_BYTES.max(length), 0);
+    fn read(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
+        let is_buffered = offset >= self.buffer_offset && offset + length as u64 <= self.buffer_offset + self.bytes.len() as u64;
+        if !is_buffered {
+            self.bytes.resize(READ_AHEAD_BYTES.max(length), 0);
             let mut read = 0;
             while read < self.bytes.len() {
-                match self.file.read_at(&mut self.bytes[read..], at + read as u64)? {
+                match self.file.read_at(&mut self.bytes[read..], offset + read as u64)? {
                     0 => break,
-                    more => read += more,
+                    count => read += count,
                 }
             }
             self.bytes.truncate(read);
-            self.from = at;
+            self.buffer_offset = offset;
         }
-        let within = usize::try_from(at - self.from).map_err(io::Error::other)?;
-        self.bytes.get(within..within + length).ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+        let start = usize::try_from(offset - self.buffer_offset).map_err(io::Error::other)?;
+        self.bytes.get(start..start + length).ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }
 }
 
 /// A customer's number, and which version of it is here.
-pub(crate) type KnownVersion = (u64, u64);
+pub(crate) type EntryVersion = (u64, u64);
 
 /// What one knows without reading.
 pub(crate) struct EntryTable {
     /// `keys` and `records`; none before the first customer.
     files: Option<(File, File)>,
     /// By the places of their entries.
-    pub(crate) rows: Vec<KnownVersion>,
+    pub(crate) rows: Vec<EntryVersion>,
     /// The rows of each bucket, by the numbers of their entries.
     buckets: Vec<Vec<u32>>,
     /// Equal for a bucket where two tables have the same.
@@ -127,18 +127,18 @@ pub(crate) struct EntryTable {
 }
 
 /// Numbers that are alike fall apart: the finisher of splitmix64.
-fn mixed(number: u64) -> u64 {
-    let mixed = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ mixed >> 31
+fn hash(number: u64) -> u64 {
+    let hash = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    hash ^ hash >> 31
 }
 
 fn bucket_of(customer: u64) -> usize {
-    usize::try_from(mixed(customer) % BUCKETS as u64).unwrap_or(0)
+    usize::try_from(hash(customer) % BUCKETS as u64).unwrap_or(0)
 }
 
-fn digest_of((customer, version): KnownVersion) -> u64 {
-    mixed(mixed(customer).wrapping_add(version))
+fn digest_of((customer, version): EntryVersion) -> u64 {
+    hash(hash(customer).wrapping_add(version))
 }
 
 fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
@@ -152,27 +152,27 @@ impl Default for EntryTable {
     }
 }
 
-fn place(row: u32) -> usize {
+fn to_index(row: u32) -> usize {
     usize::try_from(row).unwrap_or(usize::MAX)
 }
 
 impl EntryTable {
-    pub(crate) fn load(folder: &Path) -> io::Result<Self> {
-        let keys = match open_file(&folder.join("keys"), false) {
+    pub(crate) fn load(dir: &Path) -> io::Result<Self> {
+        let keys = match open_file(&dir.join("keys"), false) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 return Ok(Self::default());
             }
             opened => opened?,
         };
-        let mut head = [0; MAGIC.len()];
-        keys.read_exact_at(&mut head, 0)?;
-        if head != *MAGIC {
+        let mut header = [0; MAGIC.len()];
+        keys.read_exact_at(&mut header, 0)?;
+        if header != *MAGIC {
             return Err(io::Error::other(format!(
                 "{}: this is no customer file, or one of a newer release",
-                folder.join("keys").display()
+                dir.join("keys").display()
             )));
         }
-        let records = open_file(&folder.join("records"), false)?;
+        let records = open_file(&dir.join("records"), false)?;
         let count = usize::try_from(keys.metadata()?.len()).map_err(io::Error::other)? / ENTRY_BYTES;
         let count = count.saturating_sub(1);
         let end = records.metadata()?.len();
@@ -180,17 +180,17 @@ impl EntryTable {
         let mut reader = ForwardReader::new(&keys);
         for row in 0..count {
             // One that was written in part only is nobody's; other nodes have the customer.
-            let entry = KeyEntry::decode(reader.read(place_of(row), ENTRY_BYTES)?);
-            let known = entry.map_or((0, 0), |entry| (entry.number, entry.version));
-            table.rows.push(known);
-            if known.0 != 0 {
-                let bucket = bucket_of(known.0);
+            let entry = KeyEntry::decode(reader.read(key_offset(row), ENTRY_BYTES)?);
+            let entry_version = entry.map_or((0, 0), |entry| (entry.number, entry.version));
+            table.rows.push(entry_version);
+            if entry_version.0 != 0 {
+                let bucket = bucket_of(entry_version.0);
                 table.buckets[bucket].push(u32::try_from(row).map_err(io::Error::other)?);
-                table.digests[bucket] ^= digest_of(known);
+                table.digests[bucket] ^= digest_of(entry_version);
             }
         }
         for bucket in &mut table.buckets {
-            bucket.sort_by_cached_key(|row| table.rows[place(*row)].0);
+            bucket.sort_by_cached_key(|row| table.rows[to_index(*row)].0);
             bucket.shrink_to_fit();
         }
         table.files = Some((keys, records));
@@ -198,22 +198,22 @@ impl EntryTable {
     }
 
     /// The two files, made where there are none.
-    pub(crate) fn create(&mut self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn create(&mut self, dir: &Path) -> io::Result<()> {
         if self.files.is_none() {
-            DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-            let draft = folder.join("keys.draft");
+            DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+            let temp_path = dir.join("keys.draft");
             // What was begun and has no keys is nothing.
-            for begun in [&draft, &folder.join("records")] {
-                let _older = std::fs::remove_file(begun);
+            for leftover in [&temp_path, &dir.join("records")] {
+                let _ignored = std::fs::remove_file(leftover);
             }
-            let records = open_file(&folder.join("records"), true)?;
-            let keys = open_file(&draft, true)?;
-            let mut head = [0; ENTRY_BYTES];
-            head[..MAGIC.len()].copy_from_slice(MAGIC);
-            keys.write_all_at(&head, 0)?;
+            let records = open_file(&dir.join("records"), true)?;
+            let keys = open_file(&temp_path, true)?;
+            let mut header = [0; ENTRY_BYTES];
+            header[..MAGIC.len()].copy_from_slice(MAGIC);
+            keys.write_all_at(&header, 0)?;
             keys.sync_all()?;
-            std::fs::rename(&draft, folder.join("keys"))?;
-            File::open(folder)?.sync_all()?;
+            std::fs::rename(&temp_path, dir.join("keys"))?;
+            File::open(dir)?.sync_all()?;
             self.files = Some((keys, records));
         }
         Ok(())
@@ -221,32 +221,32 @@ impl EntryTable {
 
     /// Where an entry's row stands in its bucket, or would stand.
     fn find_in_bucket(&self, number: u64) -> Result<usize, usize> {
-        self.buckets[bucket_of(number)].binary_search_by_key(&number, |row| self.rows[place(*row)].0)
+        self.buckets[bucket_of(number)].binary_search_by_key(&number, |row| self.rows[to_index(*row)].0)
     }
 
     pub(crate) fn row_of(&self, number: u64) -> Option<usize> {
-        self.find_in_bucket(number).ok().map(|at| place(self.buckets[bucket_of(number)][at]))
+        self.find_in_bucket(number).ok().map(|position| to_index(self.buckets[bucket_of(number)][position]))
     }
 
     /// The entries of a bucket by their numbers, each with its version.
-    pub(crate) fn versions(&self, bucket: usize) -> Vec<KnownVersion> {
-        self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[place(*row)]).collect()
+    pub(crate) fn versions(&self, bucket: usize) -> Vec<EntryVersion> {
+        self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[to_index(*row)]).collect()
     }
 
     fn entry(&self, row: usize) -> io::Result<Option<KeyEntry>> {
         let Some((keys, _)) = &self.files else { return Ok(None) };
         let mut bytes = [0; ENTRY_BYTES];
-        keys.read_exact_at(&mut bytes, place_of(row))?;
+        keys.read_exact_at(&mut bytes, key_offset(row))?;
         Ok(KeyEntry::decode(&bytes))
     }
 
-    pub(crate) fn sealed(&self, kind: EntryKind, number: u64) -> io::Result<Option<SealedEntry>> {
+    pub(crate) fn encrypted_entry(&self, kind: EntryKind, number: u64) -> io::Result<Option<SealedEntry>> {
         let Some((row, (_, records))) = self.row_of(number).zip(self.files.as_ref()) else {
             return Ok(None);
         };
-        let Some(KeyEntry { version, at, length, key, .. }) = self.entry(row)? else { return Ok(None) };
+        let Some(KeyEntry { version, offset, length, key, .. }) = self.entry(row)? else { return Ok(None) };
         let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
-        records.read_exact_at(&mut content, at)?;
+        records.read_exact_at(&mut content, offset)?;
         Ok(Some(SealedEntry { kind, number, version, key, content }))
     }
 
@@ -256,9 +256,9 @@ impl EntryTable {
         let Some((keys, records)) = &self.files else { return Ok(index) };
         let (mut keys, mut records) = (ForwardReader::new(keys), ForwardReader::new(records));
         for row in rows {
-            let Some(entry) = KeyEntry::decode(keys.read(place_of(row), ENTRY_BYTES)?) else { continue };
-            let KeyEntry { number, version, at, length, key } = entry;
-            let content = records.read(at, usize::try_from(length).map_err(io::Error::other)?)?.to_vec();
+            let Some(entry) = KeyEntry::decode(keys.read(key_offset(row), ENTRY_BYTES)?) else { continue };
+            let KeyEntry { number, version, offset, length, key } = entry;
+            let content = records.read(offset, usize::try_from(length).map_err(io::Error::other)?)?.to_vec();
             if let (false, Ok(details)) =
                 (content.is_empty(), SealedEntry { kind, number, version, key, content }.open())
             {
@@ -270,15 +270,15 @@ impl EntryTable {
 
     pub(crate) fn all_names(&self, kind: EntryKind) -> io::Result<NameIndex> {
         let threads = thread::available_parallelism().map_or(1, usize::from);
-        let share = self.rows.len().div_ceil(threads).max(SHARE_MIN);
-        let parts = (0..self.rows.len()).step_by(share).map(|from| from..(from + share).min(self.rows.len()));
+        let rows_per_thread = self.rows.len().div_ceil(threads).max(ROWS_PER_THREAD_MIN);
+        let parts = (0..self.rows.len()).step_by(rows_per_thread).map(|from| from..(from + rows_per_thread).min(self.rows.len()));
         thread::scope(|scope| {
-            let reading: Vec<_> = parts.map(|part| scope.spawn(move || self.names(kind, part))).collect();
-            let mut all = NameIndex::default();
-            for part in reading {
-                all.join(part.join().expect("reading names does not panic")?);
+            let handles: Vec<_> = parts.map(|part| scope.spawn(move || self.names(kind, part))).collect();
+            let mut merged = NameIndex::default();
+            for part in handles {
+                merged.merge(part.join().expect("reading names does not panic")?);
             }
-            Ok(all)
+            Ok(merged)
         })
     }
 }
@@ -293,44 +293,44 @@ impl EntryTable {
         }
         records.write_all_at(&content, self.end)?;
         records.sync_data()?;
-        let (mut rows, mut new, mut at) = (Vec::with_capacity(customers.len()), Vec::new(), self.end);
+        let (mut rows, mut appended, mut offset) = (Vec::with_capacity(customers.len()), Vec::new(), self.end);
         let first_new = self.rows.len();
         for customer in customers {
             let length = u32::try_from(customer.content.len()).map_err(io::Error::other)?;
             let (number, version) = (customer.number, customer.version);
-            let entry = KeyEntry { number, version, at, length, key: customer.key }.encode();
-            at += u64::from(length);
+            let entry = KeyEntry { number, version, offset, length, key: customer.key }.encode();
+            offset += u64::from(length);
             let bucket = bucket_of(number);
             let row = match self.find_in_bucket(number) {
-                Ok(at) => self.buckets[bucket][at],
-                Err(at) => {
+                Ok(offset) => self.buckets[bucket][offset],
+                Err(offset) => {
                     let row = u32::try_from(self.rows.len()).map_err(io::Error::other)?;
-                    self.buckets[bucket].insert(at, row);
+                    self.buckets[bucket].insert(offset, row);
                     row
                 }
             };
-            let place = place(row);
-            if place == self.rows.len() {
+            let row_index = to_index(row);
+            if row_index == self.rows.len() {
                 self.rows.push((number, version));
-                new.extend_from_slice(&entry);
+                appended.extend_from_slice(&entry);
             } else {
-                let before = std::mem::replace(&mut self.rows[place], (number, version));
-                self.digests[bucket] ^= digest_of(before);
-                if place >= first_new {
+                let previous = std::mem::replace(&mut self.rows[row_index], (number, version));
+                self.digests[bucket] ^= digest_of(previous);
+                if row_index >= first_new {
                     // The same customer stands twice among these.
-                    let from = (place - first_new) * ENTRY_BYTES;
-                    new[from..from + ENTRY_BYTES].copy_from_slice(&entry);
+                    let from = (row_index - first_new) * ENTRY_BYTES;
+                    appended[from..from + ENTRY_BYTES].copy_from_slice(&entry);
                 } else {
-                    overwrite_erased((keys, records), place, customer)?;
-                    keys.write_all_at(&entry, place_of(place))?;
+                    overwrite_erased((keys, records), row_index, customer)?;
+                    keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
             self.digests[bucket] ^= digest_of((number, version));
             rows.push(row);
         }
-        keys.write_all_at(&new, place_of(first_new))?;
+        keys.write_all_at(&appended, key_offset(first_new))?;
         keys.sync_data()?;
-        self.end = at;
+        self.end = offset;
         Ok(rows)
     }
 }
@@ -341,10 +341,10 @@ fn overwrite_erased((keys, records): (&File, &File), row: usize, customer: &Seal
         return Ok(());
     }
     let mut bytes = [0; ENTRY_BYTES];
-    keys.read_exact_at(&mut bytes, place_of(row))?;
-    if let Some(before) = KeyEntry::decode(&bytes) {
-        let length = usize::try_from(before.end() - before.at).map_err(io::Error::other)?;
-        records.write_all_at(&vec![0; length], before.at)?;
+    keys.read_exact_at(&mut bytes, key_offset(row))?;
+    if let Some(previous) = KeyEntry::decode(&bytes) {
+        let length = usize::try_from(previous.end() - previous.offset).map_err(io::Error::other)?;
+        records.write_all_at(&vec![0; length], previous.offset)?;
     }
     Ok(())
 }

@@ -6,7 +6,7 @@
 
 use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::{
-    Spelling, Table, TableFault, TableForm, TextEncoding, folded, is_shortened, plain_number, without_zeros,
+    IntegerFormat, Table, TableError, TableConfig, TextEncoding, folded, is_scientific_notation, plain_number, strip_leading_zeros,
 };
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -18,7 +18,7 @@ enum CustomerColumn {
     Number,
     FirstName,
     LastName,
-    Of(DetailField),
+    Field(DetailField),
 }
 
 /// The names of columns, folded. Of several columns for the number, the first name here counts.
@@ -51,7 +51,7 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Of(DetailField::Name),
+        CustomerColumn::Field(DetailField::Name),
         &[
             "name",
             "full name",
@@ -75,7 +75,7 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
     ),
     (CustomerColumn::LastName, &["last name", "lastname", "surname", "family name", "姓", "nachname"]),
     (
-        CustomerColumn::Of(DetailField::OtherName),
+        CustomerColumn::Field(DetailField::OtherName),
         &[
             "other name",
             "other names",
@@ -94,7 +94,7 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Of(DetailField::Identity),
+        CustomerColumn::Field(DetailField::Identity),
         &[
             "identity",
             "identity number",
@@ -118,7 +118,7 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Of(DetailField::Address),
+        CustomerColumn::Field(DetailField::Address),
         &[
             "address",
             "address 1",
@@ -155,7 +155,7 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Of(DetailField::Phone),
+        CustomerColumn::Field(DetailField::Phone),
         &[
             "phone",
             "phone number",
@@ -176,11 +176,11 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Of(DetailField::Email),
+        CustomerColumn::Field(DetailField::Email),
         &["email", "e-mail", "email address", "e-mail address", "mail", "邮箱", "电子邮箱", "电子邮件"],
     ),
     (
-        CustomerColumn::Of(DetailField::Notes),
+        CustomerColumn::Field(DetailField::Notes),
         &["notes", "note", "remark", "remarks", "comment", "comments", "备注", "bemerkung", "notiz"],
     ),
 ];
@@ -216,42 +216,42 @@ impl<R: Read> CustomerImport<R> {
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
         let names = COLUMNS.iter().flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned()));
         let form =
-            TableForm { encoding, columns: names.collect(), may_be_short: true, ..TableForm::default() };
+            TableConfig { encoding, columns: names.collect(), allow_short_rows: true, ..TableConfig::default() };
         let table = Table::open(reader, &form)
-            .map_err(|fault| format!("line {}: {}", fault.line(), fault_in_words(&fault)))?;
+            .map_err(|error| format!("line {}: {}", error.line(), error_message(&error)))?;
         let header: Vec<String> = table.header().iter().map(|name| folded(name).into_owned()).collect();
-        let place = |name: &&str| header.iter().position(|known| known == name);
+        let column_index = |name: &&str| header.iter().position(|known| known == name);
         let (mut number, mut columns) = (None, Vec::new());
         for (column, names) in COLUMNS {
-            let mut places: Vec<usize> = names.iter().filter_map(place).collect();
+            let mut indices: Vec<usize> = names.iter().filter_map(column_index).collect();
             if *column == CustomerColumn::Number {
-                number = places.first().copied();
+                number = indices.first().copied();
                 continue;
             }
-            if *column != CustomerColumn::Of(DetailField::Address) {
+            if *column != CustomerColumn::Field(DetailField::Address) {
                 // Of an address, what is wider comes last, however the file has it.
-                places.sort_unstable();
+                indices.sort_unstable();
             }
-            columns.extend(places.into_iter().map(|place| (place, *column)));
+            columns.extend(indices.into_iter().map(|column_index| (column_index, *column)));
         }
-        let there = table.header().join(", ");
-        let missing = |what: &str, names: &str| {
-            Err(format!("no column has {what}: name one {names}; the file has: {there}"))
+        let present_columns = table.header().join(", ");
+        let missing = |description: &str, names: &str| {
+            Err(format!("no column has {description}: name one {names}; the file has: {present_columns}"))
         };
         let Some(number) = number else {
             return missing("the customer's number", "'customer number' or '客户号'");
         };
         let is_name = |column: &CustomerColumn| {
-            matches!(column, CustomerColumn::Of(DetailField::Name) | CustomerColumn::LastName)
+            matches!(column, CustomerColumn::Field(DetailField::Name) | CustomerColumn::LastName)
         };
         if !columns.iter().any(|(_, column)| is_name(column)) {
             return missing("names", "'name' or '姓名'");
         }
-        let is_unknown = |place: &usize| {
-            *place != number && !header[*place].is_empty() && columns.iter().all(|(known, _)| known != place)
+        let is_unknown = |column_index: &usize| {
+            *column_index != number && !header[*column_index].is_empty() && columns.iter().all(|(known, _)| known != column_index)
         };
         let unknown =
-            (0..header.len()).filter(is_unknown).map(|place| table.header()[place].clone()).collect();
+            (0..header.len()).filter(is_unknown).map(|column_index| table.header()[column_index].clone()).collect();
         Ok(Self { table, number, columns, unknown, names: HashMap::new() })
     }
 
@@ -265,24 +265,24 @@ impl<R: Read> CustomerImport<R> {
     /// # Errors
     /// The line, and what is wrong there. Asked again, it goes on with the next row, if one can be read.
     pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, String)> {
-        let row = self.table.next_row().map_err(|fault| (fault.line(), fault_in_words(&fault)))?;
+        let row = self.table.next_row().map_err(|error| (error.line(), error_message(&error)))?;
         let Some(row) = row else { return Ok(None) };
-        let wrong = |what: String| (row.line(), what);
-        let customer = number(row.cell(self.number)).map_err(wrong)?;
+        let row_error = |message: String| (row.line(), message);
+        let customer = number(row.cell(self.number)).map_err(row_error)?;
         let mut details = CustomerDetails::default();
         for field in DetailField::ALL {
-            let is_of = |column: CustomerColumn| match column {
-                CustomerColumn::Of(own) => own == field,
+            let belongs_to_field = |column: CustomerColumn| match column {
+                CustomerColumn::Field(column_field) => column_field == field,
                 CustomerColumn::FirstName | CustomerColumn::LastName => field == DetailField::Name,
                 CustomerColumn::Number => false,
             };
-            let cells = self.columns.iter().filter(|(_, column)| is_of(*column));
+            let cells = self.columns.iter().filter(|(_, column)| belongs_to_field(*column));
             let cells: Vec<(CustomerColumn, &str)> = cells
-                .map(|(place, column)| (*column, row.cell(*place)))
+                .map(|(index, column)| (*column, row.cell(*index)))
                 .filter(|(_, cell)| !cell.is_empty())
                 .collect();
-            if let Some((_, cell)) = cells.iter().find(|(_, cell)| is_shortened(cell)) {
-                return Err(wrong(format!(
+            if let Some((_, cell)) = cells.iter().find(|(_, cell)| is_scientific_notation(cell)) {
+                return Err(row_error(format!(
                     "{}: '{cell}' was shortened by a spreadsheet: save the column as text",
                     field.name()
                 )));
@@ -290,7 +290,7 @@ impl<R: Read> CustomerImport<R> {
             let text = if field == DetailField::Name {
                 name_of(&cells)
             } else if field == DetailField::Identity {
-                identity_of(&cells).map_err(wrong)?
+                identity_of(&cells).map_err(row_error)?
             } else {
                 cells.iter().map(|(_, cell)| *cell).collect::<Vec<_>>().join(", ")
             };
@@ -298,55 +298,55 @@ impl<R: Read> CustomerImport<R> {
                 details = details.with(field, &text);
             }
         }
-        if let Some(fault) = details.fault() {
-            return Err(wrong(fault));
+        if let Some(error) = details.validation_error() {
+            return Err(row_error(error));
         }
         let name = details.get(DetailField::Name);
         if !name.is_empty() {
             let mut hash = DefaultHasher::new();
             folded(name).hash(&mut hash);
             let hash = hash.finish();
-            let (known, line) = *self.names.entry(customer).or_insert((hash, row.line()));
-            if known != hash {
-                return Err(wrong(format!("customer {customer} has another name on line {line}")));
+            let (previous_hash, line) = *self.names.entry(customer).or_insert((hash, row.line()));
+            if previous_hash != hash {
+                return Err(row_error(format!("customer {customer} has another name on line {line}")));
             }
         }
         Ok(Some(ImportedRow { line: row.line(), customer, details }))
     }
 }
 
-fn fault_in_words(fault: &TableFault) -> String {
-    match fault {
-        TableFault::Encoding(fault) => {
-            let likely = fault.likely;
+fn error_message(error: &TableError) -> String {
+    match error {
+        TableError::Encoding(error) => {
+            let likely = error.likely;
             format!(
                 "the text is not {}; it looks like {likely}: say so by --encoding {likely}",
-                fault.encoding
+                error.encoding
             )
         }
-        TableFault::Columns { .. }
-        | TableFault::CutOff { .. }
-        | TableFault::TooLong { .. }
-        | TableFault::Unreadable { .. } => fault.what(),
+        TableError::Columns { .. }
+        | TableError::Truncated { .. }
+        | TableError::TooLong { .. }
+        | TableError::Unreadable { .. } => error.message(),
     }
 }
 
 /// A name of one cell, or of its parts: Chinese ones begin with the family's and have no blank.
 fn name_of(cells: &[(CustomerColumn, &str)]) -> String {
-    let of = |wanted: CustomerColumn| {
-        cells.iter().find(|(column, _)| *column == wanted).map_or("", |(_, cell)| *cell)
+    let cell_of = |target: CustomerColumn| {
+        cells.iter().find(|(column, _)| *column == target).map_or("", |(_, cell)| *cell)
     };
-    let whole = of(CustomerColumn::Of(DetailField::Name));
-    if !whole.is_empty() {
-        return whole.to_owned();
+    let full_name = cell_of(CustomerColumn::Field(DetailField::Name));
+    if !full_name.is_empty() {
+        return full_name.to_owned();
     }
-    let (first, last) = (of(CustomerColumn::FirstName), of(CustomerColumn::LastName));
-    let is_chinese = last.chars().next().is_some_and(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
+    let (first, last) = (cell_of(CustomerColumn::FirstName), cell_of(CustomerColumn::LastName));
+    let is_chinese = last.chars().next().is_some_and(|character| ('\u{4e00}'..='\u{9fff}').contains(&character));
     if is_chinese { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
 }
 
 /// Digits that a spreadsheet keeps of a number; it writes zeros for the others.
-const DIGITS_KEPT: usize = 15;
+const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 
 /// Identity numbers, without what programs write behind whole numbers.
 ///
@@ -354,17 +354,17 @@ const DIGITS_KEPT: usize = 15;
 /// Where a spreadsheet has rounded one. Of numbers with less than 18 digits too many end so by themselves.
 fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
     let plain = |(_, cell): &(CustomerColumn, &str)| match plain_number(cell) {
-        Some((digits, Spelling::WithDecimals)) => digits.into_owned(),
-        Some((_, Spelling::Grouped(_))) | None => (*cell).to_owned(),
+        Some((digits, IntegerFormat::WithDecimals)) => digits.into_owned(),
+        Some((_, IntegerFormat::Grouped(_))) | None => (*cell).to_owned(),
     };
     let numbers: Vec<String> = cells.iter().map(plain).collect();
     let is_rounded = |number: &&String| {
-        let is_long = number.len() >= DIGITS_KEPT + 3 && number.bytes().all(|byte| byte.is_ascii_digit());
-        is_long && number[DIGITS_KEPT..].bytes().all(|byte| byte == b'0') && !is_identity_card(number)
+        let is_long = number.len() >= SPREADSHEET_PRECISION_DIGITS + 3 && number.bytes().all(|byte| byte.is_ascii_digit());
+        is_long && number[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0') && !is_identity_card(number)
     };
     match numbers.iter().find(is_rounded) {
         Some(number) => Err(format!(
-            "identity: '{number}' ends in zeros behind its {DIGITS_KEPT}th digit, as a spreadsheet rounds numbers: save the column as text, and take the numbers from their source again"
+            "identity: '{number}' ends in zeros behind its {SPREADSHEET_PRECISION_DIGITS}th digit, as a spreadsheet rounds numbers: save the column as text, and take the numbers from their source again"
         )),
         None => Ok(numbers.join(", ")),
     }
@@ -379,11 +379,11 @@ fn is_identity_card(number: &str) -> bool {
 
 /// A customer's number, as programs and spreadsheets write it again.
 fn number(cell: &str) -> Result<u64, String> {
-    if is_shortened(cell) {
+    if is_scientific_notation(cell) {
         return Err(format!("'{cell}' was shortened by a spreadsheet: save the column as text"));
     }
     let plain = plain_number(cell).map_or(cell.into(), |(digits, _)| digits);
-    let digits = without_zeros(&plain).unwrap_or(&plain);
+    let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| format!("'{cell}' is no customer's number"))
 }
@@ -408,13 +408,13 @@ mod tests {
                         details.get(DetailField::Identity)
                     ));
                 }
-                Err((line, what)) => rows.push(format!("line {line}: {what}")),
+                Err((line, message)) => rows.push(format!("line {line}: {message}")),
             }
         }
     }
 
     #[test]
-    fn customers_are_read_however_the_file_calls_its_columns() {
+    fn column_name_variants_are_recognised() {
         let chinese =
             "客户资料,,\n\n客户号,姓名,身份证号码,手机\n001003,王伟,440301199003071234,138\n1004.0,李娜,,\n";
         assert_eq!(rows(chinese), ["1003 王伟 |  | 440301199003071234", "1004 李娜 |  | "]);
@@ -423,19 +423,19 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_number_that_was_rounded_is_refused() {
+    fn rounded_identity_number_is_rejected() {
         let text = "customer,name,identity\n1,A,440301199003071234.0\n2,B,440301199003071000\n3,C,440301199003073000\n4,D,3201234567890010\n";
-        let told = rows(text);
-        assert_eq!(told[0], "1 A |  | 440301199003071234");
-        assert!(told[1].starts_with("line 3: identity: '440301199003071000' ends in zeros"), "{told:?}");
-        assert_eq!(told[3], "4 D |  | 3201234567890010");
+        let results = rows(text);
+        assert_eq!(results[0], "1 A |  | 440301199003071234");
+        assert!(results[1].starts_with("line 3: identity: '440301199003071000' ends in zeros"), "{results:?}");
+        assert_eq!(results[3], "4 D |  | 3201234567890010");
         assert!(is_identity_card("440524188001010014") && !is_identity_card("440301199003071000"));
     }
 
     #[test]
-    fn two_names_for_one_number_and_unknown_columns_are_named() {
-        let told = rows("customer,name\n1001,Wang Wei\n1001,wang wei\n1001,Li Na\n");
-        assert_eq!(told[2], "line 4: customer 1001 has another name on line 2");
+    fn conflicting_names_and_unknown_columns_are_reported() {
+        let results = rows("customer,name\n1001,Wang Wei\n1001,wang wei\n1001,Li Na\n");
+        assert_eq!(results[2], "line 4: customer 1001 has another name on line 2");
         let text = "Kundennummer;Name;Strasse;PLZ;Ort;Filiale\n5;Anna;Hauptstr. 5;01067;Dresden;7\n";
         assert_eq!(rows(text), ["5 Anna | Hauptstr. 5, 01067, Dresden | "]);
         let import = CustomerImport::open(text.as_bytes(), None).unwrap();
@@ -443,13 +443,13 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_a_customer_is_named_with_its_line() {
+    fn invalid_row_is_reported_with_its_line() {
         let text = "customer,name,identity\n1.00E+05,A,\nx,B,\n7,C,4.40301E+17\n8,D,1\n0,E,\n";
-        let told = rows(text);
-        assert!(told[0].starts_with("line 2: '1.00E+05' was shortened"), "{told:?}");
-        assert_eq!(told[1], "line 3: 'x' is no customer's number");
-        assert!(told[2].starts_with("line 4: identity: '4.40301E+17' was shortened"), "{told:?}");
-        assert_eq!(told[3..], ["8 D |  | 1", "line 6: '0' is no customer's number"]);
+        let results = rows(text);
+        assert!(results[0].starts_with("line 2: '1.00E+05' was shortened"), "{results:?}");
+        assert_eq!(results[1], "line 3: 'x' is no customer's number");
+        assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was shortened"), "{results:?}");
+        assert_eq!(results[3..], ["8 D |  | 1", "line 6: '0' is no customer's number"]);
         let missing = CustomerImport::open(&b"a,b\n1,2\n"[..], None).err().unwrap();
         assert!(
             missing.contains("customer's number") && missing.ends_with("the file has: a, b"),
@@ -458,8 +458,8 @@ mod tests {
         let nameless = CustomerImport::open(&b"customer,phone\n1,2\n"[..], None).err().unwrap();
         assert!(nameless.contains("no column has names"), "{nameless}");
         let mut other = CustomerImport::open(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
-        let (line, what) = other.next_row().unwrap_err();
-        assert!(line == 2 && what.contains("--encoding windows-1252"), "{what}");
+        let (line, message) = other.next_row().unwrap_err();
+        assert!(line == 2 && message.contains("--encoding windows-1252"), "{message}");
         assert_eq!(other.next_row(), Ok(None), "nothing comes after it");
     }
 }

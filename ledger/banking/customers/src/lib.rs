@@ -22,7 +22,7 @@ mod details;
 mod entries;
 mod entry_table;
 mod import;
-mod letter_pairs;
+mod bigram_filter;
 mod names;
 mod request;
 mod sealed;

@@ -11,7 +11,7 @@
 //! other name says so. An identity or telephone number has a digit.
 
 use crate::details::{CustomerDetails, DetailField};
-use crate::letter_pairs::{LetterPairs, columns_of};
+use crate::bigram_filter::{BigramFilter, columns_of};
 use fen_tabular::folded;
 use memchr::memmem::Finder;
 use std::ops::Range;
@@ -21,29 +21,29 @@ use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
 /// Between names.
-const END: u8 = b'\n';
+const SEPARATOR: u8 = b'\n';
 
 /// Names in a piece, in bytes: threads share the pieces.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// Numbers with fewer signs are no identity's and no telephone's.
 const NUMBER_LENGTH_MIN: usize = 5;
 
 /// A text as it is compared: its letters and digits, folded, without accents.
-fn bare(text: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii() || ('\u{4e00}'..='\u{9fff}').contains(&letter);
-    let mut letters = if text.chars().all(is_plain) {
+fn normalize(text: &str) -> String {
+    let is_plain = |character: char| character.is_ascii() || ('\u{4e00}'..='\u{9fff}').contains(&character);
+    let mut characters = if text.chars().all(is_plain) {
         text.to_ascii_lowercase()
     } else {
-        folded(text).nfd().filter(|letter| !is_combining_mark(*letter)).nfc().collect()
+        folded(text).nfd().filter(|character| !is_combining_mark(*character)).nfc().collect()
     };
-    letters.retain(char::is_alphanumeric);
-    letters
+    characters.retain(char::is_alphanumeric);
+    characters
 }
 
 /// What stands for a number that is found whole; 0 for none.
-fn mark(number: &str) -> u32 {
-    let number = bare(number);
+fn hash_number(number: &str) -> u32 {
+    let number = normalize(number);
     let is_number = number.len() >= NUMBER_LENGTH_MIN && number.contains(char::is_numeric);
     if is_number { crc32c::crc32c(number.as_bytes()).max(1) } else { 0 }
 }
@@ -51,30 +51,30 @@ fn mark(number: &str) -> u32 {
 /// What somebody looks for.
 pub(crate) struct NameQuery {
     /// All of it in one.
-    whole: String,
+    full_text: String,
     /// Each stands somewhere in the names.
     words: Vec<String>,
-    mark: u32,
+    number_hash: u32,
 }
 
 impl NameQuery {
     /// Nothing, where the text has no letter and no digit.
-    pub(crate) fn of(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut words: Vec<String> = text
-            .split(|letter: char| !letter.is_alphanumeric())
-            .map(bare)
+            .split(|character: char| !character.is_alphanumeric())
+            .map(normalize)
             .filter(|word| !word.is_empty())
             .collect();
         // The longest one is looked for first: it is in the fewest names.
         words.sort_by_key(|word| std::cmp::Reverse(word.len()));
-        (!words.is_empty()).then(|| Self { whole: bare(text), words, mark: mark(text) })
+        (!words.is_empty()).then(|| Self { full_text: normalize(text), words, number_hash: hash_number(text) })
     }
 
     /// Whether a customer is among those who are looked for.
-    pub(crate) fn finds(&self, details: &CustomerDetails) -> bool {
+    pub(crate) fn matches(&self, details: &CustomerDetails) -> bool {
         let names =
-            [DetailField::Name, DetailField::OtherName].map(|field| bare(details.get(field))).join("\n");
-        let is_number = |field| self.mark != 0 && bare(details.get(field)) == self.whole;
+            [DetailField::Name, DetailField::OtherName].map(|field| normalize(details.get(field))).join("\n");
+        let is_number = |field| self.number_hash != 0 && normalize(details.get(field)) == self.full_text;
         self.words.iter().all(|word| names.contains(word))
             || is_number(DetailField::Identity)
             || is_number(DetailField::Phone)
@@ -82,7 +82,7 @@ impl NameQuery {
 }
 
 /// Some names, each with the row of its customer.
-struct NamesPiece {
+struct NameChunk {
     text: Vec<u8>,
     /// Where each customer's names begin, at the sign before them.
     starts: Vec<u32>,
@@ -90,37 +90,37 @@ struct NamesPiece {
     /// The lowest and the highest of them.
     bounds: (u32, u32),
     /// Of the identity number and the telephone number.
-    marks: Vec<[u32; 2]>,
-    pairs: LetterPairs,
+    number_hashes: Vec<[u32; 2]>,
+    bigrams: BigramFilter,
 }
 
-impl NamesPiece {
+impl NameChunk {
     fn new() -> Self {
         Self {
-            text: vec![END],
+            text: vec![SEPARATOR],
             starts: Vec::new(),
             rows: Vec::new(),
             bounds: (u32::MAX, 0),
-            marks: Vec::new(),
-            pairs: LetterPairs::default(),
+            number_hashes: Vec::new(),
+            bigrams: BigramFilter::default(),
         }
     }
 
-    fn span(&self, place: usize) -> Range<usize> {
-        let at = |start: &u32| usize::try_from(*start).unwrap_or(usize::MAX);
-        let end = self.starts.get(place + 1).map_or(self.text.len() - 1, at);
-        self.starts.get(place).map_or(end, at)..end + 1
+    fn span(&self, position: usize) -> Range<usize> {
+        let to_offset = |start: &u32| usize::try_from(*start).unwrap_or(usize::MAX);
+        let end = self.starts.get(position + 1).map_or(self.text.len() - 1, to_offset);
+        self.starts.get(position).map_or(end, to_offset)..end + 1
     }
 
     /// The customers whose names hold all of this, until there are `most` from all pieces.
-    fn scan(&self, parts: &NameParts<'_>, (found, most): (&AtomicUsize, usize)) -> Vec<u32> {
+    fn scan(&self, parts: &NameParts<'_>, (found, limit): (&AtomicUsize, usize)) -> Vec<u32> {
         let mut rows = Vec::new();
-        for place in self.pairs.with_all(&parts.columns) {
-            let Some(row) = self.rows.get(place) else { break };
-            let names = &self.text[self.span(place)];
+        for position in self.bigrams.candidates(&parts.columns) {
+            let Some(row) = self.rows.get(position) else { break };
+            let names = &self.text[self.span(position)];
             if parts.finders.iter().all(|finder| finder.find(names).is_some()) {
                 rows.push(*row);
-                if found.fetch_add(1, Ordering::Relaxed) + 1 >= most {
+                if found.fetch_add(1, Ordering::Relaxed) + 1 >= limit {
                     break;
                 }
             }
@@ -146,104 +146,104 @@ impl<'a> NameParts<'a> {
 
 /// See the module.
 #[derive(Default)]
-pub(crate) struct NameIndex(Vec<NamesPiece>);
+pub(crate) struct NameIndex(Vec<NameChunk>);
 
 impl NameIndex {
     pub(crate) fn add(&mut self, row: u32, details: &CustomerDetails) {
-        if self.0.last().is_none_or(|piece| piece.text.len() >= PIECE_BYTES) {
-            self.0.push(NamesPiece::new());
+        if self.0.last().is_none_or(|chunk| chunk.text.len() >= CHUNK_BYTES) {
+            self.0.push(NameChunk::new());
         }
-        let Some(piece) = self.0.last_mut() else { return };
-        piece.starts.push(u32::try_from(piece.text.len() - 1).unwrap_or(u32::MAX));
-        piece.rows.push(row);
-        piece.bounds = (piece.bounds.0.min(row), piece.bounds.1.max(row));
-        let from = piece.text.len() - 1;
+        let Some(chunk) = self.0.last_mut() else { return };
+        chunk.starts.push(u32::try_from(chunk.text.len() - 1).unwrap_or(u32::MAX));
+        chunk.rows.push(row);
+        chunk.bounds = (chunk.bounds.0.min(row), chunk.bounds.1.max(row));
+        let from = chunk.text.len() - 1;
         for field in [DetailField::Name, DetailField::OtherName] {
-            let name = bare(details.get(field));
+            let name = normalize(details.get(field));
             if !name.is_empty() {
-                piece.text.extend_from_slice(name.as_bytes());
-                piece.text.push(END);
+                chunk.text.extend_from_slice(name.as_bytes());
+                chunk.text.push(SEPARATOR);
             }
         }
-        let names = std::str::from_utf8(&piece.text[from..]).unwrap_or_default();
-        piece.pairs.add(piece.rows.len() - 1, names);
-        piece.marks.push([DetailField::Identity, DetailField::Phone].map(|field| mark(details.get(field))));
+        let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
+        chunk.bigrams.add(chunk.rows.len() - 1, names);
+        chunk.number_hashes.push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
     }
 
     /// Takes over what another thread has read.
-    pub(crate) fn join(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
     /// Takes these rows out, which rise; nothing of their names stays in memory. Pieces without any of them are not looked through: new
     /// customers are in none.
-    pub(crate) fn forget(&mut self, gone: &[u32]) {
-        for piece in &mut self.0 {
-            let (first, last) = piece.bounds;
-            let from = gone.partition_point(|row| *row < first);
-            let gone = &gone[from..from.max(gone.partition_point(|row| *row <= last))];
-            let (Some(first), Some(last)) = (gone.first(), gone.last()) else { continue };
-            for place in 0..piece.rows.len() {
-                let row = piece.rows[place];
-                if (*first..=*last).contains(&row) && gone.binary_search(&row).is_ok() {
-                    let span = piece.span(place);
-                    piece.text[span.start + 1..span.end - 1].fill(0);
-                    piece.marks[place] = [0; 2];
-                    piece.pairs.forget(place);
+    pub(crate) fn remove(&mut self, removed: &[u32]) {
+        for chunk in &mut self.0 {
+            let (first, last) = chunk.bounds;
+            let from = removed.partition_point(|row| *row < first);
+            let removed = &removed[from..from.max(removed.partition_point(|row| *row <= last))];
+            let (Some(first), Some(last)) = (removed.first(), removed.last()) else { continue };
+            for position in 0..chunk.rows.len() {
+                let row = chunk.rows[position];
+                if (*first..=*last).contains(&row) && removed.binary_search(&row).is_ok() {
+                    let span = chunk.span(position);
+                    chunk.text[span.start + 1..span.end - 1].fill(0);
+                    chunk.number_hashes[position] = [0; 2];
+                    chunk.bigrams.remove(position);
                 }
             }
         }
     }
 
     /// The rows of customers who are looked for, at most so many: those who are called just so first, then those whose names begin so.
-    pub(crate) fn find(&self, query: &NameQuery, most: usize) -> Vec<u32> {
+    pub(crate) fn find(&self, query: &NameQuery, limit: usize) -> Vec<u32> {
         let words: Vec<&str> = query.words.iter().map(String::as_str).collect();
-        let mut found = self.by_number(query.mark, most);
-        let any = self.scan(&words, most);
-        if any.len() >= most {
-            let first = self.scan(&[&format!("\n{}", query.whole)], most);
-            if first.len() >= most {
-                found.extend(self.scan(&[&format!("\n{}\n", query.whole)], most));
+        let mut found = self.by_number(query.number_hash, limit);
+        let substring_matches = self.scan(&words, limit);
+        if substring_matches.len() >= limit {
+            let prefix_matches = self.scan(&[&format!("\n{}", query.full_text)], limit);
+            if prefix_matches.len() >= limit {
+                found.extend(self.scan(&[&format!("\n{}\n", query.full_text)], limit));
             }
-            found.extend(first);
+            found.extend(prefix_matches);
         }
-        found.extend(any);
+        found.extend(substring_matches);
         let mut seen = std::collections::HashSet::new();
         found.retain(|row| seen.insert(*row));
-        found.truncate(most);
+        found.truncate(limit);
         found
     }
 
-    fn by_number(&self, mark: u32, most: usize) -> Vec<u32> {
-        if mark == 0 {
+    fn by_number(&self, hash: u32, limit: usize) -> Vec<u32> {
+        if hash == 0 {
             return Vec::new();
         }
-        let mut found = self.on_all_processors(&|piece| {
-            let places = piece.marks.iter().enumerate().filter(|(_, marks)| marks.contains(&mark));
-            places.map(|(place, _)| piece.rows[place]).collect()
+        let mut found = self.scan_in_parallel(&|chunk| {
+            let matches = chunk.number_hashes.iter().enumerate().filter(|(_, number_hashes)| number_hashes.contains(&hash));
+            matches.map(|(position, _)| chunk.rows[position]).collect()
         });
-        found.truncate(most);
+        found.truncate(limit);
         found
     }
 
-    fn scan(&self, texts: &[&str], most: usize) -> Vec<u32> {
+    fn scan(&self, texts: &[&str], limit: usize) -> Vec<u32> {
         let (parts, found) = (NameParts::new(texts), AtomicUsize::new(0));
-        self.on_all_processors(&|piece| {
-            if found.load(Ordering::Relaxed) < most { piece.scan(&parts, (&found, most)) } else { Vec::new() }
+        self.scan_in_parallel(&|chunk| {
+            if found.load(Ordering::Relaxed) < limit { chunk.scan(&parts, (&found, limit)) } else { Vec::new() }
         })
     }
 
-    fn on_all_processors(&self, rows: &(dyn Fn(&NamesPiece) -> Vec<u32> + Sync)) -> Vec<u32> {
+    fn scan_in_parallel(&self, rows: &(dyn Fn(&NameChunk) -> Vec<u32> + Sync)) -> Vec<u32> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(self.0.len()).max(1);
-        let of_thread = |first: usize| -> Vec<u32> {
+        let scan_share = |first: usize| -> Vec<u32> {
             self.0.iter().skip(first).step_by(threads).flat_map(rows).collect()
         };
         if threads == 1 {
-            return of_thread(0);
+            return scan_share(0);
         }
         thread::scope(|scope| {
-            let scanning: Vec<_> = (0..threads).map(|first| scope.spawn(move || of_thread(first))).collect();
-            scanning.into_iter().flat_map(|rows| rows.join().expect("a search does not panic")).collect()
+            let handles: Vec<_> = (0..threads).map(|first| scope.spawn(move || scan_share(first))).collect();
+            handles.into_iter().flat_map(|rows| rows.join().expect("a search does not panic")).collect()
         })
     }
 }
@@ -258,11 +258,11 @@ mod tests {
     }
 
     fn found(index: &NameIndex, text: &str) -> Vec<u32> {
-        NameQuery::of(text).map_or_else(Vec::new, |query| index.find(&query, 100))
+        NameQuery::parse(text).map_or_else(Vec::new, |query| index.find(&query, 100))
     }
 
     #[test]
-    fn any_part_of_a_name_finds_its_customer() {
+    fn any_substring_of_a_name_matches() {
         let mut index = NameIndex::default();
         let all = [
             customer("王伟", "Wang Wei", "440301199003071234"),
@@ -292,16 +292,16 @@ mod tests {
         ] {
             assert_eq!(found(&index, text), rows, "{text}");
             for (row, details) in (0..).zip(&all) {
-                let finds = NameQuery::of(text).is_some_and(|query| query.finds(details));
-                assert_eq!(finds, rows.contains(&row), "{text} {row}");
+                let is_match = NameQuery::parse(text).is_some_and(|query| query.matches(details));
+                assert_eq!(is_match, rows.contains(&row), "{text} {row}");
             }
         }
-        index.forget(&[0]);
+        index.remove(&[0]);
         assert_eq!((found(&index, "王"), found(&index, "440301199003071234")), (vec![3], vec![]));
     }
 
     #[test]
-    fn of_many_those_who_are_called_just_so_come_first() {
+    fn exact_matches_rank_first() {
         let mut index = NameIndex::default();
         for row in 0..200_000 {
             let name = match row {

@@ -1,7 +1,7 @@
 //! What can be asked of the customer file, alike of a folder and of a cluster.
 
 use crate::details::CustomerDetails;
-use fen_connection::BooksFault;
+use fen_connection::ConnectionError;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
@@ -77,7 +77,7 @@ pub enum CustomerReply {
 
 impl CustomerRequest {
     /// What is wrong with it as a whole, if anything is.
-    pub fn fault(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         let count = match self {
             Self::Names(numbers) | Self::Purposes(numbers) => numbers.len(),
             Self::Change(changes) => changes.len(),
@@ -94,11 +94,11 @@ pub trait CustomerFile: Send + Sync {
     ///
     /// # Errors
     /// Where it is refused, or cannot be answered.
-    fn ask(&self, request: CustomerRequest) -> Result<CustomerReply, BooksFault>;
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError>;
 }
 
-fn mismatch() -> BooksFault {
-    BooksFault::Unreachable("the customer file answered something else than it was asked".to_owned())
+fn response_mismatch() -> ConnectionError {
+    ConnectionError::Unreachable("the customer file answered something else than it was asked".to_owned())
 }
 
 impl dyn CustomerFile + '_ {
@@ -106,40 +106,40 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// As [`CustomerFile::ask`]; so with all that follow.
-    pub fn names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, BooksFault> {
-        let mut known = HashMap::new();
-        for part in customers.chunks(CUSTOMERS_MAX) {
-            let CustomerReply::Names(names) = self.ask(CustomerRequest::Names(part.to_vec()))? else {
-                return Err(mismatch());
+    pub fn names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
+        let mut by_customer = HashMap::new();
+        for chunk in customers.chunks(CUSTOMERS_MAX) {
+            let CustomerReply::Names(names) = self.execute(CustomerRequest::Names(chunk.to_vec()))? else {
+                return Err(response_mismatch());
             };
-            known.extend(part.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
+            by_customer.extend(chunk.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
         }
-        Ok(known)
+        Ok(by_customer)
     }
 
     /// What payments are for, by the lower halves of their ids, in their order.
     ///
     /// # Errors
     /// See above.
-    pub fn purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, BooksFault> {
-        let mut known = Vec::new();
-        for part in payments.chunks(CUSTOMERS_MAX) {
-            let CustomerReply::Names(texts) = self.ask(CustomerRequest::Purposes(part.to_vec()))? else {
-                return Err(mismatch());
+    pub fn purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
+        let mut results = Vec::new();
+        for chunk in payments.chunks(CUSTOMERS_MAX) {
+            let CustomerReply::Names(texts) = self.execute(CustomerRequest::Purposes(chunk.to_vec()))? else {
+                return Err(response_mismatch());
             };
-            known.extend(texts);
+            results.extend(texts);
         }
-        Ok(known)
+        Ok(results)
     }
 
     /// Who has these words in their names.
     ///
     /// # Errors
     /// See above.
-    pub fn find(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, BooksFault> {
-        let CustomerReply::Found(found) = self.ask(CustomerRequest::Find { text: text.to_owned(), limit })?
+    pub fn find(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
+        let CustomerReply::Found(found) = self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
         else {
-            return Err(mismatch());
+            return Err(response_mismatch());
         };
         Ok(found)
     }
@@ -148,9 +148,9 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See above.
-    pub fn details(&self, customer: u64) -> Result<Option<CustomerDetails>, BooksFault> {
-        let CustomerReply::Details(details) = self.ask(CustomerRequest::Read(customer))? else {
-            return Err(mismatch());
+    pub fn details(&self, customer: u64) -> Result<Option<CustomerDetails>, ConnectionError> {
+        let CustomerReply::Details(details) = self.execute(CustomerRequest::Read(customer))? else {
+            return Err(response_mismatch());
         };
         Ok(details)
     }
@@ -159,9 +159,9 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See above.
-    pub fn change(&self, changes: Vec<(u64, CustomerDetails)>) -> Result<Vec<String>, BooksFault> {
-        let CustomerReply::Done { missing } = self.ask(CustomerRequest::Change(changes))? else {
-            return Err(mismatch());
+    pub fn change(&self, changes: Vec<(u64, CustomerDetails)>) -> Result<Vec<String>, ConnectionError> {
+        let CustomerReply::Done { missing } = self.execute(CustomerRequest::Change(changes))? else {
+            return Err(response_mismatch());
         };
         Ok(missing)
     }
@@ -170,9 +170,9 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See above.
-    pub fn erase(&self, customer: u64) -> Result<Vec<String>, BooksFault> {
-        let CustomerReply::Done { missing } = self.ask(CustomerRequest::Erase(customer))? else {
-            return Err(mismatch());
+    pub fn erase(&self, customer: u64) -> Result<Vec<String>, ConnectionError> {
+        let CustomerReply::Done { missing } = self.execute(CustomerRequest::Erase(customer))? else {
+            return Err(response_mismatch());
         };
         Ok(missing)
     }

@@ -15,7 +15,7 @@ use std::io;
 pub(crate) type EntryKey = [u8; 32];
 
 /// What stands before the content.
-pub(crate) const HEAD_BYTES: usize = 53;
+pub(crate) const HEADER_BYTES: usize = 53;
 
 /// What an entry is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,7 +28,7 @@ pub enum EntryKind {
 
 impl EntryKind {
     /// By the number that entries bear.
-    pub fn of(number: u8) -> Option<Self> {
+    pub fn from_byte(number: u8) -> Option<Self> {
         [Self::Customer, Self::Payment].into_iter().find(|kind| *kind as u8 == number)
     }
 }
@@ -53,12 +53,12 @@ impl std::fmt::Debug for SealedEntry {
     }
 }
 
-fn no_randomness<E>(_error: E) -> io::Error {
+fn rng_error<E>(_error: E) -> io::Error {
     io::Error::other("the system has no randomness")
 }
 
 /// To what an entry is bound.
-fn about(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
+fn associated_data(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
     let mut bytes = [kind as u8; 9];
     bytes[1..].copy_from_slice(&number.to_le_bytes());
     Aad::from(bytes)
@@ -78,19 +78,19 @@ impl SealedEntry {
         details: &CustomerDetails,
     ) -> io::Result<Self> {
         let random = SystemRandom::new();
-        let mut drawn = [0; 32];
+        let mut generated = [0; 32];
         let key = match key {
             Some(key) => key,
-            None => random.fill(&mut drawn).map(|()| drawn).map_err(no_randomness)?,
+            None => random.fill(&mut generated).map(|()| generated).map_err(rng_error)?,
         };
         let mut nonce = [0; NONCE_LEN];
-        random.fill(&mut nonce).map_err(no_randomness)?;
+        random.fill(&mut nonce).map_err(rng_error)?;
         let mut content = nonce.to_vec();
         serde_json::to_writer(&mut content, details)?;
-        let about = about(kind, number);
+        let aad = associated_data(kind, number);
         let tag = cipher(&key)?
-            .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), about, &mut content[NONCE_LEN..])
-            .map_err(no_randomness)?;
+            .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), aad, &mut content[NONCE_LEN..])
+            .map_err(rng_error)?;
         content.extend_from_slice(tag.as_ref());
         Ok(Self { kind, number, version, key, content })
     }
@@ -111,11 +111,11 @@ impl SealedEntry {
             return Ok(CustomerDetails::default());
         }
         let (kind, number) = (self.kind, self.number);
-        let damaged = || io::Error::other(format!("{kind:?} {number}: what is kept of it is damaged"));
-        let (nonce, sealed) = self.content.split_first_chunk_mut::<NONCE_LEN>().ok_or_else(damaged)?;
-        let about = about(self.kind, self.number);
-        let opened = cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), about, sealed);
-        serde_json::from_slice(opened.map_err(|_| damaged())?).map_err(io::Error::other)
+        let corrupt = || io::Error::other(format!("{kind:?} {number}: what is kept of it is damaged"));
+        let (nonce, sealed) = self.content.split_first_chunk_mut::<NONCE_LEN>().ok_or_else(corrupt)?;
+        let aad = associated_data(self.kind, self.number);
+        let plaintext = cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), aad, sealed);
+        serde_json::from_slice(plaintext.map_err(|_| corrupt())?).map_err(io::Error::other)
     }
 
     /// Writes it behind others.
@@ -130,11 +130,11 @@ impl SealedEntry {
 
     /// Takes the first one off the bytes; `None` where there is no whole one.
     pub fn decode(bytes: &mut &[u8]) -> Option<Self> {
-        let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>()?;
-        let number = |from: usize| head[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
-        let length = u32::from_le_bytes(head[49..].try_into().ok()?);
+        let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
+        let number = |from: usize| header[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
+        let length = u32::from_le_bytes(header[49..].try_into().ok()?);
         let (content, rest) = rest.split_at_checked(usize::try_from(length).ok()?)?;
-        let (kind, key) = (EntryKind::of(head[0])?, head[17..49].try_into().ok()?);
+        let (kind, key) = (EntryKind::from_byte(header[0])?, header[17..49].try_into().ok()?);
         *bytes = rest;
         Some(Self { kind, number: number(1), version: number(9), key, content: content.to_vec() })
     }
@@ -144,12 +144,12 @@ impl SealedEntry {
     /// # Errors
     /// The bytes end in the middle of one.
     pub fn decode_all(mut bytes: &[u8]) -> io::Result<Vec<Self>> {
-        let mut found = Vec::new();
+        let mut entries = Vec::new();
         while !bytes.is_empty() {
             let next = Self::decode(&mut bytes);
-            found.push(next.ok_or_else(|| io::Error::other("customers' details are cut off"))?);
+            entries.push(next.ok_or_else(|| io::Error::other("customers' details are cut off"))?);
         }
-        Ok(found)
+        Ok(entries)
     }
 }
 
@@ -161,19 +161,19 @@ mod tests {
     use crate::details::DetailField;
 
     #[test]
-    fn details_open_with_their_key_in_their_place_and_unchanged() {
+    fn decryption_requires_matching_key_identity_and_content() {
         let details = CustomerDetails::default().with(DetailField::Name, "王伟");
         let sealed = SealedEntry::seal((EntryKind::Customer, 7), 1, None, &details).unwrap();
         assert_eq!(sealed.clone().open().unwrap(), details);
-        let again = SealedEntry::seal((EntryKind::Customer, 7), 2, Some(sealed.key), &details).unwrap();
-        assert!(again.key == sealed.key && again.content != sealed.content);
+        let resealed = SealedEntry::seal((EntryKind::Customer, 7), 2, Some(sealed.key), &details).unwrap();
+        assert!(resealed.key == sealed.key && resealed.content != sealed.content);
         assert!(SealedEntry { number: 8, ..sealed.clone() }.open().is_err());
         assert!(SealedEntry { kind: EntryKind::Payment, ..sealed.clone() }.open().is_err());
         assert!(SealedEntry { key: [1; 32], ..sealed.clone() }.open().is_err());
-        for place in 0..sealed.content.len() {
+        for offset in 0..sealed.content.len() {
             let mut changed = sealed.clone();
-            changed.content[place] ^= 1;
-            assert!(changed.open().is_err(), "changed at {place}");
+            changed.content[offset] ^= 1;
+            assert!(changed.open().is_err(), "changed at {offset}");
         }
         let mut bytes = Vec::new();
         sealed.encode(&mut bytes);

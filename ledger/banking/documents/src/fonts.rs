@@ -1,7 +1,7 @@
 //! The fonts of PDFs: two come with the program, and one with Chinese letters is looked for on this machine once a paper needs it.
 
-use crate::fault::PaperFault;
-use crate::settings::PaperSettings;
+use crate::error::DocumentError;
+use crate::settings::DocumentSettings;
 use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::HashMap;
@@ -13,7 +13,7 @@ const REGULAR: &[u8] = include_bytes!("../fonts/NotoSans-Regular.ttf");
 const BOLD: &[u8] = include_bytes!("../fonts/NotoSans-Bold.ttf");
 
 /// Where fonts lie.
-const FOLDERS: [&str; 5] = [
+const FONT_DIRECTORIES: [&str; 5] = [
     "/usr/share/fonts",
     "/usr/local/share/fonts",
     "/usr/share/fen/fonts",
@@ -22,7 +22,7 @@ const FOLDERS: [&str; 5] = [
 ];
 
 /// Fonts with Chinese letters, by parts of their files' names, the best first.
-const CHINESE: [&str; 14] = [
+const CHINESE_FONTS: [&str; 14] = [
     "notosanssc",
     "notosanscjk",
     "sourcehansans",
@@ -75,85 +75,85 @@ pub(crate) fn names_of(face: &Face<'_>, id: u16) -> impl Iterator<Item = String>
 
 /// See the module.
 pub struct Fonts {
-    own: [FontFile; 2],
-    named: Option<PathBuf>,
+    bundled: [FontFile; 2],
+    configured_path: Option<PathBuf>,
     chinese: OnceLock<Option<FontFile>>,
 }
 
 impl Fonts {
     /// For a bank that may name a font of its own.
-    pub fn new(settings: &PaperSettings) -> Self {
-        let own = [REGULAR, BOLD].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
-        Self { own, named: settings.font.clone(), chinese: OnceLock::new() }
+    pub fn new(settings: &DocumentSettings) -> Self {
+        let bundled = [REGULAR, BOLD].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
+        Self { bundled, configured_path: settings.font.clone(), chinese: OnceLock::new() }
     }
 
     /// The same, kept in memory for the next paper. A font that was not there is looked for again: somebody may have installed it.
-    pub fn kept(settings: &PaperSettings) -> Arc<Self> {
-        static KEPT: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
-        let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_good =
-            |fonts: &&Arc<Self>| fonts.named == settings.font && !matches!(fonts.chinese.get(), Some(None));
-        if let Some(fonts) = kept.as_ref().filter(is_good) {
+    pub fn cached(settings: &DocumentSettings) -> Arc<Self> {
+        static CACHE: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_reusable =
+            |fonts: &&Arc<Self>| fonts.configured_path == settings.font && !matches!(fonts.chinese.get(), Some(None));
+        if let Some(fonts) = cache.as_ref().filter(is_reusable) {
             return fonts.clone();
         }
         let fonts = Arc::new(Self::new(settings));
-        *kept = Some(fonts.clone());
+        *cache = Some(fonts.clone());
         fonts
     }
 
     fn chinese(&self) -> Option<&FontFile> {
-        let look = || match &self.named {
+        let locate = || match &self.configured_path {
             Some(path) => FontFile::with_chinese(path),
-            None => found().iter().find_map(|path| FontFile::with_chinese(path)),
+            None => find_chinese_fonts().iter().find_map(|path| FontFile::with_chinese(path)),
         };
-        self.chinese.get_or_init(look).as_ref()
+        self.chinese.get_or_init(locate).as_ref()
     }
 
     /// The file of a font; the one with Chinese letters may not be there.
     pub(crate) fn file(&self, face: FaceKind) -> Option<&FontFile> {
         match face {
-            FaceKind::Regular => Some(&self.own[0]),
-            FaceKind::Bold => Some(&self.own[1]),
+            FaceKind::Regular => Some(&self.bundled[0]),
+            FaceKind::Bold => Some(&self.bundled[1]),
             FaceKind::Chinese => self.chinese(),
         }
     }
 }
 
 /// Fonts of this machine that should have Chinese letters, the best first.
-fn found() -> Vec<PathBuf> {
+fn find_chinese_fonts() -> Vec<PathBuf> {
     let home = std::env::var_os("HOME").map(PathBuf::from);
-    let own = home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
+    let user_directories = home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
     let mut files = Vec::new();
-    for folder in FOLDERS.iter().map(PathBuf::from).chain(own) {
-        list(&folder, 0, &mut files);
+    for directory in FONT_DIRECTORIES.iter().map(PathBuf::from).chain(user_directories) {
+        scan_directory(&directory, 0, &mut files);
     }
     files.sort();
     files.into_iter().map(|(_, path)| path).collect()
 }
 
-fn list(folder: &Path, depth: u8, files: &mut Vec<((usize, bool), PathBuf)>) {
+fn scan_directory(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), PathBuf)>) {
     const DEPTH_MAX: u8 = 6;
-    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
         if path.is_dir() {
             if depth < DEPTH_MAX {
-                list(&path, depth + 1, files);
+                scan_directory(&path, depth + 1, files);
             }
             continue;
         }
         let name = entry.file_name().to_string_lossy().to_lowercase();
-        let place = CHINESE.iter().position(|known| name.contains(known));
-        let is_font = [".ttf", ".ttc", ".otf", ".otc"].iter().any(|ending| name.ends_with(ending));
-        if let Some(place) = place.filter(|_| is_font) {
-            let is_usual = name.contains("regular") || !name.contains('-');
-            files.push(((place, !is_usual), path));
+        let rank = CHINESE_FONTS.iter().position(|fragment| name.contains(fragment));
+        let is_font = [".ttf", ".ttc", ".otf", ".otc"].iter().any(|extension| name.ends_with(extension));
+        if let Some(rank) = rank.filter(|_| is_font) {
+            let is_regular = name.contains("regular") || !name.contains('-');
+            files.push(((rank, !is_regular), path));
         }
     }
 }
 
 /// A letter in a font.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(crate) struct Letter {
+pub(crate) struct Glyph {
     pub(crate) glyph: u16,
     /// In parts of the font's size.
     pub(crate) advance: f32,
@@ -170,56 +170,56 @@ pub(crate) enum FaceKind {
 }
 
 /// Letters as they are looked up for one paper.
-pub(crate) struct Letters<'f> {
+pub(crate) struct GlyphCache<'f> {
     fonts: &'f Fonts,
-    own: [Option<Face<'f>>; 2],
+    bundled: [Option<Face<'f>>; 2],
     chinese: OnceCell<Option<Face<'f>>>,
-    known: HashMap<(char, bool), Letter>,
+    cache: HashMap<(char, bool), Glyph>,
     /// A letter that people need to read, and no font has.
     missing: Option<char>,
 }
 
-fn letter_of(face: &Face<'_>, kind: FaceKind, letter: char) -> Option<Letter> {
-    let glyph = face.glyph_index(letter)?;
+fn glyph_of(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
+    let glyph = face.glyph_index(character)?;
     let advance = f32::from(face.glyph_hor_advance(glyph).unwrap_or_default());
-    Some(Letter { glyph: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
+    Some(Glyph { glyph: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
 }
 
-impl<'f> Letters<'f> {
+impl<'f> GlyphCache<'f> {
     pub(crate) fn new(fonts: &'f Fonts) -> Self {
-        let own = fonts.own.each_ref().map(FontFile::face);
-        Self { fonts, own, chinese: OnceCell::new(), known: HashMap::new(), missing: None }
+        let bundled = fonts.bundled.each_ref().map(FontFile::face);
+        Self { fonts, bundled, chinese: OnceCell::new(), cache: HashMap::new(), missing: None }
     }
 
-    pub(crate) fn find(&mut self, letter: char, is_bold: bool) -> Letter {
-        if let Some(known) = self.known.get(&(letter, is_bold)) {
-            return *known;
+    pub(crate) fn find(&mut self, character: char, is_bold: bool) -> Glyph {
+        if let Some(cached) = self.cache.get(&(character, is_bold)) {
+            return *cached;
         }
-        let found = self.look_up(letter, is_bold).unwrap_or_else(|| {
+        let glyph = self.look_up(character, is_bold).unwrap_or_else(|| {
             // Signs such as emoji may be left out of a paper, names may not.
-            if letter.is_alphabetic() {
-                self.missing.get_or_insert(letter);
+            if character.is_alphabetic() {
+                self.missing.get_or_insert(character);
             }
-            let none = Letter { glyph: 0, advance: 0.5, face: FaceKind::Regular };
-            self.look_up('?', is_bold).unwrap_or(none)
+            let fallback = Glyph { glyph: 0, advance: 0.5, face: FaceKind::Regular };
+            self.look_up('?', is_bold).unwrap_or(fallback)
         });
-        self.known.insert((letter, is_bold), found);
-        found
+        self.cache.insert((character, is_bold), glyph);
+        glyph
     }
 
-    fn look_up(&self, letter: char, is_bold: bool) -> Option<Letter> {
-        let (place, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
-        let own = self.own[place].as_ref().and_then(|face| letter_of(face, kind, letter));
-        own.or_else(|| {
+    fn look_up(&self, character: char, is_bold: bool) -> Option<Glyph> {
+        let (index, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
+        let bundled = self.bundled[index].as_ref().and_then(|face| glyph_of(face, kind, character));
+        bundled.or_else(|| {
             let chinese = self.chinese.get_or_init(|| self.fonts.chinese().and_then(FontFile::face));
-            letter_of(chinese.as_ref()?, FaceKind::Chinese, letter)
+            glyph_of(chinese.as_ref()?, FaceKind::Chinese, character)
         })
     }
 
     /// Whether all could be written.
-    pub(crate) fn check(&self) -> Result<(), PaperFault> {
+    pub(crate) fn check(&self) -> Result<(), DocumentError> {
         match self.missing {
-            Some(letter) => Err(PaperFault::NoFont(letter)),
+            Some(character) => Err(DocumentError::NoFont(character)),
             None => Ok(()),
         }
     }

@@ -1,23 +1,23 @@
 //! A paper as a file.
 
-use crate::fault::PaperFault;
+use crate::error::DocumentError;
 use crate::fonts::Fonts;
-use crate::paper::Paper;
-use crate::settings::PaperSettings;
+use crate::model::CustomerDocument;
+use crate::settings::DocumentSettings;
 
 /// What a paper is written as.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum PaperFormat {
+pub enum DocumentFormat {
     /// To be printed or sent.
     Pdf,
     /// For spreadsheets and other programs.
     Csv,
 }
 
-impl PaperFormat {
+impl DocumentFormat {
     /// By a file's ending; `None` for others.
-    pub fn named(ending: &str) -> Option<Self> {
-        match ending.to_lowercase().as_str() {
+    pub fn from_extension(extension: &str) -> Option<Self> {
+        match extension.to_lowercase().as_str() {
             "pdf" => Some(Self::Pdf),
             "csv" => Some(Self::Csv),
             _ => None,
@@ -25,7 +25,7 @@ impl PaperFormat {
     }
 
     /// A file's ending.
-    pub const fn ending(self) -> &'static str {
+    pub const fn extension(self) -> &'static str {
         match self {
             Self::Pdf => "pdf",
             Self::Csv => "csv",
@@ -41,20 +41,20 @@ impl PaperFormat {
     }
 }
 
-impl Paper {
+impl CustomerDocument {
     /// The paper as a file.
     ///
     /// # Errors
     /// Where a PDF needs a font that this machine has not.
-    pub fn write(
+    pub fn render(
         &self,
-        format: PaperFormat,
-        settings: &PaperSettings,
+        format: DocumentFormat,
+        settings: &DocumentSettings,
         fonts: &Fonts,
-    ) -> Result<Vec<u8>, PaperFault> {
+    ) -> Result<Vec<u8>, DocumentError> {
         match format {
-            PaperFormat::Pdf => crate::pdf::write(self, settings, fonts),
-            PaperFormat::Csv => Ok(crate::csv::write(self, settings)),
+            DocumentFormat::Pdf => crate::pdf::write(self, settings, fonts),
+            DocumentFormat::Csv => Ok(crate::csv::write(self, settings)),
         }
     }
 }

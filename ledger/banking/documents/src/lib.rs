@@ -14,28 +14,28 @@
 //! alphabets come with the program, Chinese ones from a font of this machine. A paper whose names cannot be written is refused.
 
 mod csv;
-mod document;
-mod fault;
+mod pdf_writer;
+mod error;
 mod fonts;
 mod format;
 mod loan;
 mod mail;
-mod paper;
+mod model;
 mod pdf;
 mod rate;
 mod receipt;
 mod settings;
 mod source;
 mod statement;
-mod words;
+mod labels;
 
-pub use fault::PaperFault;
+pub use error::DocumentError;
 pub use fonts::Fonts;
-pub use format::PaperFormat;
+pub use format::DocumentFormat;
 pub use mail::is_address;
-pub use paper::{Paper, PaperColumn, PaperTable};
-pub use settings::{MailSettings, PaperSettings};
-pub use source::PaperSource;
+pub use model::{CustomerDocument, DocumentColumn, DocumentTable};
+pub use settings::{MailSettings, DocumentSettings};
+pub use source::DocumentSource;
 pub use statement::StatementDays;
 
 pub use fen_workflows::language::Language;

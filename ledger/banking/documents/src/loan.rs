@@ -1,18 +1,18 @@
 //! Papers of a loan: its schedule, and the letter to who is late.
 
-use crate::fault::PaperFault;
-use crate::paper::{Paper, PaperTable};
-use crate::source::{PaperSource, account_name};
-use crate::words::{PaperWords, fill};
+use crate::error::DocumentError;
+use crate::model::{CustomerDocument, DocumentTable};
+use crate::source::{DocumentSource, account_name};
+use crate::labels::{PaperWords, fill};
 use fen_book::AccountId;
 use fen_terms::Day;
 use fen_terms::shown::money;
-use fen_workflows::figures::{id, money_in, read_id};
-use fen_workflows::loan::{LoanPaper, Minor, ShownInstalment};
+use fen_workflows::formatting::{id, money_in, parse_id};
+use fen_workflows::loan::{LoanResponse, Minor, InstalmentView};
 
 /// A loan with the account that it is repaid from.
 pub(crate) struct LoanWithAccount {
-    pub(crate) loan: LoanPaper,
+    pub(crate) loan: LoanResponse,
     pub(crate) account: AccountId,
     pub(crate) ledger: u32,
     /// As people name it.
@@ -29,126 +29,126 @@ impl LoanWithAccount {
     }
 }
 
-impl PaperSource<'_> {
-    pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, PaperFault> {
+impl DocumentSource<'_> {
+    pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = id(number);
-        let loan = self.books.loan(number)?;
-        let loan = loan.ok_or_else(|| PaperFault::NotFound(format!("there is no loan {name}")))?;
-        let account = AccountId::new(read_id(&loan.account_id).unwrap_or_default());
-        let ledger = self.books.account(account)?.map_or(0, |account| account.ledger.get());
+        let loan = self.connection.loan(number)?;
+        let loan = loan.ok_or_else(|| DocumentError::NotFound(format!("there is no loan {name}")))?;
+        let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
+        let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         Ok(LoanWithAccount { loan, account, ledger, name })
     }
 
     /// `12 % a year`.
-    pub(crate) fn rate_of(&self, loan: &LoanPaper) -> Option<String> {
-        let words = PaperWords::of(self.language);
-        let sentence = match loan.rate_per.as_deref()? {
-            "day" => words.rate_a_day,
-            "month" => words.rate_a_month,
-            _ => words.rate_a_year,
+    pub(crate) fn format_rate(&self, loan: &LoanResponse) -> Option<String> {
+        let texts = PaperWords::of(self.language);
+        let template = match loan.rate_per.as_deref()? {
+            "day" => texts.rate_a_day,
+            "month" => texts.rate_a_month,
+            _ => texts.rate_a_year,
         };
-        Some(fill(sentence, &[loan.rate.as_deref()?]))
+        Some(fill(template, &[loan.rate.as_deref()?]))
     }
 
     /// All instalments of a loan, with what was paid of each.
     ///
     /// # Errors
     /// Where there is no such loan, or the books do not answer.
-    pub fn schedule(&self, number: u128) -> Result<Paper, PaperFault> {
-        let words = PaperWords::of(self.language);
-        let found = self.loan(number)?;
-        let loan = &found.loan;
-        let mut paper = self.paper_for(found.account, words.schedule);
-        paper.file_name = format!("schedule-{}", found.name);
-        paper.fact(words.loan, found.name.clone());
-        paper.fact(words.account, account_name(found.account));
-        paper.fact(words.drawn, found.money_in(loan.drawn));
-        paper.facts.extend(self.rate_of(loan).map(|rate| (words.rate.to_owned(), rate)));
+    pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
+        let texts = PaperWords::of(self.language);
+        let entry = self.loan(number)?;
+        let loan = &entry.loan;
+        let mut document = self.document_for(entry.account, texts.schedule);
+        document.file_name = format!("schedule-{}", entry.name);
+        document.add_fact(texts.loan, entry.name.clone());
+        document.add_fact(texts.account, account_name(entry.account));
+        document.add_fact(texts.drawn, entry.money_in(loan.drawn));
+        document.facts.extend(self.format_rate(loan).map(|rate| (texts.rate.to_owned(), rate)));
         if let Some(cost) = &loan.annual_cost {
-            paper.fact(words.yearly_cost, format!("{cost} %"));
+            document.add_fact(texts.yearly_cost, format!("{cost} %"));
         }
         let today = Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| self.language.day(day));
-        paper.fact(&fill(words.settles_today, &[&today]), found.money_in(loan.payoff));
-        paper.text.extend(self.settings.own_text("schedule", self.language, &[]));
-        paper.table = Some(instalments(words, &found, loan.instalments.iter()));
-        Ok(paper)
+        document.add_fact(&fill(texts.settles_today, &[&today]), entry.money_in(loan.payoff));
+        document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
+        document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
+        Ok(document)
     }
 
     /// The letter to a borrower who is late.
     ///
     /// # Errors
     /// Where there is no such loan, nothing of it is late, or the books do not answer.
-    pub fn reminder(&self, number: u128) -> Result<Paper, PaperFault> {
-        let words = PaperWords::of(self.language);
-        let found = self.loan(number)?;
-        let loan = &found.loan;
+    pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
+        let texts = PaperWords::of(self.language);
+        let entry = self.loan(number)?;
+        let loan = &entry.loan;
         if loan.overdue.total().0 <= 0 {
-            return Err(PaperFault::NothingToSay(format!("nothing of loan {} is past due", found.name)));
+            return Err(DocumentError::NothingToReport(format!("nothing of loan {} is past due", entry.name)));
         }
-        let mut paper = self.paper_for(found.account, words.reminder);
-        paper.file_name = format!("reminder-{}-{}", found.name, loan.as_of);
-        let (amount, days) = (found.money_in(loan.overdue.total()), loan.days_past_due.to_string());
+        let mut document = self.document_for(entry.account, texts.reminder);
+        document.file_name = format!("reminder-{}-{}", entry.name, loan.as_of);
+        let (amount, days) = (entry.money_in(loan.overdue.total()), loan.days_past_due.to_string());
         let (account, name) =
-            (account_name(found.account), paper.holder.first().cloned().unwrap_or_default());
+            (account_name(entry.account), document.holder.first().cloned().unwrap_or_default());
         let day = Day::parse(&loan.as_of).map_or_else(String::new, |day| self.language.day(day));
-        paper.fact(words.made_on, day.clone());
-        paper.fact(words.loan, found.name.clone());
-        let parts = [
+        document.add_fact(texts.made_on, day.clone());
+        document.add_fact(texts.loan, entry.name.clone());
+        let placeholders = [
             ("name", name.as_str()),
             ("amount", &amount),
-            ("loan", &found.name),
+            ("loan", &entry.name),
             ("days", &days),
             ("account", &account),
             ("day", &day),
         ];
-        if let Some(own) = self.settings.own_text("reminder", self.language, &parts) {
-            paper.text.push(own);
+        if let Some(custom) = self.settings.custom_text("reminder", self.language, &placeholders) {
+            document.text.push(custom);
         } else {
-            paper.text.push(self.greeting(&name));
-            paper.text.push(fill(words.reminder_text, &[&amount, &found.name, &days, &account]));
-            paper.end.push(words.reminder_end.to_owned());
+            document.text.push(self.greeting(&name));
+            document.text.push(fill(texts.reminder_text, &[&amount, &entry.name, &days, &account]));
+            document.closing.push(texts.reminder_end.to_owned());
         }
-        let late =
+        let overdue =
             loan.instalments.iter().filter(|row| row.due_on < loan.as_of && row.outstanding.total().0 > 0);
-        paper.table = Some(instalments(words, &found, late));
-        Ok(paper)
+        document.table = Some(instalment_table(texts, &entry, overdue));
+        Ok(document)
     }
 
     pub(crate) fn greeting(&self, name: &str) -> String {
-        let words = PaperWords::of(self.language);
-        if name.is_empty() { words.dear_customer.to_owned() } else { fill(words.dear, &[name]) }
+        let texts = PaperWords::of(self.language);
+        if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) }
     }
 }
 
 /// Rows of a schedule with their sums. What others bear, or the bank has waived, has a column where there is some.
-pub(crate) fn instalments<'a>(
-    words: &PaperWords,
-    found: &LoanWithAccount,
-    rows: impl Iterator<Item = &'a ShownInstalment>,
-) -> PaperTable {
+pub(crate) fn instalment_table<'a>(
+    texts: &PaperWords,
+    entry: &LoanWithAccount,
+    rows: impl Iterator<Item = &'a InstalmentView>,
+) -> DocumentTable {
     let names =
-        [words.principal, words.interest, words.fees, words.total, words.paid, words.borne, words.open];
-    let figures = |row: &ShownInstalment| {
+        [texts.principal, texts.interest, texts.fees, texts.total, texts.paid, texts.borne, texts.open];
+    let amounts = |row: &InstalmentView| {
         let (due, paid, open) = (row.due.total().0, row.paid.total().0, row.outstanding.total().0);
         let fees = row.due.fees.0 + row.due.penalties.0;
         [row.due.principal.0, row.due.interest.0, fees, due, paid, due - paid - open, open]
     };
-    let rows: Vec<(&ShownInstalment, [i128; 7])> = rows.map(|row| (row, figures(row))).collect();
-    let is_told = |place: usize| place != 5 || rows.iter().any(|(_, figures)| figures[place] != 0);
-    let told: Vec<usize> = (0..names.len()).filter(|place| is_told(*place)).collect();
-    let heads = [words.row.to_owned(), words.due_on.to_owned()];
-    let heads = heads.into_iter().chain(told.iter().map(|place| format!(">{}", names[*place])));
+    let rows: Vec<(&InstalmentView, [i128; 7])> = rows.map(|row| (row, amounts(row))).collect();
+    let is_visible = |column: usize| column != 5 || rows.iter().any(|(_, amounts)| amounts[column] != 0);
+    let visible_columns: Vec<usize> = (0..names.len()).filter(|column| is_visible(*column)).collect();
+    let headers = [texts.row.to_owned(), texts.due_on.to_owned()];
+    let headers = headers.into_iter().chain(visible_columns.iter().map(|column| format!(">{}", names[*column])));
     let mut table =
-        PaperTable::under(&heads.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>());
-    let cells = |head: [String; 2], figures: &[i128; 7]| {
-        let figures = told.iter().map(|place| found.money(Minor(figures[*place])));
-        head.into_iter().chain(figures).collect::<Vec<String>>()
+        DocumentTable::with_headers(&headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>());
+    let cells = |leading: [String; 2], amounts: &[i128; 7]| {
+        let amounts = visible_columns.iter().map(|column| entry.money(Minor(amounts[*column])));
+        leading.into_iter().chain(amounts).collect::<Vec<String>>()
     };
     let mut sums = [0_i128; 7];
-    for (row, figures) in &rows {
-        sums.iter_mut().zip(figures).for_each(|(sum, figure)| *sum += figure);
-        table.rows.push(cells([row.n.to_string(), row.due_on.clone()], figures));
+    for (row, amounts) in &rows {
+        sums.iter_mut().zip(amounts).for_each(|(sum, amount)| *sum += amount);
+        table.rows.push(cells([row.n.to_string(), row.due_on.clone()], amounts));
     }
-    table.push_strong(cells([String::new(), words.total.to_owned()], &sums));
+    table.push_bold(cells([String::new(), texts.total.to_owned()], &sums));
     table
 }

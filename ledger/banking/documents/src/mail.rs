@@ -2,23 +2,23 @@
 //!
 //! Reaching the bank's mail server, logging in there, encryption and trying again are that program's matter.
 
-use crate::fault::PaperFault;
-use crate::format::PaperFormat;
-use crate::paper::Paper;
-use crate::settings::PaperSettings;
-use crate::words::{PaperWords, fill};
+use crate::error::DocumentError;
+use crate::format::DocumentFormat;
+use crate::model::CustomerDocument;
+use crate::settings::DocumentSettings;
+use crate::labels::{PaperWords, fill};
 use data_encoding::BASE64;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 /// Signs on a line of a message.
-const LINE: usize = 76;
+const LINE_LENGTH: usize = 76;
 /// Between the parts of a message: no line of base64 looks like it.
 const BOUNDARY: &str = "=_fen_paper";
 
 /// Whether mail can go there: one address, without anything that would begin another line or name further people.
 pub fn is_address(text: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_graphic() && !"<>()[],;:\\\"".contains(letter);
+    let is_plain = |character: char| character.is_ascii_graphic() && !"<>()[],;:\\\"".contains(character);
     let parts: Vec<&str> = text.split('@').collect();
     matches!(parts[..], [name, host] if !name.is_empty() && host.contains('.')) && text.chars().all(is_plain)
 }
@@ -26,41 +26,41 @@ pub fn is_address(text: &str) -> bool {
 /// In lines that every mail server passes on.
 fn base64(bytes: &[u8]) -> String {
     let encoded = BASE64.encode(bytes);
-    let lines = encoded.as_bytes().chunks(LINE).map(|line| String::from_utf8_lossy(line) + "\r\n");
+    let lines = encoded.as_bytes().chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line) + "\r\n");
     lines.collect()
 }
 
 /// A text of a message's head, in any script.
-fn head_text(text: &str) -> String {
+fn encode_header(text: &str) -> String {
     // An encoded word has 75 signs at most, and no letter is torn apart.
-    let (mut words, mut part) = (Vec::new(), String::new());
-    for letter in text.chars() {
-        if part.len() + letter.len_utf8() > 42 {
-            words.push(std::mem::take(&mut part));
+    let (mut chunks, mut current) = (Vec::new(), String::new());
+    for character in text.chars() {
+        if current.len() + character.len_utf8() > 42 {
+            chunks.push(std::mem::take(&mut current));
         }
-        part.push(letter);
+        current.push(character);
     }
-    words.push(part);
-    let encoded = words.iter().map(|word| format!("=?UTF-8?B?{}?=", BASE64.encode(word.as_bytes())));
+    chunks.push(current);
+    let encoded = chunks.iter().map(|chunk| format!("=?UTF-8?B?{}?=", BASE64.encode(chunk.as_bytes())));
     encoded.collect::<Vec<_>>().join("\r\n ")
 }
 
-impl Paper {
+impl CustomerDocument {
     /// An e-mail with this paper, written in a format as `file`.
-    fn message(&self, to: &str, (format, file): (PaperFormat, &[u8]), settings: &PaperSettings) -> String {
-        let words = PaperWords::of(self.language);
+    fn message(&self, to: &str, (format, file): (DocumentFormat, &[u8]), settings: &DocumentSettings) -> String {
+        let texts = PaperWords::of(self.language);
         let name = self.holder.first().map_or("", String::as_str);
-        let dear = if name.is_empty() { words.dear_customer.to_owned() } else { fill(words.dear, &[name]) };
-        let usual = || format!("{dear}\r\n\r\n{}", fill(words.mail_text, &[&self.title]));
-        let text = settings.own_text("mail", self.language, &[("name", name), ("title", &self.title)]);
-        let text = format!("{}\r\n\r\n{}\r\n", text.unwrap_or_else(usual), settings.bank);
+        let greeting = if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) };
+        let default_text = || format!("{greeting}\r\n\r\n{}", fill(texts.mail_text, &[&self.title]));
+        let text = settings.custom_text("mail", self.language, &[("name", name), ("title", &self.title)]);
+        let text = format!("{}\r\n\r\n{}\r\n", text.unwrap_or_else(default_text), settings.bank);
         let from = match settings.bank.as_str() {
             "" => settings.mail.from.clone(),
-            bank => format!("{} <{}>", head_text(bank), settings.mail.from),
+            bank => format!("{} <{}>", encode_header(bank), settings.mail.from),
         };
-        let (subject, body) = (head_text(&self.title), base64(text.as_bytes()));
+        let (subject, body) = (encode_header(&self.title), base64(text.as_bytes()));
         let (file_name, media_type) =
-            (format!("{}.{}", self.file_name, format.ending()), format.media_type());
+            (format!("{}.{}", self.file_name, format.extension()), format.media_type());
         format!(
             "From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMIME-Version: 1.0\r\n\
              Content-Type: multipart/mixed; boundary=\"{BOUNDARY}\"\r\n\r\n\
@@ -78,30 +78,30 @@ impl Paper {
     pub fn send(
         &self,
         to: &str,
-        file: (PaperFormat, &[u8]),
-        settings: &PaperSettings,
-    ) -> Result<(), PaperFault> {
+        file: (DocumentFormat, &[u8]),
+        settings: &DocumentSettings,
+    ) -> Result<(), DocumentError> {
         let mail = &settings.mail;
         let Some((program, arguments)) = mail.command.split_first().filter(|_| is_address(&mail.from)) else {
-            let what = "paper.toml: to send mail, name the bank's address: [mail] from = \"statements@bank.example\"";
-            return Err(PaperFault::Settings(what.to_owned()));
+            let hint = "paper.toml: to send mail, name the bank's address: [mail] from = \"statements@bank.example\"";
+            return Err(DocumentError::Settings(hint.to_owned()));
         };
-        let failed = |why: &dyn std::fmt::Display| PaperFault::Unsent(format!("{program}: {why}"));
-        let mut sending = Command::new(program)
+        let send_error = |cause: &dyn std::fmt::Display| DocumentError::Send(format!("{program}: {cause}"));
+        let mut child = Command::new(program)
             .args(arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .spawn()
-            .map_err(|error| failed(&error))?;
-        let written = sending
+            .map_err(|error| send_error(&error))?;
+        let written = child
             .stdin
             .take()
             .map_or(Ok(()), |mut message| message.write_all(self.message(to, file, settings).as_bytes()));
-        let ended = sending.wait().map_err(|error| failed(&error))?;
-        if !ended.success() {
-            return Err(failed(&ended));
+        let status = child.wait().map_err(|error| send_error(&error))?;
+        if !status.success() {
+            return Err(send_error(&status));
         }
-        written.map_err(|error| failed(&error))
+        written.map_err(|error| send_error(&error))
     }
 }
 
@@ -110,8 +110,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_names_one_person_and_begins_no_line() {
-        for (text, is_one) in [
+    fn address_must_be_single_and_free_of_line_breaks() {
+        for (text, is_valid) in [
             ("anna@bank.example", true),
             ("anna.m+x@mail.bank.example", true),
             ("anna@bank.example\nBcc: eve@bank.example", false),
@@ -121,16 +121,16 @@ mod tests {
             ("@bank.example", false),
             ("", false),
         ] {
-            assert_eq!(is_address(text), is_one, "{text}");
+            assert_eq!(is_address(text), is_valid, "{text}");
         }
     }
 
     #[test]
-    fn a_message_has_its_paper_and_only_short_lines() {
+    fn message_has_attachment_and_short_lines() {
         let title = "账户对账单".repeat(12);
-        let paper = Paper { title, file_name: "statement-1001".to_owned(), ..Paper::default() };
-        let settings = PaperSettings { bank: "Small Bank".to_owned(), ..PaperSettings::default() };
-        let message = paper.message("a@b.c", (PaperFormat::Csv, &[7; 500]), &settings);
+        let document = CustomerDocument { title, file_name: "statement-1001".to_owned(), ..CustomerDocument::default() };
+        let settings = DocumentSettings { bank: "Small Bank".to_owned(), ..DocumentSettings::default() };
+        let message = document.message("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
         assert!(message.lines().all(|line| line.len() <= 100), "{message}");
         assert!(message.contains("filename=\"statement-1001.csv\"") && message.contains("To: a@b.c\r\n"));
         let file = message.rsplit("\r\n\r\n").next().expect("parts").split("--=_").next().expect("a part");

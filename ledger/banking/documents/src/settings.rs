@@ -1,6 +1,6 @@
 //! What a bank says of itself on its papers: `paper.toml` beside its payment files.
 
-use crate::fault::PaperFault;
+use crate::error::DocumentError;
 use fen_workflows::language::Language;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ impl Default for MailSettings {
 /// See the module. All of it may be left out.
 #[derive(Clone, PartialEq, Eq, Default, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
-pub struct PaperSettings {
+pub struct DocumentSettings {
     /// The bank's name, at the head of each page.
     pub bank: String,
     /// Lines under it: where it is, how it is reached.
@@ -47,40 +47,40 @@ pub struct PaperSettings {
     pub texts: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-impl PaperSettings {
+impl DocumentSettings {
     /// Reads a file; usual settings where there is none.
     ///
     /// # Errors
     /// Where it cannot be read, or says something else.
-    pub fn read(path: &Path) -> Result<Self, PaperFault> {
-        let wrong =
-            |what: &dyn std::fmt::Display| PaperFault::Settings(format!("{}: {what}", path.display()));
+    pub fn read(path: &Path) -> Result<Self, DocumentError> {
+        let settings_error =
+            |cause: &dyn std::fmt::Display| DocumentError::Settings(format!("{}: {cause}", path.display()));
         let text = match std::fs::read_to_string(path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Self::default()),
-            read => read.map_err(|error| wrong(&error))?,
+            read => read.map_err(|error| settings_error(&error))?,
         };
-        toml::from_str(&text).map_err(|error| wrong(&error.message()))
+        toml::from_str(&text).map_err(|error| settings_error(&error.message()))
     }
 
     /// The file in the folder of the bank's payment files.
     ///
     /// # Errors
     /// See [`PaperSettings::read`].
-    pub fn beside(files: &Path) -> Result<Self, PaperFault> {
+    pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
         Self::read(&files.join(FILE))
     }
 
     /// The language of papers for which none is asked.
-    pub fn usual_language(&self) -> Language {
-        Language::named(&self.language).unwrap_or_default()
+    pub fn default_language(&self) -> Language {
+        Language::from_tag(&self.language).unwrap_or_default()
     }
 
     /// The bank's own text for a paper, with its parts in the places of `{name}`, `{amount}` and so on.
-    pub(crate) fn own_text(&self, paper: &str, language: Language, parts: &[(&str, &str)]) -> Option<String> {
-        let texts = self.texts.get(paper)?;
-        let text = texts.iter().find(|(name, _)| Language::named(name) == Some(language))?.1;
-        let put = |text: String, (name, part): &(&str, &str)| text.replace(&format!("{{{name}}}"), part);
-        Some(parts.iter().fold(text.clone(), put))
+    pub(crate) fn custom_text(&self, document_type: &str, language: Language, placeholders: &[(&str, &str)]) -> Option<String> {
+        let texts = self.texts.get(document_type)?;
+        let text = texts.iter().find(|(name, _)| Language::from_tag(name) == Some(language))?.1;
+        let substitute = |text: String, (name, value): &(&str, &str)| text.replace(&format!("{{{name}}}"), value);
+        Some(placeholders.iter().fold(text.clone(), substitute))
     }
 }
 
@@ -89,15 +89,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bank_says_what_it_likes() {
+    fn custom_texts_are_parsed_and_substituted() {
         let text = "bank = 'Small Bank'\n[texts.reminder]\nen = 'Dear {name}, pay {amount}.'\nzh = '请还款 {amount}。'\n";
-        let settings: PaperSettings = toml::from_str(text).expect("settings");
-        let parts = [("name", "Anna {amount}"), ("amount", "5.00")];
-        let own = settings.own_text("reminder", Language::Chinese, &parts[1..]);
+        let settings: DocumentSettings = toml::from_str(text).expect("settings");
+        let placeholders = [("name", "Anna {amount}"), ("amount", "5.00")];
+        let custom = settings.custom_text("reminder", Language::Chinese, &placeholders[1..]);
         assert_eq!(
-            (own.as_deref(), settings.own_text("rate", Language::English, &[])),
+            (custom.as_deref(), settings.custom_text("rate", Language::English, &[])),
             (Some("请还款 5.00。"), None)
         );
-        assert!(toml::from_str::<PaperSettings>("bnak = 'x'").is_err(), "a misspelt key is told");
+        assert!(toml::from_str::<DocumentSettings>("bnak = 'x'").is_err(), "a misspelt key is told");
     }
 }

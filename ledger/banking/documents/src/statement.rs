@@ -1,177 +1,177 @@
 //! The statement of an account: what it had, what came and went, what it has.
 
-use crate::fault::PaperFault;
-use crate::paper::{Paper, PaperTable};
-use crate::source::{PaperSource, account_name};
-use crate::words::{PaperWords, fill};
+use crate::error::DocumentError;
+use crate::model::{CustomerDocument, DocumentTable};
+use crate::source::{DocumentSource, account_name};
+use crate::labels::{PaperWords, fill};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
-use fen_ledger::{BusinessDate, Direction, Period, Stamp, Statement, StatementAsked, StatementLine};
+use fen_ledger::{BusinessDate, Direction, Period, Timestamp, Statement, StatementQuery, StatementLine};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
-use fen_workflows::files::{FileBooks, reason};
+use fen_workflows::files::{PaymentFiles, reason};
 use fen_workflows::language::term;
 use std::collections::{BTreeSet, HashMap};
 
 /// Lines of one question.
-const AT_ONCE: u32 = 8_000;
+const PAGE_LINES: u32 = 8_000;
 /// Lines of a paper: longer ones are exported.
 const LINES_MAX: usize = 200_000;
-const NANOSECONDS_A_DAY: u64 = 86_400_000_000_000;
+const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// From and to which day, both included.
 pub type StatementDays = (Option<Day>, Option<Day>);
 
-impl PaperSource<'_> {
+impl DocumentSource<'_> {
     /// The statement of an account.
     ///
     /// # Errors
     /// Where there is no such account, or the books do not answer.
-    pub fn statement(&self, account: AccountId, days: StatementDays) -> Result<Paper, PaperFault> {
-        let words = PaperWords::of(self.language);
-        let statement = self.lines(account, days)?;
+    pub fn statement(&self, account: AccountId, format_period: StatementDays) -> Result<CustomerDocument, DocumentError> {
+        let labels = PaperWords::of(self.language);
+        let statement = self.fetch_lines(account, format_period)?;
         let ledger = statement.account.ledger.get();
-        let mut paper = self.paper_for(account, words.statement);
-        paper.file_name = file_name(account, days);
-        paper.fact(words.account, account_name(account));
-        paper.fact(words.customer_number, customer::of(account.get()).to_string());
-        paper.fact(words.currency, currency(ledger));
-        paper.fact(words.period, self.days(days));
+        let mut document = self.document_for(account, labels.statement);
+        document.file_name = file_name(account, format_period);
+        document.add_fact(labels.account, account_name(account));
+        document.add_fact(labels.customer_number, customer::of(account.get()).to_string());
+        document.add_fact(labels.currency, currency(ledger));
+        document.add_fact(labels.period, self.format_period(format_period));
         let net =
             |balances: Option<Balances>| balances.map_or_else(String::new, |balances| net(ledger, &balances));
-        let moved: Vec<&StatementLine> =
-            statement.lines.iter().filter(|line| is_moving(&line.transfer)).collect();
-        let sum = |is_in: bool| {
-            let of_side = moved.iter().filter(|line| (line.transfer.credit_account_id == account) == is_in);
-            let sum = of_side.fold(0_u128, |sum, line| sum.saturating_add(line.transfer.amount.get()));
+        let posted_lines: Vec<&StatementLine> =
+            statement.lines.iter().filter(|line| moves_money(&line.transfer)).collect();
+        let sum = |is_credit: bool| {
+            let side_lines = posted_lines.iter().filter(|line| (line.transfer.credit_account_id == account) == is_credit);
+            let sum = side_lines.fold(0_u128, |sum, line| sum.saturating_add(line.transfer.amount.get()));
             unsigned_money(ledger, sum)
         };
-        paper.fact(words.opening, net(statement.opening));
-        paper.fact(words.paid_in, sum(true));
-        paper.fact(words.paid_out, sum(false));
-        paper.fact(words.closing, net(statement.closing));
-        paper.text.extend(self.settings.own_text("statement", self.language, &[]));
-        paper.text.extend(statement.faults.iter().map(|fault| fill(words.damaged, &[fault])));
-        if moved.is_empty() {
-            paper.end.push(words.nothing.to_owned());
-            return Ok(paper);
+        document.add_fact(labels.opening, net(statement.opening));
+        document.add_fact(labels.paid_in, sum(true));
+        document.add_fact(labels.paid_out, sum(false));
+        document.add_fact(labels.closing, net(statement.closing));
+        document.text.extend(self.settings.custom_text("statement", self.language, &[]));
+        document.text.extend(statement.faults.iter().map(|error| fill(labels.damaged, &[error])));
+        if posted_lines.is_empty() {
+            document.closing.push(labels.nothing.to_owned());
+            return Ok(document);
         }
-        let heads = [
-            words.booked.to_owned(),
-            words.what.to_owned(),
-            format!(">{}", words.paid_out),
-            format!(">{}", words.paid_in),
-            format!(">{}", words.balance),
+        let headers = [
+            labels.booked.to_owned(),
+            labels.what.to_owned(),
+            format!(">{}", labels.paid_out),
+            format!(">{}", labels.paid_in),
+            format!(">{}", labels.balance),
         ];
-        let mut table = PaperTable::under(&heads.each_ref().map(String::as_str));
+        let mut table = DocumentTable::with_headers(&headers.each_ref().map(String::as_str));
         let row = |name: &str, balance: String| {
             vec![String::new(), name.to_owned(), String::new(), String::new(), balance]
         };
-        table.push_strong(row(words.opening, net(statement.opening)));
-        let texts = self.texts(account, &moved);
-        table.rows.extend(moved.iter().zip(texts).map(|(line, text)| entry(account, ledger, line, text)));
-        table.push_strong(row(words.closing, net(statement.closing)));
-        paper.table = Some(table);
-        Ok(paper)
+        table.push_bold(row(labels.opening, net(statement.opening)));
+        let descriptions = self.descriptions(account, &posted_lines);
+        table.rows.extend(posted_lines.iter().zip(descriptions).map(|(line, text)| entry(account, ledger, line, text)));
+        table.push_bold(row(labels.closing, net(statement.closing)));
+        document.table = Some(table);
+        Ok(document)
     }
 
     /// `1 March 2026 to 31 March 2026`.
-    fn days(&self, days: StatementDays) -> String {
-        let words = PaperWords::of(self.language);
+    fn format_period(&self, format_period: StatementDays) -> String {
+        let labels = PaperWords::of(self.language);
         let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| self.language.day(day));
-        if days == (None, None) {
-            words.everything.to_owned()
+        if format_period == (None, None) {
+            labels.everything.to_owned()
         } else {
-            fill(words.from_to, &[&day(days.0), &day(days.1)])
+            fill(labels.from_to, &[&day(format_period.0), &day(format_period.1)])
         }
     }
 
     /// All lines of a statement, the oldest first.
-    fn lines(&self, account: AccountId, (first, last): StatementDays) -> Result<Statement, PaperFault> {
-        let bound = |day: Option<Day>, none: Day| BusinessDate::new(day.unwrap_or(none).number());
+    fn fetch_lines(&self, account: AccountId, (first, last): StatementDays) -> Result<Statement, DocumentError> {
+        let bound = |day: Option<Day>, default: Day| BusinessDate::new(day.unwrap_or(default).number());
         let (first, last) = (bound(first, Day::MIN), bound(last, Day::MAX));
         // Before the bank's first day is begun, days are those of the calendar.
-        let is_by_calendar = self.books.day_end_status()?.business_date.is_none();
+        let uses_calendar_days = self.connection.day_end_status()?.business_date.is_none();
         let period = match (first.get(), last.get()) {
             bounds if bounds == (Day::MIN.number(), Day::MAX.number()) => Period::All,
-            (from, to) if is_by_calendar => {
-                let next = begin(to.saturating_add(1));
-                Period::Stamps { min: begin(from), max: Stamp::new(next.get().saturating_sub(1)) }
+            (from, to) if uses_calendar_days => {
+                let next = start_of_day(to.saturating_add(1));
+                Period::Stamps { min: start_of_day(from), max: Timestamp::new(next.get().saturating_sub(1)) }
             }
             _ => Period::Booked { first, last },
         };
-        let asked = StatementAsked {
+        let request = StatementQuery {
             account_id: account,
             period,
             direction: Direction::OldestFirst,
             after: None,
-            limit: AT_ONCE,
+            limit: PAGE_LINES,
         };
-        let missing = || PaperFault::NotFound(format!("there is no account {}", account_name(account)));
-        let (mut whole, mut next) = self.books.statement(asked, None)?.ok_or_else(missing)?;
-        while let Some(after) = next.filter(|_| whole.lines.len() < LINES_MAX) {
-            let (page, further) = self.books.statement(asked, Some(after))?.ok_or_else(missing)?;
-            whole.lines.extend(page.lines);
-            whole.faults.extend(page.faults);
-            next = further;
+        let missing = || DocumentError::NotFound(format!("there is no account {}", account_name(account)));
+        let (mut statement, mut next) = self.connection.statement(request, None)?.ok_or_else(missing)?;
+        while let Some(after) = next.filter(|_| statement.lines.len() < LINES_MAX) {
+            let (page, next_cursor) = self.connection.statement(request, Some(after))?.ok_or_else(missing)?;
+            statement.lines.extend(page.lines);
+            statement.faults.extend(page.faults);
+            next = next_cursor;
         }
-        if whole.lines.len() >= LINES_MAX {
-            let what = format!("more than {LINES_MAX} entries: ask for fewer days, or use `fen export`");
-            return Err(PaperFault::NothingToSay(what));
+        if statement.lines.len() >= LINES_MAX {
+            let message = format!("more than {LINES_MAX} entries: ask for fewer days, or use `fen export`");
+            return Err(DocumentError::NothingToReport(message));
         }
-        for line in whole.lines.iter_mut().filter(|_| is_by_calendar) {
-            let day = i32::try_from(line.transfer.timestamp.get() / NANOSECONDS_A_DAY).unwrap_or_default();
+        for line in statement.lines.iter_mut().filter(|_| uses_calendar_days) {
+            let day = i32::try_from(line.transfer.timestamp.get() / NANOSECONDS_PER_DAY).unwrap_or_default();
             line.booked_on = BusinessDate::new(day);
         }
-        Ok(whole)
+        Ok(statement)
     }
 
     /// What each line was, with whom, and what for.
-    fn texts(&self, account: AccountId, lines: &[&StatementLine]) -> Vec<String> {
-        let words = PaperWords::of(self.language);
-        let mut writings = self.files.map(|folder| FileBooks::new(self.books, folder).writings());
-        let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
+    fn descriptions(&self, account: AccountId, fetch_lines: &[&StatementLine]) -> Vec<String> {
+        let labels = PaperWords::of(self.language);
+        let mut remittance_texts = self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
+        let payments: Vec<u64> = fetch_lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
         // Without an answer a statement is shorter, and right otherwise.
-        let by_hand = self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
-        let others: BTreeSet<u64> =
-            lines.iter().map(|line| customer::of(other(account, &line.transfer).get())).collect();
-        let mut others: Vec<u64> = others.into_iter().collect();
+        let manual_purposes = self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
+        let counterparties: BTreeSet<u64> =
+            fetch_lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
+        let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
-            self.customers.and_then(|file| file.names(&others).ok()).unwrap_or_default();
-        others.retain(|number| !names.contains_key(number));
-        let banks_own = self.banks_own(&others);
-        let text = |(place, line): (usize, &&StatementLine)| {
+            self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
+        counterparties.retain(|number| !names.contains_key(number));
+        let internal_accounts = self.internal_accounts(&counterparties);
+        let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let of_file = writings
+            let file_purpose = remittance_texts
                 .as_mut()
-                .and_then(|writings| reason(writings.of(line), transfer.credit_account_id == account));
-            let with = other(account, transfer);
-            let name = names.get(&customer::of(with.get())).cloned();
+                .and_then(|remittance_texts| reason(remittance_texts.for_line(line), transfer.credit_account_id == account));
+            let counterparty = counterparty_of(account, transfer);
+            let name = names.get(&customer::of(counterparty.get())).cloned();
             let is_known = name.is_some();
-            let name = name.or_else(|| is_customers(with).then(|| self.holder_of(with, &banks_own)));
-            let purpose = of_file.or_else(|| by_hand.get(place).cloned().flatten());
-            let what = self.what(transfer);
-            let is_plain = what == words.payment;
-            let parts = [Some(what).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
+            let name = name.or_else(|| is_customer_account(counterparty).then(|| self.unnamed_holder_label(counterparty, &internal_accounts)));
+            let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
+            let kind = self.transfer_kind(transfer);
+            let is_plain = kind == labels.payment;
+            let parts = [Some(kind).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
             parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
         };
-        lines.iter().enumerate().map(text).collect()
+        fetch_lines.iter().enumerate().map(text).collect()
     }
 
     /// Which of these customers' numbers are accounts of the bank's own, such as its cash. Without an answer none are.
-    pub(crate) fn banks_own(&self, numbers: &[u64]) -> BTreeSet<u64> {
+    pub(crate) fn internal_accounts(&self, numbers: &[u64]) -> BTreeSet<u64> {
         let ids = numbers.iter().map(|number| AccountId::new(u128::from(*number))).collect();
-        let accounts = self.books.accounts(ids).unwrap_or_default();
-        let is_banks =
+        let accounts = self.connection.accounts(ids).unwrap_or_default();
+        let is_internal =
             |account: &Account| !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        let own = accounts.into_iter().flatten().filter(is_banks);
-        own.filter_map(|account| u64::try_from(account.id.get()).ok()).collect()
+        let internal = accounts.into_iter().flatten().filter(is_internal);
+        internal.filter_map(|account| u64::try_from(account.id.get()).ok()).collect()
     }
 
     /// What stands for somebody without a name: the bank, or the number of an account.
-    pub(crate) fn holder_of(&self, account: AccountId, banks_own: &BTreeSet<u64>) -> String {
-        if !u64::try_from(account.get()).is_ok_and(|number| banks_own.contains(&number)) {
+    pub(crate) fn unnamed_holder_label(&self, account: AccountId, internal_accounts: &BTreeSet<u64>) -> String {
+        if !u64::try_from(account.get()).is_ok_and(|number| internal_accounts.contains(&number)) {
             return account_name(account);
         }
         let bank = &self.settings.bank;
@@ -179,33 +179,33 @@ impl PaperSource<'_> {
     }
 
     /// What a transfer is, in a word or two.
-    pub(crate) fn what(&self, transfer: &Transfer) -> String {
-        let words = PaperWords::of(self.language);
+    pub(crate) fn transfer_kind(&self, transfer: &Transfer) -> String {
+        let labels = PaperWords::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
-            let loan = fen_workflows::figures::id(transfer.user_data_128);
-            return fill(words.loan_of, &[&loan, &term(self.language, event)]);
+            let loan = fen_workflows::formatting::id(transfer.user_data_128);
+            return fill(labels.loan_of, &[&loan, &term(self.language, event)]);
         }
         let posting = fen_ledger::deposit_posting(transfer).map(|name| term(self.language, name));
-        posting.unwrap_or_else(|| words.payment.to_owned())
+        posting.unwrap_or_else(|| labels.payment.to_owned())
     }
 }
 
 /// Whether somebody else's account it is, rather than the bank's own.
-pub(crate) fn is_customers(account: AccountId) -> bool {
+pub(crate) fn is_customer_account(account: AccountId) -> bool {
     account.get() >> 64 != u128::from(u64::MAX)
 }
 
-fn other(account: AccountId, transfer: &Transfer) -> AccountId {
+fn counterparty_of(account: AccountId, transfer: &Transfer) -> AccountId {
     if transfer.debit_account_id == account { transfer.credit_account_id } else { transfer.debit_account_id }
 }
 
-fn begin(day: i32) -> Stamp {
-    let begun = u64::try_from(day).unwrap_or_default().saturating_mul(NANOSECONDS_A_DAY);
-    Stamp::new(begun)
+fn start_of_day(day: i32) -> Timestamp {
+    let start_nanos = u64::try_from(day).unwrap_or_default().saturating_mul(NANOSECONDS_PER_DAY);
+    Timestamp::new(start_nanos)
 }
 
 /// Reservations move nothing until they are paid.
-fn is_moving(transfer: &Transfer) -> bool {
+fn moves_money(transfer: &Transfer) -> bool {
     !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 
@@ -218,8 +218,8 @@ fn net(ledger: u32, balances: &Balances) -> String {
 
 fn entry(account: AccountId, ledger: u32, line: &StatementLine, text: String) -> Vec<String> {
     let sum = unsigned_money(ledger, line.transfer.amount.get());
-    let is_out = line.transfer.debit_account_id == account;
-    let (paid_out, paid_in) = if is_out { (sum, String::new()) } else { (String::new(), sum) };
+    let is_debit = line.transfer.debit_account_id == account;
+    let (paid_out, paid_in) = if is_debit { (sum, String::new()) } else { (String::new(), sum) };
     let day = Day::from_number(line.booked_on.get()).map_or_else(String::new, |day| day.to_string());
     vec![day, text, paid_out, paid_in, net(ledger, &line.balances)]
 }
@@ -245,12 +245,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_named_by_its_account_and_month() {
+    fn file_name_contains_account_and_month() {
         let day = |text| Day::parse(text);
         let named = |from, to| file_name(AccountId::new(1001), (day(from), day(to)));
         assert_eq!(named("2026-02-01", "2026-02-28"), "statement-1001-2026-02");
         assert_eq!(named("2026-02-01", "2026-02-27"), "statement-1001-2026-02-01-2026-02-27");
-        let own = AccountId::new(1_001 << 64 | 2);
-        assert_eq!(file_name(own, (None, None)), "statement-1001-2");
+        let internal = AccountId::new(1_001 << 64 | 2);
+        assert_eq!(file_name(internal, (None, None)), "statement-1001-2");
     }
 }

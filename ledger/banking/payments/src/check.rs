@@ -4,16 +4,16 @@
 //! wrong with single items is counted and named, and refuses those only.
 //! Memory does not grow with the items: ids that stand there twice are found beside it (`duplicates.rs`).
 
-use crate::duplicates::Hashes;
-use crate::item::{Act, Block, DUE, FilePiece, Format, Head, Item, ItemSource, Sum};
-use crate::item_hash::{hash, whole_hash};
-use crate::reason::{FileFault, ItemFault, Reason};
+use crate::duplicates::DuplicateDetector;
+use crate::item::{Operation, Block, DUE, FileElement, Format, FileHeader, Item, ItemSource, Sum};
+use crate::item_hash::{hash, full_hash};
+use crate::reason::{FileError, ItemError, Reason};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
 use std::io;
 
 /// Faults of items that are named; the rest are counted.
-pub const NAMED_MAX: usize = 20;
+pub const LISTED_ERRORS_MAX: usize = 20;
 
 /// Days that are counted one by one; what further ones a file states only goes into its first and last day.
 const DAYS_MAX: usize = 4_096;
@@ -25,7 +25,7 @@ pub const ITEMS_MAX: u64 = 1 << 30;
 #[derive(Clone, Debug)]
 pub struct CheckedFile {
     /// What it says of itself.
-    pub head: Head,
+    pub head: FileHeader,
     /// Its form.
     pub format: Format,
     /// How many items.
@@ -43,45 +43,45 @@ pub struct CheckedFile {
     /// The days that items state, and how many transfers and loan events are for each.
     pub days: BTreeMap<Day, [u64; 2]>,
     /// Items of each kind: transfers, disbursements, repayments.
-    pub acts: [u64; 3],
+    pub action_counts: [u64; 3],
     /// Whether some ask for whatever is due, which no sum knows beforehand.
-    pub asks_for_due: bool,
+    pub requests_amount_due: bool,
     /// Items that can't be carried out as they are written.
-    pub faults: u64,
+    pub errors: u64,
     /// Some of them, with their places counted from one.
-    pub named: Vec<(u64, String, ItemFault)>,
+    pub listed_errors: Vec<(u64, String, ItemError)>,
     /// Items that stand in the file twice, with the same id, instruction and block, as hashes: candidates.
-    pub twice: HashSet<u64>,
+    pub duplicates: HashSet<u64>,
     /// Ids that several items have, as hashes.
-    pub shared: HashSet<u64>,
+    pub shared_ids: HashSet<u64>,
 }
 
 /// Reads a file to its end. `watch` is told after every item.
 ///
 /// # Errors
 /// Why the file is refused.
-pub fn check(source: &mut dyn ItemSource, watch: &mut dyn FnMut(u64)) -> Result<CheckedFile, FileFault> {
-    let mut found = FileReading::default();
-    while let Some(piece) = source.next_piece()? {
-        match piece {
-            FilePiece::Head(head) => found.head = *head,
-            FilePiece::Block(block) => {
-                found.end_block()?;
-                found.block = *block;
+pub fn check(source: &mut dyn ItemSource, on_progress: &mut dyn FnMut(u64)) -> Result<CheckedFile, FileError> {
+    let mut validator = FileValidator::default();
+    while let Some(record) = source.next_element()? {
+        match record {
+            FileElement::Header(head) => validator.head = *head,
+            FileElement::Block(block) => {
+                validator.end_block()?;
+                validator.block = *block;
             }
-            FilePiece::Item(item) => {
-                found.item(&item)?;
-                watch(found.items);
+            FileElement::Item(item) => {
+                validator.item(&item)?;
+                on_progress(validator.items);
             }
         }
     }
-    found.end_block()?;
-    found.end(source.format())
+    validator.end_block()?;
+    validator.finish(source.format())
 }
 
 #[derive(Default)]
-struct FileReading {
-    head: Head,
+struct FileValidator {
+    head: FileHeader,
     block: Block,
     block_items: u64,
     block_sum: Sum,
@@ -90,45 +90,45 @@ struct FileReading {
     minor: u128,
     ledger: Option<u32>,
     first_on: Option<Day>,
-    is_any_at_once: bool,
+    has_immediate_items: bool,
     last_on: Option<Day>,
     days: BTreeMap<Day, [u64; 2]>,
-    acts: [u64; 3],
-    asks_for_due: bool,
-    faults: u64,
-    named: Vec<(u64, String, ItemFault)>,
-    names: Hashes,
-    whole_names: Hashes,
+    action_counts: [u64; 3],
+    requests_amount_due: bool,
+    errors: u64,
+    listed_errors: Vec<(u64, String, ItemError)>,
+    id_hashes: DuplicateDetector,
+    full_key_hashes: DuplicateDetector,
 }
 
-impl FileReading {
-    fn item(&mut self, item: &Item) -> Result<(), FileFault> {
+impl FileValidator {
+    fn item(&mut self, item: &Item) -> Result<(), FileError> {
         self.items += 1;
         self.block_items += 1;
         if self.items > ITEMS_MAX {
-            return Err(FileFault::format("", format!("more than {ITEMS_MAX} items")).help("split the file"));
+            return Err(FileError::format("", format!("more than {ITEMS_MAX} items")).help("split the file"));
         }
         if let Some(name) = item.name() {
-            let whole = whole_hash(name, item, &self.block.id);
-            let pushed = self.names.push(hash(name)).and_then(|()| self.whole_names.push(whole));
-            pushed.map_err(|error| unsorted(&error))?;
+            let full_key_hash = full_hash(name, item, &self.block.id);
+            let pushed = self.id_hashes.push(hash(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
+            pushed.map_err(|error| sort_error(&error))?;
         }
-        if let Some(fault) = &item.fault {
-            self.fault(&item.end_to_end_id, (**fault).clone());
+        if let Some(error) = &item.error {
+            self.error(&item.end_to_end_id, (**error).clone());
         }
-        let place = match item.act {
-            Act::Transfer => 0,
-            Act::Disburse => 1,
-            Act::Repay => 2,
+        let index = match item.operation {
+            Operation::Transfer => 0,
+            Operation::Disburse => 1,
+            Operation::Repay => 2,
         };
-        self.acts[place] += 1;
-        self.asks_for_due |= item.amount == DUE;
-        let sum = item.control();
-        let too_much =
-            || FileFault::of(Reason::AmountInvalid, "", "the items come to more than can be reckoned");
-        self.sum = self.sum.plus(sum).ok_or_else(too_much)?;
-        self.block_sum = self.block_sum.plus(sum).ok_or_else(too_much)?;
-        self.minor = self.minor.checked_add(item.stated()).ok_or_else(too_much)?;
+        self.action_counts[index] += 1;
+        self.requests_amount_due |= item.amount == DUE;
+        let sum = item.control_sum();
+        let overflow =
+            || FileError::of(Reason::AmountInvalid, "", "the items come to more than can be reckoned");
+        self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
+        self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
+        self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
         if item.amount != 0 && *self.ledger.get_or_insert(item.ledger) != item.ledger {
             self.ledger = Some(0);
         }
@@ -137,50 +137,50 @@ impl FileReading {
                 self.first_on = Some(self.first_on.map_or(on, |first| first.min(on)));
                 self.last_on = self.last_on.max(Some(on));
                 if self.days.len() < DAYS_MAX || self.days.contains_key(&on) {
-                    self.days.entry(on).or_default()[usize::from(item.act != Act::Transfer)] += 1;
+                    self.days.entry(on).or_default()[usize::from(item.operation != Operation::Transfer)] += 1;
                 }
             }
-            None => self.is_any_at_once = true,
+            None => self.has_immediate_items = true,
         }
         Ok(())
     }
 
-    fn fault(&mut self, id: &str, fault: ItemFault) {
-        self.faults += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push((self.items, id.to_owned(), fault));
+    fn error(&mut self, id: &str, error: ItemError) {
+        self.errors += 1;
+        if self.listed_errors.len() < LISTED_ERRORS_MAX {
+            self.listed_errors.push((self.items, id.to_owned(), error));
         }
     }
 
-    fn end_block(&mut self) -> Result<(), FileFault> {
-        let place = format!("block '{}'", self.block.id);
-        let agreed = agree(&place, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
-        agreed.map_err(|fault| self.with_cause(fault))?;
+    fn end_block(&mut self) -> Result<(), FileError> {
+        let location = format!("block '{}'", self.block.id);
+        let verified = verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
+        verified.map_err(|error| self.with_cause(error))?;
         (self.block_items, self.block_sum) = (0, Sum::default());
         Ok(())
     }
 
     /// A sum that is wrong is mostly so because of an amount that cannot be read.
-    fn with_cause(&self, fault: FileFault) -> FileFault {
-        let unread = self.named.iter().find(|(_, _, fault)| {
-            [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&fault.reason)
+    fn with_cause(&self, error: FileError) -> FileError {
+        let invalid_amount = self.listed_errors.iter().find(|(_, _, error)| {
+            [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
-        match unread {
-            Some((place, id, cause)) if fault.reason == Reason::ControlSumWrong => fault
-                .help(format!("nothing of it was done; correct item {place} '{id}' first: {}", cause.what)),
-            Some(_) | None => fault,
+        match invalid_amount {
+            Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => error
+                .help(format!("nothing of it was done; correct item {position} '{id}' first: {}", cause.message)),
+            Some(_) | None => error,
         }
     }
 
-    fn end(self, format: Format) -> Result<CheckedFile, FileFault> {
+    fn finish(self, format: Format) -> Result<CheckedFile, FileError> {
         if self.items == 0 {
-            return Err(FileFault::format("", "the file has no items"));
+            return Err(FileError::format("", "the file has no items"));
         }
-        let agreed = agree("group header", (self.head.items, self.items), (self.head.sum, self.sum));
-        agreed.map_err(|fault| self.with_cause(fault))?;
-        let shared = self.names.twice().map_err(|error| unsorted(&error))?;
-        let twice = if shared.is_empty() { Ok(HashSet::new()) } else { self.whole_names.twice() };
-        let twice = twice.map_err(|error| unsorted(&error))?;
+        let verified = verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
+        verified.map_err(|error| self.with_cause(error))?;
+        let shared_ids = self.id_hashes.duplicates().map_err(|error| sort_error(&error))?;
+        let duplicates = if shared_ids.is_empty() { Ok(HashSet::new()) } else { self.full_key_hashes.duplicates() };
+        let duplicates = duplicates.map_err(|error| sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
             head: self.head,
@@ -189,39 +189,39 @@ impl FileReading {
             sum: self.sum,
             minor: if ledger == 0 { 0 } else { self.minor },
             ledger,
-            first_on: self.first_on.filter(|_| !self.is_any_at_once),
-            is_one_day: self.first_on == self.last_on && !(self.is_any_at_once && self.first_on.is_some()),
+            first_on: self.first_on.filter(|_| !self.has_immediate_items),
+            is_one_day: self.first_on == self.last_on && !(self.has_immediate_items && self.first_on.is_some()),
             days: self.days,
-            acts: self.acts,
-            asks_for_due: self.asks_for_due,
-            faults: self.faults,
-            named: self.named,
-            twice,
-            shared,
+            action_counts: self.action_counts,
+            requests_amount_due: self.requests_amount_due,
+            errors: self.errors,
+            listed_errors: self.listed_errors,
+            duplicates,
+            shared_ids,
         })
     }
 }
 
 /// Ids of long files are sorted beside memory.
-fn unsorted(error: &io::Error) -> FileFault {
-    FileFault::of(Reason::Narrative, "", format!("the temporary folder cannot be written: {error}"))
+fn sort_error(error: &io::Error) -> FileError {
+    FileError::of(Reason::Narrative, "", format!("the temporary folder cannot be written: {error}"))
 }
 
 /// What is said must be what is there.
-fn agree(place: &str, items: (Option<u64>, u64), sum: (Option<Sum>, Sum)) -> Result<(), FileFault> {
-    if let (Some(said), there) = items
-        && said != there
+fn verify_totals(location: &str, items: (Option<u64>, u64), sum: (Option<Sum>, Sum)) -> Result<(), FileError> {
+    if let (Some(declared), actual) = items
+        && declared != actual
     {
-        let what = format!("NbOfTxs says {said}, there are {there}");
-        return Err(FileFault::of(Reason::CountWrong, place, what));
+        let message = format!("NbOfTxs says {declared}, there are {actual}");
+        return Err(FileError::of(Reason::CountWrong, location, message));
     }
-    if let (Some(said), there) = sum
-        && said != there
+    if let (Some(declared), actual) = sum
+        && declared != actual
     {
-        return Err(FileFault::of(
+        return Err(FileError::of(
             Reason::ControlSumWrong,
-            place,
-            format!("CtrlSum says {said}, the items come to {there}"),
+            location,
+            format!("CtrlSum says {declared}, the items come to {actual}"),
         ));
     }
     Ok(())

@@ -14,14 +14,14 @@ mod column;
 
 pub(crate) use column::unquoted;
 
-use crate::figure::{AmountSigns, shown};
-use crate::item::{Block, FilePiece, Format, Item, ItemSource, Sum};
-use crate::reason::{FileFault, ItemFault, Reason};
+use crate::values::{AmountSeparators, excerpt};
+use crate::item::{Block, FileElement, Format, Item, ItemSource, Sum};
+use crate::reason::{FileError, ItemError, Reason};
 use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
-use column::ColumnSigns;
+use column::ColumnHints;
 use fen_tabular::{
-    EncodingFault, SignsSeen, Table, TableFault, TableForm, TextEncoding, is_called_total, same_name,
+    EncodingError, SeparatorDetector, Table, TableError, TableConfig, TextEncoding, is_total_label, same_name,
 };
 use std::collections::VecDeque;
 use std::io::Read;
@@ -30,7 +30,7 @@ use std::io::Read;
 const ROW_BYTES_MAX: usize = 64 << 10;
 
 /// Rows that are looked at for what they show of the others: the decimal sign, the order of day and month, rounded numbers.
-const ROWS_AHEAD: usize = 1_024;
+const LOOKAHEAD_ROWS: usize = 1_024;
 
 /// What comes next.
 enum CsvNext {
@@ -50,10 +50,10 @@ pub struct CsvFile<'a, R> {
     columns: [Option<usize>; FIELDS.len()],
     /// What empty cells stand for.
     defaults: FieldRow<'a>,
-    signs: AmountSigns,
-    column: ColumnSigns,
+    separators: AmountSeparators,
+    column_hints: ColumnHints,
     /// Rows that were read already.
-    ahead: VecDeque<Cells>,
+    lookahead: VecDeque<Cells>,
     /// What the rows so far come to.
     sum: Sum,
     next: CsvNext,
@@ -64,28 +64,28 @@ impl<'a, R: Read> CsvFile<'a, R> {
     ///
     /// # Errors
     /// Where it names a column twice, or one that means nothing, or leaves out what every item needs.
-    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileFault> {
+    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
         let byte = |character: char| u8::try_from(character).unwrap_or(b',');
         let names = FIELDS.iter().flat_map(|field| [(*field).to_owned(), field.replace('_', " ")]);
-        let form = TableForm {
+        let table_format = TableConfig {
             encoding: rules.encoding(),
             // A comma is what rules have that say nothing: the file tells another.
             delimiter: Some(byte(rules.csv.delimiter)).filter(|delimiter| *delimiter != b','),
             quote: byte(rules.csv.quote),
             columns: names.chain(rules.csv.columns.values().cloned()).collect(),
             row_bytes_max: ROW_BYTES_MAX,
-            ..TableForm::default()
+            ..TableConfig::default()
         };
-        let table = Table::open(file, &form).map_err(|fault| file_fault(&fault))?;
+        let table = Table::open(file, &table_format).map_err(|error| file_error(&error))?;
         let columns = columns(table.header(), table.header_line().max(1), rules)?;
         let mut file = Self {
             table,
             rules,
             columns,
             defaults: rows::defaults(rules),
-            signs: rules.csv.signs(),
-            column: ColumnSigns::stated(rules.csv.dates),
-            ahead: VecDeque::new(),
+            separators: rules.csv.separators(),
+            column_hints: ColumnHints::with_order(rules.csv.dates),
+            lookahead: VecDeque::new(),
             sum: Sum::default(),
             next: CsvNext::Head,
         };
@@ -94,32 +94,32 @@ impl<'a, R: Read> CsvFile<'a, R> {
     }
 
     /// Tells from the first rows what the rules don't state: beside `12,50`, `1.250` is more than a thousand.
-    fn look_ahead(&mut self) -> Result<(), FileFault> {
+    fn look_ahead(&mut self) -> Result<(), FileError> {
         let amount = FIELDS.iter().position(|field| *field == "amount").unwrap_or_default();
-        let mut seen = SignsSeen::default();
-        while self.ahead.len() < ROWS_AHEAD
+        let mut seen = SeparatorDetector::default();
+        while self.lookahead.len() < LOOKAHEAD_ROWS
             && let Some(cells) = self.read()?
         {
-            seen.look(unquoted(&cells.1[amount]));
-            self.column.look(&cells.1);
-            self.ahead.push_back(cells);
+            seen.observe(unquoted(&cells.1[amount]));
+            self.column_hints.observe(&cells.1);
+            self.lookahead.push_back(cells);
         }
         // Where some have a point and others a comma, each is read by itself, and what is doubtful is refused.
-        if let (true, Ok(Some(signs))) = (self.signs == AmountSigns::default(), seen.signs()) {
-            self.signs = AmountSigns { decimal: Some(signs.decimal), thousands: Some(signs.thousands) };
+        if let (true, Ok(Some(separators))) = (self.separators == AmountSeparators::default(), seen.separators()) {
+            self.separators = AmountSeparators { decimal: Some(separators.decimal), thousands: Some(separators.thousands) };
         }
         Ok(())
     }
 
-    fn read(&mut self) -> Result<Option<Cells>, FileFault> {
-        let Some(row) = self.table.next_row().map_err(|fault| file_fault(&fault))? else { return Ok(None) };
-        let cell = |column: Option<usize>| column.map_or("", |column| row.cell(column)).to_owned();
+    fn read(&mut self) -> Result<Option<Cells>, FileError> {
+        let Some(row) = self.table.next_row().map_err(|error| file_error(&error))? else { return Ok(None) };
+        let cell = |column_hints: Option<usize>| column_hints.map_or("", |column_hints| row.cell(column_hints)).to_owned();
         Ok(Some((row.line(), self.columns.map(cell))))
     }
 
-    fn row(&mut self) -> Result<Option<FilePiece>, FileFault> {
+    fn row(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
-            let cells = match self.ahead.pop_front() {
+            let cells = match self.lookahead.pop_front() {
                 Some(cells) => Some(cells),
                 None => self.read()?,
             };
@@ -131,56 +131,56 @@ impl<'a, R: Read> CsvFile<'a, R> {
                     *value = if field == "id" { cell } else { unquoted(cell) };
                 }
             }
-            if let Some(fault) = self.column.doubt(&cells, line) {
-                return Err(fault);
+            if let Some(error) = self.column_hints.ambiguous_date_error(&cells, line) {
+                return Err(error);
             }
-            let mut item = rows::item(&row, self.rules, self.signs, self.column.order());
-            if let Some(fault) = self.column.rounded(&cells) {
-                item.fault = Some(Box::new(fault));
+            let mut item = rows::item(&row, self.rules, self.separators, self.column_hints.order());
+            if let Some(error) = self.column_hints.rounded_number_error(&cells) {
+                item.error = Some(Box::new(error));
             }
-            if is_called_total(&cells[0]) {
-                let what = "it calls itself a total: give it another id if it is a payment";
-                item.note(ItemFault::new(Reason::Narrative, what));
+            if is_total_label(&cells[0]) {
+                let message = "it calls itself a total: give it another id if it is a payment";
+                item.record_error(ItemError::new(Reason::Narrative, message));
             }
             if !self.is_total(&cells, &item, line)? {
-                self.sum = self.sum.plus(item.control()).unwrap_or(self.sum);
-                return Ok(Some(FilePiece::Item(item)));
+                self.sum = self.sum.checked_add(item.control_sum()).unwrap_or(self.sum);
+                return Ok(Some(FileElement::Item(item)));
             }
         }
     }
 
     /// Whether a row has the sum of those before it instead of a payment.
-    fn is_total(&self, cells: &[String; FIELDS.len()], item: &Item, line: u64) -> Result<bool, FileFault> {
+    fn is_total(&self, cells: &[String; FIELDS.len()], item: &Item, line: u64) -> Result<bool, FileError> {
         let [id, _, _, loan_id, product_id, debit, credit, amount, ..] = cells;
         if [loan_id, product_id, debit, credit].into_iter().any(|cell| !cell.is_empty()) {
             return Ok(false);
         }
-        let is_called_so = is_called_total(id);
-        if !is_called_so && !id.is_empty() {
+        let is_labelled_total = is_total_label(id);
+        if !is_labelled_total && !id.is_empty() {
             return Ok(false);
         }
-        let total = self.signs.sum(amount).unwrap_or_else(|| item.control());
+        let total = self.separators.sum(amount).unwrap_or_else(|| item.control_sum());
         if total == self.sum {
             return Ok(true);
         }
-        if is_called_so && !amount.is_empty() {
-            let what = format!("the total says {}, the rows above come to {}", shown(amount), self.sum);
-            return Err(FileFault::of(Reason::ControlSumWrong, format!("line {line}"), what));
+        if is_labelled_total && !amount.is_empty() {
+            let message = format!("the total says {}, the rows above come to {}", excerpt(amount), self.sum);
+            return Err(FileError::of(Reason::ControlSumWrong, format!("line {line}"), message));
         }
-        Ok(is_called_so)
+        Ok(is_labelled_total)
     }
 }
 
 impl<R: Read> ItemSource for CsvFile<'_, R> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         match self.next {
             CsvNext::Head => {
                 self.next = CsvNext::Block;
-                Ok(Some(FilePiece::Head(Box::default())))
+                Ok(Some(FileElement::Header(Box::default())))
             }
             CsvNext::Block => {
                 self.next = CsvNext::Rows;
-                Ok(Some(FilePiece::Block(Box::<Block>::default())))
+                Ok(Some(FileElement::Block(Box::<Block>::default())))
             }
             CsvNext::Rows => self.row(),
         }
@@ -192,7 +192,7 @@ impl<R: Read> ItemSource for CsvFile<'_, R> {
 }
 
 /// What people call the columns of a list of payments, folded; the field of each.
-const WORDS: [(&str, &[&str]); 6] = [
+const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
     (
         "id",
         &[
@@ -261,19 +261,19 @@ const WORDS: [(&str, &[&str]); 6] = [
 ];
 
 /// What stands above rules that are proposed.
-const TEMPLATE: &str = "rules say what every item has in common, and what the columns mean: save these lines as rules.toml, correct them, and add --rules rules.toml";
+const RULES_TEMPLATE_INTRO: &str = "rules say what every item has in common, and what the columns mean: save these lines as rules.toml, correct them, and add --rules rules.toml";
 
 /// Why a header that means little here is refused: all that is missing, all that is not known, and rules to begin with.
-fn unmapped(
+fn unmapped_header_error(
     header: &[String],
     columns: &[Option<usize>; FIELDS.len()],
     unknown: &[&str],
     line: u64,
     rules: &Rules,
-) -> FileFault {
+) -> FileError {
     let is_missing = |field: &&&str| {
-        let place = FIELDS.iter().position(|known| known == *field).unwrap_or_default();
-        columns[place].is_none() && rules.default_of(field).is_empty()
+        let index = FIELDS.iter().position(|known| known == *field).unwrap_or_default();
+        columns[index].is_none() && rules.default_of(field).is_empty()
     };
     let has_loans = columns[3].is_some() || columns[4].is_some();
     let needed = ["id", "act", "debit_account", "credit_account", "amount", "currency"];
@@ -283,39 +283,39 @@ fn unmapped(
         .filter(|field| !has_loans || !field.ends_with("account"))
         .copied()
         .collect();
-    let mut told = Vec::new();
+    let mut problems = Vec::new();
     if !missing.is_empty() {
         let names: Vec<String> = missing.iter().map(|field| format!("'{field}'")).collect();
-        told.push(format!("no column is {}", names.join(", ")));
+        problems.push(format!("no column is {}", names.join(", ")));
     }
     if !unknown.is_empty() {
-        let names: Vec<String> = unknown.iter().take(10).map(|name| format!("'{}'", shown(name))).collect();
-        told.push(format!(
+        let names: Vec<String> = unknown.iter().take(10).map(|name| format!("'{}'", excerpt(name))).collect();
+        problems.push(format!(
             "{} {} not a field",
             names.join(", "),
             if names.len() == 1 { "is" } else { "are" }
         ));
     }
-    let fault = FileFault::format(format!("line {line}"), told.join("; "));
+    let error = FileError::format(format!("line {line}"), problems.join("; "));
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
-    let (mut named, mut left) = (Vec::new(), missing);
+    let (mut mappings, mut remaining) = (Vec::new(), missing);
     let mut ignored: Vec<&str> = unknown.to_vec();
-    for (field, words) in WORDS {
-        let is_it = |name: &&str| words.iter().any(|word| same_name(word, name));
-        let wanted = left.contains(&field) || ["creditor_name", "remittance"].contains(&field);
+    for (field, synonyms) in COLUMN_SYNONYMS {
+        let matches_name = |name: &&str| synonyms.iter().any(|synonym| same_name(synonym, name));
+        let is_wanted = remaining.contains(&field) || ["creditor_name", "remittance"].contains(&field);
         if let Some(name) = header
             .iter()
             .map(String::as_str)
-            .find(|name| ignored.contains(name) && is_it(name))
-            .filter(|_| wanted)
+            .find(|name| ignored.contains(name) && matches_name(name))
+            .filter(|_| is_wanted)
         {
-            named.push(format!("\n{field} = {}", quoted(name)));
-            left.retain(|missing| *missing != field);
+            mappings.push(format!("\n{field} = {}", quoted(name)));
+            remaining.retain(|missing| *missing != field);
             ignored.retain(|other| *other != name);
         }
     }
-    let mut template = vec![TEMPLATE.to_owned()];
-    let every = |field: &&str| {
+    let mut template = vec![RULES_TEMPLATE_INTRO.to_owned()];
+    let default_line = |field: &&str| {
         let value = match *field {
             "act" => "transfer",
             "currency" => "EUR",
@@ -331,31 +331,31 @@ fn unmapped(
         };
         Some(format!("\n{field} = {}{hint}", quoted(value)))
     };
-    let all: Vec<String> = left.iter().filter_map(every).collect();
-    left.retain(|field| every(field).is_none());
-    if !all.is_empty() {
-        template.push(format!("[every]{}", all.concat()));
+    let default_lines: Vec<String> = remaining.iter().filter_map(default_line).collect();
+    remaining.retain(|field| default_line(field).is_none());
+    if !default_lines.is_empty() {
+        template.push(format!("[every]{}", default_lines.concat()));
     }
     let ignored: Vec<String> = ignored.iter().map(|name| quoted(name)).collect();
     if !ignored.is_empty() {
         template.push(format!("[csv]\nignore = [{}]", ignored.join(", ")));
     }
-    named.extend(left.iter().map(|field| format!("\n{field} = \"the name of its column\"")));
-    if !named.is_empty() {
-        template.push(format!("[csv.columns]{}", named.concat()));
+    mappings.extend(remaining.iter().map(|field| format!("\n{field} = \"the name of its column\"")));
+    if !mappings.is_empty() {
+        template.push(format!("[csv.columns]{}", mappings.concat()));
     }
-    fault.help(template.join("\n\n"))
+    error.help(template.join("\n\n"))
 }
 
 /// Where each field stands.
-fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>; FIELDS.len()], FileFault> {
+fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>; FIELDS.len()], FileError> {
     let mut columns = [None; FIELDS.len()];
     let mut unknown: Vec<&str> = Vec::new();
-    let wrong = |what: String| FileFault::format(format!("line {line}"), what);
-    for (place, name) in header.iter().enumerate() {
+    let line_error = |message: String| FileError::format(format!("line {line}"), message);
+    for (index, name) in header.iter().enumerate() {
         let mapped = |exact: bool| {
-            let is_it = |column: &str| if exact { column == name } else { same_name(column, name) };
-            rules.csv.columns.iter().find(|(_, column)| is_it(column)).map(|(field, _)| field.as_str())
+            let matches_name = |column: &str| if exact { column == name } else { same_name(column, name) };
+            rules.csv.columns.iter().find(|(_, column)| matches_name(column)).map(|(field, _)| field.as_str())
         };
         let mapped = mapped(true).or_else(|| mapped(false));
         // Programs leave the column of their row numbers without a name. A field's column is none to be ignored.
@@ -367,8 +367,8 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
             unknown.push(name);
             continue;
         };
-        if columns[field].replace(place).is_some() {
-            return Err(wrong(format!("'{}' stands there twice", FIELDS[field]))
+        if columns[field].replace(index).is_some() {
+            return Err(line_error(format!("'{}' stands there twice", FIELDS[field]))
                 .help("leave one of the two columns out, or give it another name and list that under csv.ignore in the rules"));
         }
     }
@@ -377,29 +377,29 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
         is_needed && columns[needed].is_none() && rules.default_of(field).is_empty()
     };
     if !unknown.is_empty() || FIELDS.iter().enumerate().any(is_missing) {
-        return Err(unmapped(header, &columns, &unknown, line, rules));
+        return Err(unmapped_header_error(header, &columns, &unknown, line, rules));
     }
     Ok(columns)
 }
 
 /// What is wrong with the table, with its line, and what to do where the rules can help.
-fn file_fault(fault: &TableFault) -> FileFault {
-    match fault {
-        TableFault::Encoding(encoding) => encoding_fault(encoding),
-        TableFault::Columns { .. }
-        | TableFault::CutOff { .. }
-        | TableFault::TooLong { .. }
-        | TableFault::Unreadable { .. } => FileFault::format(format!("line {}", fault.line()), fault.what()),
+fn file_error(error: &TableError) -> FileError {
+    match error {
+        TableError::Encoding(encoding) => encoding_error(encoding),
+        TableError::Columns { .. }
+        | TableError::Truncated { .. }
+        | TableError::TooLong { .. }
+        | TableError::Unreadable { .. } => FileError::format(format!("line {}", error.line()), error.message()),
     }
 }
 
 /// A text that is in another encoding than it is read in.
-pub(crate) fn encoding_fault(fault: &EncodingFault) -> FileFault {
-    let (line, likely) = (fault.line, fault.likely);
-    let told = FileFault::format(format!("line {line}"), TableFault::Encoding(*fault).what());
+pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
+    let (line, likely) = (error.line, error.likely);
+    let file_error = FileError::format(format!("line {line}"), TableError::Encoding(*error).message());
     if likely == TextEncoding::UTF_8 {
-        return told.help("save the file as UTF-8");
+        return file_error.help("save the file as UTF-8");
     }
     let label = likely.name().to_ascii_lowercase();
-    told.help(format!("state it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
+    file_error.help(format!("state it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
 }

@@ -8,24 +8,24 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 
 /// Hashes of a run: a megabyte. A file with fewer items writes none.
-const RUN: usize = 1 << 17;
+const RUN_HASHES: usize = 1 << 17;
 
 /// Hashes of a run that are read at once when all are merged.
-const BLOCK: usize = 512;
+const BLOCK_HASHES: usize = 512;
 
 /// See the module's words.
 #[derive(Default)]
-pub(crate) struct Hashes {
+pub(crate) struct DuplicateDetector {
     run: Vec<u64>,
     file: Option<File>,
     /// Runs in the file; each has [`RUN`] hashes.
     runs: u64,
 }
 
-impl Hashes {
+impl DuplicateDetector {
     pub(crate) fn push(&mut self, hash: u64) -> io::Result<()> {
         self.run.push(hash);
-        if self.run.len() < RUN {
+        if self.run.len() < RUN_HASHES {
             return Ok(());
         }
         self.run.sort_unstable();
@@ -41,25 +41,25 @@ impl Hashes {
     }
 
     /// Those that came more than once.
-    pub(crate) fn twice(mut self) -> io::Result<HashSet<u64>> {
+    pub(crate) fn duplicates(mut self) -> io::Result<HashSet<u64>> {
         self.run.sort_unstable();
         let in_file =
             self.file.iter().flat_map(|file| (0..self.runs).map(move |run| SortedRun::of(file, run)));
         let mut runs: Vec<SortedRun<'_>> = in_file.collect();
-        runs.push(SortedRun { file: None, block: self.run, next: 0, at: 0, end: 0 });
+        runs.push(SortedRun { file: None, block: self.run, next: 0, offset: 0, end: 0 });
         let mut heap = BinaryHeap::new();
         for (number, run) in runs.iter_mut().enumerate() {
             heap.extend(run.next()?.map(|hash| Reverse((hash, number))));
         }
-        let (mut twice, mut last) = (HashSet::new(), None);
+        let (mut duplicates, mut last) = (HashSet::new(), None);
         while let Some(Reverse((hash, number))) = heap.pop() {
             if last.replace(hash) == Some(hash) {
-                twice.insert(hash);
+                duplicates.insert(hash);
             }
             let run = runs.get_mut(number).map_or(Ok(None), SortedRun::next)?;
             heap.extend(run.map(|hash| Reverse((hash, number))));
         }
-        Ok(twice)
+        Ok(duplicates)
     }
 }
 
@@ -69,23 +69,23 @@ struct SortedRun<'a> {
     block: Vec<u64>,
     next: usize,
     /// Bytes of the file that are not read yet.
-    at: u64,
+    offset: u64,
     end: u64,
 }
 
 impl<'a> SortedRun<'a> {
     fn of(file: &'a File, run: u64) -> Self {
-        let bytes = RUN as u64 * 8;
-        Self { file: Some(file), block: Vec::new(), next: 0, at: run * bytes, end: (run + 1) * bytes }
+        let bytes = RUN_HASHES as u64 * 8;
+        Self { file: Some(file), block: Vec::new(), next: 0, offset: run * bytes, end: (run + 1) * bytes }
     }
 
     fn next(&mut self) -> io::Result<Option<u64>> {
         if self.next == self.block.len()
-            && let Some(file) = self.file.filter(|_| self.at < self.end)
+            && let Some(file) = self.file.filter(|_| self.offset < self.end)
         {
-            let mut bytes = [0; BLOCK * 8];
-            file.read_exact_at(&mut bytes, self.at)?;
-            self.at += bytes.len() as u64;
+            let mut bytes = [0; BLOCK_HASHES * 8];
+            file.read_exact_at(&mut bytes, self.offset)?;
+            self.offset += bytes.len() as u64;
             self.block.clear();
             let words = bytes.chunks_exact(8).map(|word| word.try_into().unwrap_or_default());
             self.block.extend(words.map(u64::from_le_bytes));
@@ -102,22 +102,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_twice_is_found_over_runs() {
-        for count in [0, 5, RUN as u64, 3 * RUN as u64 + 5] {
-            let mut hashes = Hashes::default();
+    fn duplicates_are_found_across_runs() {
+        for count in [0, 5, RUN_HASHES as u64, 3 * RUN_HASHES as u64 + 5] {
+            let mut hashes = DuplicateDetector::default();
             // Each once, in a mixed order; then some once more.
             for number in 0..count {
                 hashes.push(number.wrapping_mul(0x9e37_79b9_7f4a_7c15)).unwrap();
             }
-            let again: HashSet<u64> = [1, count / 2, count.saturating_sub(1)]
+            let repeated: HashSet<u64> = [1, count / 2, count.saturating_sub(1)]
                 .map(|number| number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
                 .into();
-            let again: HashSet<u64> = again.into_iter().filter(|_| count > 1).collect();
-            for hash in &again {
+            let repeated: HashSet<u64> = repeated.into_iter().filter(|_| count > 1).collect();
+            for hash in &repeated {
                 hashes.push(*hash).unwrap();
                 hashes.push(*hash).unwrap();
             }
-            assert_eq!(hashes.twice().unwrap(), again, "{count}");
+            assert_eq!(hashes.duplicates().unwrap(), repeated, "{count}");
         }
     }
 }

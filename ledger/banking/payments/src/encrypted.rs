@@ -8,7 +8,7 @@
 //! [`encrypt_all`] takes what was there.
 
 use crate::paced_write::Stream;
-use fen_encryption::pieces::OwnReader;
+use fen_encryption::chunked::OwnedReader;
 use fen_encryption::{EncryptedWriter, FileContent, Keys};
 use serde::Deserialize;
 use std::cell::RefCell;
@@ -26,7 +26,7 @@ const SETTINGS: &str = "encryption.toml";
 pub(crate) const UPLOADS: &str = "uploads";
 
 /// What of a payment file's folder is encrypted.
-const NAMES: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
+const ENCRYPTED_PARTS: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
 
 /// Where the key comes from: a file, or a command that prints it.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
@@ -51,15 +51,15 @@ impl KeySource {
 
     fn read(&self) -> io::Result<Arc<Keys>> {
         let keys = match self {
-            Self::Key(file) => Keys::in_file(file),
-            Self::KeyCommand(command) => Keys::of_command(command),
+            Self::Key(file) => Keys::from_file(file),
+            Self::KeyCommand(command) => Keys::from_command(command),
         };
         keys.map(Arc::new).map_err(|reason| io::Error::other(format!("key: {reason}")))
     }
 }
 
 /// What sources said: a command may take its time, or want somebody's hand.
-static READ: Mutex<Option<HashMap<String, Arc<Keys>>>> = Mutex::new(None);
+static KEY_CACHE: Mutex<Option<HashMap<String, Arc<Keys>>>> = Mutex::new(None);
 
 /// The keys of the payment files in a folder; nothing where they are not encrypted. Those that were read before are `fresh` once more.
 fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
@@ -67,58 +67,58 @@ fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read?,
     };
-    let mut known = READ.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = known.get_or_insert_default();
-    if let Some(keys) = known.get(&settings).filter(|_| !fresh) {
+    let mut cache = KEY_CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cache = cache.get_or_insert_default();
+    if let Some(keys) = cache.get(&settings).filter(|_| !fresh) {
         return Ok(Some(keys.clone()));
     }
     let source = fen_tabular::from_toml::<KeySource>(&settings);
-    let source = source.map_err(|fault| io::Error::other(format!("{SETTINGS}: {fault}")))?;
+    let source = source.map_err(|error| io::Error::other(format!("{SETTINGS}: {error}")))?;
     let keys = source.read()?;
-    known.insert(settings, keys.clone());
+    cache.insert(settings, keys.clone());
     Ok(Some(keys))
 }
 
 /// The folder of all payment files, from the path of one's part.
-fn files_of(part: &Path) -> &Path {
+fn root_directory(part: &Path) -> &Path {
     part.parent().and_then(Path::parent).unwrap_or(Path::new(""))
 }
 
 /// Opens a part of a payment file, encrypted or not.
 pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
     // The key may have changed since it was read.
-    FileContent::open(path, || keys(files_of(path), false)).or_else(|error| {
+    FileContent::open(path, || keys(root_directory(path), false)).or_else(|error| {
         if error.kind() == io::ErrorKind::NotFound {
             return Err(error);
         }
-        FileContent::open(path, || keys(files_of(path), true))
+        FileContent::open(path, || keys(root_directory(path), true))
     })
 }
 
 /// The same, to be read from its beginning.
-pub(crate) fn read(path: &Path) -> io::Result<OwnReader> {
-    open(path).map(OwnReader::from)
+pub(crate) fn read(path: &Path) -> io::Result<OwnedReader> {
+    open(path).map(OwnedReader::from)
 }
 
 /// A new part of a payment file; clones write the same one.
 #[derive(Clone)]
 pub(crate) struct PaymentFilePart {
     stream: Stream,
-    sealing: Option<Rc<RefCell<Option<EncryptedWriter<Stream>>>>>,
+    encryptor: Option<Rc<RefCell<Option<EncryptedWriter<Stream>>>>>,
 }
 
 impl PaymentFilePart {
     /// Makes it, encrypted if the folder's files are.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let keys = keys(files_of(path), false)?;
+        let keys = keys(root_directory(path), false)?;
         let stream = Stream::new(File::create(path)?);
-        let sealing = keys.map(|keys| EncryptedWriter::new(stream.clone(), keys)).transpose()?;
-        Ok(Self { stream, sealing: sealing.map(|writer| Rc::new(RefCell::new(Some(writer)))) })
+        let encryptor = keys.map(|keys| EncryptedWriter::new(stream.clone(), keys)).transpose()?;
+        Ok(Self { stream, encryptor: encryptor.map(|writer| Rc::new(RefCell::new(Some(writer)))) })
     }
 
     /// Makes all of it durable.
     pub(crate) fn finish(&self) -> io::Result<()> {
-        if let Some(writer) = self.sealing.as_ref().and_then(|sealing| sealing.borrow_mut().take()) {
+        if let Some(writer) = self.encryptor.as_ref().and_then(|encryptor| encryptor.borrow_mut().take()) {
             writer.finish()?;
         }
         self.stream.finish()
@@ -127,9 +127,9 @@ impl PaymentFilePart {
 
 impl Write for PaymentFilePart {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &self.sealing {
+        match &self.encryptor {
             None => self.stream.write(bytes),
-            Some(sealing) => match sealing.borrow_mut().as_mut() {
+            Some(encryptor) => match encryptor.borrow_mut().as_mut() {
                 Some(writer) => writer.write(bytes),
                 None => Err(io::Error::other("the file has ended")),
             },
@@ -142,29 +142,29 @@ impl Write for PaymentFilePart {
 }
 
 /// Writes a part anew, under the newest key, with some bytes of it overwritten by zeros. It is there whole at any moment.
-fn write_anew(path: &Path, keys: Arc<Keys>, (at, size): (u64, u64)) -> io::Result<()> {
-    let draft = path.with_extension("draft");
+fn rewrite(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Result<()> {
+    let temp_path = path.with_extension("draft");
     let mut reader = read(path)?;
-    let mut writer = EncryptedWriter::new(BufWriter::new(File::create(&draft)?), keys)?;
-    io::copy(&mut reader.by_ref().take(at), &mut writer)?;
-    let passed = io::copy(&mut reader.by_ref().take(size), &mut io::sink())?;
-    io::copy(&mut io::repeat(0).take(passed), &mut writer)?;
+    let mut writer = EncryptedWriter::new(BufWriter::new(File::create(&temp_path)?), keys)?;
+    io::copy(&mut reader.by_ref().take(offset), &mut writer)?;
+    let skipped = io::copy(&mut reader.by_ref().take(size), &mut io::sink())?;
+    io::copy(&mut io::repeat(0).take(skipped), &mut writer)?;
     io::copy(&mut reader, &mut writer)?;
     writer.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
-    fs::rename(&draft, path)?;
+    fs::rename(&temp_path, path)?;
     File::open(path.parent().unwrap_or(Path::new("")))?.sync_all()
 }
 
 /// Overwrites some bytes of a part, so that nobody reads them again.
-pub(crate) fn overwrite(path: &Path, at: u64, size: u64) -> io::Result<()> {
+pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     use std::os::unix::fs::FileExt as _;
     let file = File::options().read(true).write(true).open(path)?;
-    if fen_encryption::pieces::is_encrypted(&file)? {
-        let keys = keys(files_of(path), false)?;
+    if fen_encryption::chunked::is_encrypted(&file)? {
+        let keys = keys(root_directory(path), false)?;
         let keys = keys.ok_or_else(|| io::Error::other("it is encrypted, and no key is named"))?;
-        return write_anew(path, keys, (at, size));
+        return rewrite(path, keys, (offset, size));
     }
-    file.write_all_at(&vec![0; usize::try_from(size).map_err(io::Error::other)?], at)?;
+    file.write_all_at(&vec![0; usize::try_from(size).map_err(io::Error::other)?], offset)?;
     file.sync_all()
 }
 
@@ -176,31 +176,31 @@ pub(crate) fn overwrite(path: &Path, at: u64, size: u64) -> io::Result<()> {
 pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
     let keys = source.read()?;
     fs::create_dir_all(files)?;
-    let draft = files.join(format!("{SETTINGS}.draft"));
-    let mut file = File::create(&draft)?;
+    let temp_path = files.join(format!("{SETTINGS}.draft"));
+    let mut file = File::create(&temp_path)?;
     file.write_all(source.settings().as_bytes()).and_then(|()| file.sync_all())?;
-    fs::rename(&draft, files.join(SETTINGS))?;
-    let _read_anew = self::keys(files, true)?;
+    fs::rename(&temp_path, files.join(SETTINGS))?;
+    let _refreshed = self::keys(files, true)?;
     // A person who still looks at one of them sends it again.
     match fs::remove_dir_all(files.join(UPLOADS)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
-    let (mut written, mut all) = (0, 0);
-    for folder in fs::read_dir(files)? {
-        let folder = folder?.path();
-        let parts = NAMES.iter().map(|name| folder.join(name)).filter(|part| part.is_file());
-        let mut is_new = false;
-        let mut is_one = false;
+    let (mut written, mut total) = (0, 0);
+    for directory in fs::read_dir(files)? {
+        let directory = directory?.path();
+        let parts = ENCRYPTED_PARTS.iter().map(|name| directory.join(name)).filter(|part| part.is_file());
+        let mut was_rewritten = false;
+        let mut has_parts = false;
         for part in parts {
-            is_one = true;
+            has_parts = true;
             if !open(&part)?.is_under_newest_key()? {
-                write_anew(&part, keys.clone(), (0, 0))?;
-                is_new = true;
+                rewrite(&part, keys.clone(), (0, 0))?;
+                was_rewritten = true;
             }
         }
-        written += u64::from(is_new);
-        all += u64::from(is_one);
+        written += u64::from(was_rewritten);
+        total += u64::from(has_parts);
     }
-    Ok((written, all))
+    Ok((written, total))
 }

@@ -6,10 +6,10 @@
 //! very piece that came last, so the extract need not be durable. What payers wrote is not in it, but in [`crate::texts`].
 
 use crate::format;
-use crate::frame::{Frame, Rest};
-use crate::item::{FilePiece, Format, ItemSource};
-use crate::reason::{FileFault, Reason};
-use crate::texts::Recording;
+use crate::frame::{FrameWriter, FrameReader};
+use crate::item::{FileElement, Format, ItemSource};
+use crate::reason::{FileError, Reason};
+use crate::texts::RecordWriter;
 use std::io::{Read, Write};
 
 /// A frame goes when it has so many bytes.
@@ -19,20 +19,20 @@ const FRAME_BYTES: usize = 64 << 10;
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// A source that writes down what it reads on the way.
-pub(crate) struct Extracting<S, W: Write> {
+pub(crate) struct ExtractWriter<S, W: Write> {
     source: S,
     out: W,
-    texts: Recording<W>,
+    texts: RecordWriter<W>,
     frame: Vec<u8>,
     /// Something could not be written: what is there ends before its end.
-    is_broken: bool,
+    write_failed: bool,
 }
 
-impl<S: ItemSource, W: Write> Extracting<S, W> {
+impl<S: ItemSource, W: Write> ExtractWriter<S, W> {
     pub(crate) fn new(source: S, mut out: W, texts: W) -> Self {
-        let texts = Recording::new(texts);
-        let is_broken = out.write_all(&format::EXTRACT.head()).is_err();
-        Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), is_broken }
+        let texts = RecordWriter::new(texts);
+        let write_failed = out.write_all(&format::EXTRACT.header()).is_err();
+        Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
     }
 
     /// Makes sure that what payers wrote is written down.
@@ -40,29 +40,29 @@ impl<S: ItemSource, W: Write> Extracting<S, W> {
         self.texts.finish()
     }
 
-    fn send(&mut self) {
+    fn flush_frame(&mut self) {
         let length = u32::try_from(self.frame.len()).unwrap_or(u32::MAX).to_le_bytes();
-        let sum = crc32c::crc32c(&self.frame).to_le_bytes();
-        let parts = [&length[..], &sum, &self.frame];
-        self.is_broken = parts.into_iter().any(|part| self.out.write_all(part).is_err());
+        let checksum = crc32c::crc32c(&self.frame).to_le_bytes();
+        let parts = [&length[..], &checksum, &self.frame];
+        self.write_failed = parts.into_iter().any(|part| self.out.write_all(part).is_err());
         self.frame.clear();
     }
 }
 
-impl<S: ItemSource, W: Write> ItemSource for Extracting<S, W> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
-        let piece = self.source.next_piece()?;
-        if let Some(piece) = &piece {
-            let unwritten = |error: std::io::Error| FileFault::of(Reason::Narrative, "", error.to_string());
-            self.texts.piece(piece, self.source.format()).map_err(unwritten)?;
+impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        let record = self.source.next_element()?;
+        if let Some(record) = &record {
+            let write_error = |error: std::io::Error| FileError::of(Reason::Narrative, "", error.to_string());
+            self.texts.append(record, self.source.format()).map_err(write_error)?;
         }
-        if !self.is_broken {
-            Frame(&mut self.frame).piece(piece.as_ref(), self.source.format());
-            if piece.is_none() || self.frame.len() >= FRAME_BYTES {
-                self.send();
+        if !self.write_failed {
+            FrameWriter(&mut self.frame).record(record.as_ref(), self.source.format());
+            if record.is_none() || self.frame.len() >= FRAME_BYTES {
+                self.flush_frame();
             }
         }
-        Ok(piece)
+        Ok(record)
     }
 
     fn format(&self) -> Format {
@@ -75,13 +75,13 @@ pub(crate) struct Extract<'a, R> {
     reader: R,
     frame: Vec<u8>,
     /// Where the next piece begins.
-    place: usize,
+    offset: usize,
     format: Format,
     /// Whether its beginning was read.
-    has_begun: bool,
+    has_started: bool,
     /// Pieces that were read.
     count: u64,
-    open: Box<dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileFault> + 'a>,
+    open: Box<dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a>,
     /// The file, once it is read instead.
     file: Option<Box<dyn ItemSource + 'a>>,
 }
@@ -91,63 +91,63 @@ impl<'a, R: Read> Extract<'a, R> {
     /// `open` opens the file itself.
     pub(crate) fn new(
         reader: R,
-        open: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileFault> + 'a,
+        open: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
     ) -> Self {
         let open = Box::new(open);
         let (frame, format) = (Vec::new(), Format::Csv);
-        Self { reader, frame, place: 0, format, has_begun: false, count: 0, open, file: None }
+        Self { reader, frame, offset: 0, format, has_started: false, count: 0, open, file: None }
     }
 
     /// The next piece, or at the end nothing; outside nothing where the extract does not hold.
-    fn read(&mut self) -> Option<Option<FilePiece>> {
-        if self.place == self.frame.len() {
+    fn read(&mut self) -> Option<Option<FileElement>> {
+        if self.offset == self.frame.len() {
             let mut head = [0; 8];
             self.reader.read_exact(&mut head).ok()?;
-            if !std::mem::replace(&mut self.has_begun, true) && format::EXTRACT.begins(head) {
+            if !std::mem::replace(&mut self.has_started, true) && format::EXTRACT.has_header(head) {
                 self.reader.read_exact(&mut head).ok()?;
-                if !format::EXTRACT.is_known(head) {
+                if !format::EXTRACT.is_current(head) {
                     return None;
                 }
                 self.reader.read_exact(&mut head).ok()?;
             }
-            let (length, sum) = head.split_at(4);
+            let (length, checksum) = head.split_at(4);
             let length = usize::try_from(u32::from_le_bytes(length.try_into().ok()?)).ok()?;
             if length == 0 || length > FRAME_BYTES_MAX {
                 return None;
             }
             self.frame.resize(length, 0);
             self.reader.read_exact(&mut self.frame).ok()?;
-            if crc32c::crc32c(&self.frame).to_le_bytes() != *sum {
+            if crc32c::crc32c(&self.frame).to_le_bytes() != *checksum {
                 return None;
             }
-            self.place = 0;
+            self.offset = 0;
         }
-        let mut rest = Rest(self.frame.get(self.place..)?);
-        let piece = rest.piece(&mut self.format)?;
-        self.place = self.frame.len() - rest.0.len();
-        Some(piece)
+        let mut rest = FrameReader(self.frame.get(self.offset..)?);
+        let record = rest.record(&mut self.format)?;
+        self.offset = self.frame.len() - rest.0.len();
+        Some(record)
     }
 
     /// Opens the file and passes over what was read already.
-    fn fall_back(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileFault> {
+    fn fall_back(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         let mut file = (self.open)()?;
         for _ in 0..self.count {
-            file.next_piece()?;
+            file.next_element()?;
         }
         Ok(file)
     }
 }
 
 impl<R: Read> ItemSource for Extract<'_, R> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         if self.file.is_none() {
-            if let Some(piece) = self.read() {
+            if let Some(record) = self.read() {
                 self.count += 1;
-                return Ok(piece);
+                return Ok(record);
             }
             self.file = Some(self.fall_back()?);
         }
-        self.file.as_mut().map_or(Ok(None), ItemSource::next_piece)
+        self.file.as_mut().map_or(Ok(None), ItemSource::next_element)
     }
 
     fn format(&self) -> Format {
@@ -168,35 +168,35 @@ mod tests {
                         d,shoe,,,,x,CNY,,,,\n\
                         e,transfer,1,2,,1.255,CNY,,,,\n";
 
-    fn all(mut source: impl ItemSource) -> Vec<FilePiece> {
-        std::iter::from_fn(|| source.next_piece().unwrap()).collect()
+    fn read_all(mut source: impl ItemSource) -> Vec<FileElement> {
+        std::iter::from_fn(|| source.next_element().unwrap()).collect()
     }
 
     #[test]
-    fn an_extract_says_what_the_file_says_wherever_it_breaks() {
+    fn extract_matches_file_despite_truncation_or_corruption() {
         let rules = Rules::default();
         let reopen = || open(FILE.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
-        let mut extracting = Extracting::new(reopen().unwrap(), &mut bytes, &mut texts);
-        let told: Vec<FilePiece> = std::iter::from_fn(|| extracting.next_piece().unwrap()).collect();
-        extracting.finish().unwrap();
-        assert_eq!(told.len(), 7);
-        let unread = || -> Result<Box<dyn ItemSource>, FileFault> { panic!("a whole extract needs no file") };
-        assert_eq!(all(Extract::new(bytes.as_slice(), unread)), told);
-        let of_first_release = &bytes[format::HEAD_BYTES..];
-        assert_eq!(all(Extract::new(of_first_release, unread)), told);
+        let mut writer = ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts);
+        let expected: Vec<FileElement> = std::iter::from_fn(|| writer.next_element().unwrap()).collect();
+        writer.finish().unwrap();
+        assert_eq!(expected.len(), 7);
+        let never_open = || -> Result<Box<dyn ItemSource>, FileError> { panic!("a whole extract needs no file") };
+        assert_eq!(read_all(Extract::new(bytes.as_slice(), never_open)), expected);
+        let headerless = &bytes[format::HEADER_BYTES..];
+        assert_eq!(read_all(Extract::new(headerless, never_open)), expected);
         for end in 0..bytes.len() {
-            assert_eq!(all(Extract::new(&bytes[..end], reopen)), told, "cut off at {end}");
+            assert_eq!(read_all(Extract::new(&bytes[..end], reopen)), expected, "cut off at {end}");
         }
-        for place in 0..bytes.len() {
-            let mut broken = bytes.clone();
-            broken[place] ^= 0x10;
-            assert_eq!(all(Extract::new(broken.as_slice(), reopen)), told, "broken at {place}");
+        for offset in 0..bytes.len() {
+            let mut corrupted = bytes.clone();
+            corrupted[offset] ^= 0x10;
+            assert_eq!(read_all(Extract::new(corrupted.as_slice(), reopen)), expected, "broken at {offset}");
         }
     }
 
     #[test]
-    fn a_file_is_read_on_where_a_later_frame_is_missing() {
+    fn reading_falls_back_to_file_when_a_later_frame_is_missing() {
         let rules = Rules::default();
         let file = (0..3_000)
             .fold("id,act,debit_account,credit_account,amount,currency\n".to_owned(), |file, item| {
@@ -204,8 +204,8 @@ mod tests {
             });
         let reopen = || open(file.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
-        let told = all(Extracting::new(reopen().unwrap(), &mut bytes, &mut texts));
-        assert!(bytes.len() > FRAME_BYTES && told.len() == 3_002);
-        assert_eq!(all(Extract::new(&bytes[..bytes.len() - 9], reopen)), told);
+        let expected = read_all(ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts));
+        assert!(bytes.len() > FRAME_BYTES && expected.len() == 3_002);
+        assert_eq!(read_all(Extract::new(&bytes[..bytes.len() - 9], reopen)), expected);
     }
 }

@@ -1,9 +1,9 @@
 //! Pieces of payment files as bytes, as the extract and the store of texts have them.
 
-use crate::item::{Act, Block, FilePiece, Format, Head, Item, Party, Sum};
-use crate::reason::{ItemFault, Reason};
+use crate::item::{Operation, Block, FileElement, Format, FileHeader, Item, Party, Sum};
+use crate::reason::{ItemError, Reason};
 use fen_book::batches::Acceptance;
-use fen_book::loan::product::StatedTerms;
+use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{Day, Percent, Rate, RateBasis};
 
 const HEAD: u8 = 1;
@@ -23,32 +23,32 @@ const FORMATS: [Format; 8] = [
     Format::DirectDebit(2),
 ];
 
-const ACTS: [Act; 3] = [Act::Transfer, Act::Disburse, Act::Repay];
+const OPERATIONS: [Operation; 3] = [Operation::Transfer, Operation::Disburse, Operation::Repay];
 
 /// Pieces as bytes: numbers behind the count of their bytes, texts behind their length.
-pub(crate) struct Frame<'a>(pub(crate) &'a mut Vec<u8>);
+pub(crate) struct FrameWriter<'a>(pub(crate) &'a mut Vec<u8>);
 
-impl Frame<'_> {
-    pub(crate) fn piece(&mut self, piece: Option<&FilePiece>, format: Format) {
-        match piece {
+impl FrameWriter<'_> {
+    pub(crate) fn record(&mut self, record: Option<&FileElement>, format: Format) {
+        match record {
             None => self.0.push(END),
-            Some(FilePiece::Head(head)) => {
+            Some(FileElement::Header(head)) => {
                 self.0.push(HEAD);
-                self.size(FORMATS.iter().position(|known| *known == format).unwrap_or_default());
+                self.size(FORMATS.iter().position(|candidate| *candidate == format).unwrap_or_default());
                 for text in [&head.message_id, &head.initiator, &head.created] {
                     self.text(text);
                 }
-                self.maybe(head.items.map(u128::from));
-                self.maybe(head.sum.map(|sum| sum.0));
+                self.optional(head.items.map(u128::from));
+                self.optional(head.sum.map(|sum| sum.0));
                 self.0.push(u8::from(head.acceptance != Acceptance::Items));
             }
-            Some(FilePiece::Block(block)) => {
+            Some(FileElement::Block(block)) => {
                 self.0.push(BLOCK);
                 self.text(&block.id);
-                self.maybe(block.items.map(u128::from));
-                self.maybe(block.sum.map(|sum| sum.0));
+                self.optional(block.items.map(u128::from));
+                self.optional(block.sum.map(|sum| sum.0));
             }
-            Some(FilePiece::Item(item)) => {
+            Some(FileElement::Item(item)) => {
                 self.0.push(ITEM);
                 self.item(item);
             }
@@ -58,7 +58,7 @@ impl Frame<'_> {
     fn item(&mut self, item: &Item) {
         self.text(&item.end_to_end_id);
         self.text(&item.instruction_id);
-        self.size(ACTS.iter().position(|act| *act == item.act).unwrap_or_default());
+        self.size(OPERATIONS.iter().position(|operation| *operation == item.operation).unwrap_or_default());
         for number in
             [item.debit, item.credit, item.loan_id, item.product_id, item.amount, u128::from(item.ledger)]
         {
@@ -67,7 +67,7 @@ impl Frame<'_> {
         self.day(item.on);
         self.0.push(u8::from(item.terms.is_some()));
         if let Some(terms) = &item.terms {
-            self.maybe(terms.periods.map(u128::from));
+            self.optional(terms.periods.map(u128::from));
             self.day(terms.first_due_on);
             self.0.push(match terms.rate {
                 None => 0,
@@ -79,11 +79,11 @@ impl Frame<'_> {
                 self.number(u128::from(rate.percent.denominator()));
             }
         }
-        self.0.push(u8::from(item.fault.is_some()));
-        if let Some(fault) = &item.fault {
-            self.number(u128::from(fault.reason.number()));
-            self.text(&fault.what);
-            self.number(item.claimed.0);
+        self.0.push(u8::from(item.error.is_some()));
+        if let Some(error) = &item.error {
+            self.number(u128::from(error.reason.number()));
+            self.text(&error.message);
+            self.number(item.declared_amount.0);
         }
     }
 
@@ -100,12 +100,12 @@ impl Frame<'_> {
     }
 
     /// No number that a file may leave out is the largest there is.
-    fn maybe(&mut self, value: Option<u128>) {
+    fn optional(&mut self, value: Option<u128>) {
         self.number(value.unwrap_or(u128::MAX));
     }
 
     fn day(&mut self, day: Option<Day>) {
-        self.maybe(day.map(|day| u128::from(day.number().cast_unsigned())));
+        self.optional(day.map(|day| u128::from(day.number().cast_unsigned())));
     }
 
     pub(crate) fn text(&mut self, text: &str) {
@@ -115,30 +115,30 @@ impl Frame<'_> {
 }
 
 /// The bytes of a frame that were not read yet.
-pub(crate) struct Rest<'a>(pub(crate) &'a [u8]);
+pub(crate) struct FrameReader<'a>(pub(crate) &'a [u8]);
 
 #[allow(clippy::option_option, reason = "the outer one is 'it does not hold', the inner one what is there")]
-impl<'a> Rest<'a> {
-    pub(crate) fn piece(&mut self, format: &mut Format) -> Option<Option<FilePiece>> {
+impl<'a> FrameReader<'a> {
+    pub(crate) fn record(&mut self, format: &mut Format) -> Option<Option<FileElement>> {
         Some(Some(match self.byte()? {
             HEAD => {
                 *format = *FORMATS.get(self.size()?)?;
-                FilePiece::Head(Box::new(Head {
+                FileElement::Header(Box::new(FileHeader {
                     message_id: self.text()?,
                     initiator: self.text()?,
                     created: self.text()?,
-                    items: self.maybe()?,
-                    sum: self.maybe()?.map(Sum),
+                    items: self.optional()?,
+                    sum: self.optional()?.map(Sum),
                     acceptance: if self.flag()? { Acceptance::Whole } else { Acceptance::Items },
                 }))
             }
-            BLOCK => FilePiece::Block(Box::new(Block {
+            BLOCK => FileElement::Block(Box::new(Block {
                 id: self.text()?,
-                items: self.maybe()?,
-                sum: self.maybe()?.map(Sum),
+                items: self.optional()?,
+                sum: self.optional()?.map(Sum),
                 party: Party::default(),
             })),
-            ITEM => FilePiece::Item(self.item()?),
+            ITEM => FileElement::Item(self.item()?),
             END => return Some(None),
             _ => return None,
         }))
@@ -148,7 +148,7 @@ impl<'a> Rest<'a> {
         let mut item = Item {
             end_to_end_id: self.text()?,
             instruction_id: self.text()?,
-            act: *ACTS.get(self.size()?)?,
+            operation: *OPERATIONS.get(self.size()?)?,
             debit: self.number()?,
             credit: self.number()?,
             loan_id: self.number()?,
@@ -160,14 +160,14 @@ impl<'a> Rest<'a> {
             ..Item::default()
         };
         if self.flag()? {
-            item.fault = Some(Box::new(self.fault()?));
-            item.claimed = Sum(self.number()?);
+            item.error = Some(Box::new(self.error()?));
+            item.declared_amount = Sum(self.number()?);
         }
         Some(item)
     }
 
-    fn terms(&mut self) -> Option<StatedTerms> {
-        let (periods, first_due_on) = (self.maybe()?, self.day()?);
+    fn terms(&mut self) -> Option<SpecifiedTerms> {
+        let (periods, first_due_on) = (self.optional()?, self.day()?);
         let basis = match self.byte()? {
             0 => None,
             1 => Some(RateBasis::Annual),
@@ -181,12 +181,12 @@ impl<'a> Rest<'a> {
                 Some(Rate { basis, percent: Percent::new(numerator, denominator)? })
             }
         };
-        Some(StatedTerms { rate, periods, first_due_on, ..StatedTerms::default() })
+        Some(SpecifiedTerms { rate, periods, first_due_on, ..SpecifiedTerms::default() })
     }
 
-    fn fault(&mut self) -> Option<ItemFault> {
+    fn error(&mut self) -> Option<ItemError> {
         let reason = Reason::from_number(self.number()?.try_into().ok()?)?;
-        Some(ItemFault { reason, what: self.text()? })
+        Some(ItemError { reason, message: self.text()? })
     }
 
     fn take(&mut self, count: usize) -> Option<&'a [u8]> {
@@ -214,7 +214,7 @@ impl<'a> Rest<'a> {
         self.number()?.try_into().ok()
     }
 
-    fn maybe<T: TryFrom<u128>>(&mut self) -> Option<Option<T>> {
+    fn optional<T: TryFrom<u128>>(&mut self) -> Option<Option<T>> {
         match self.number()? {
             u128::MAX => Some(None),
             value => Some(Some(value.try_into().ok()?)),
@@ -222,7 +222,7 @@ impl<'a> Rest<'a> {
     }
 
     fn day(&mut self) -> Option<Option<Day>> {
-        let Some(number) = self.maybe::<u32>()? else { return Some(None) };
+        let Some(number) = self.optional::<u32>()? else { return Some(None) };
         Some(Some(Day::from_number(number.cast_signed())?))
     }
 

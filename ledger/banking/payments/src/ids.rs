@@ -27,7 +27,7 @@ impl FileIds {
     }
 
     /// Of a file that is known by its key.
-    pub fn of_key(key: u128) -> Self {
+    pub fn from_key(key: u128) -> Self {
         Self { key: Uuid::from_u128(key) }
     }
 
@@ -38,17 +38,17 @@ impl FileIds {
 
     /// The id under which the books know an item.
     pub fn item(&self, item: &Item, position: u64) -> u128 {
-        let name = match (item.name(), &item.told_apart) {
+        let name = match (item.name(), &item.disambiguator) {
             (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
-            (Some(name), Some(beside)) => format!("{name}\0{beside}"),
+            (Some(name), Some(discriminator)) => format!("{name}\0{discriminator}"),
             (None, _) => format!("\0item {position}"),
         };
         Uuid::new_v5(&self.key, name.as_bytes()).as_u128()
     }
 
     /// An id that follows from an item's: of its loan, its hold, or a further attempt.
-    pub fn further(item: u128, what: &str) -> u128 {
-        Uuid::new_v5(&Uuid::from_u128(item), what.as_bytes()).as_u128()
+    pub fn derived(item: u128, purpose: &str) -> u128 {
+        Uuid::new_v5(&Uuid::from_u128(item), purpose.as_bytes()).as_u128()
     }
 }
 
@@ -58,7 +58,7 @@ pub fn reversal(payment: u128) -> u128 {
 }
 
 /// Whether a payment takes back the one that it refers to.
-pub fn takes_back(transfer: &Transfer) -> bool {
+pub fn is_reversal(transfer: &Transfer) -> bool {
     fen_book::reversal::takes_back(transfer).is_some()
 }
 
@@ -67,14 +67,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_keep_parties_files_and_items_apart() {
-        let names = [FileIds::new("a", "bc"), FileIds::new("ab", "c"), FileIds::new("", "abc")];
-        assert!(names[0] != names[1] && names[1] != names[2] && names[0] != names[2]);
+    fn ids_are_distinct_across_parties_files_and_items() {
+        let ids = [FileIds::new("a", "bc"), FileIds::new("ab", "c"), FileIds::new("", "abc")];
+        assert!(ids[0] != ids[1] && ids[1] != ids[2] && ids[0] != ids[2]);
         let item = |id: &str| Item { end_to_end_id: id.to_owned(), ..Item::default() };
-        assert_eq!(names[0].item(&item("x"), 1), names[0].item(&item("x"), 2));
-        assert_ne!(names[0].item(&item("x"), 1), names[1].item(&item("x"), 1));
+        assert_eq!(ids[0].item(&item("x"), 1), ids[0].item(&item("x"), 2));
+        assert_ne!(ids[0].item(&item("x"), 1), ids[1].item(&item("x"), 1));
         let unnamed = item("NOTPROVIDED");
-        assert_ne!(names[0].item(&unnamed, 1), names[0].item(&unnamed, 2));
-        assert_eq!(FileIds::of_key(names[0].key()), names[0]);
+        assert_ne!(ids[0].item(&unnamed, 1), ids[0].item(&unnamed, 2));
+        assert_eq!(FileIds::from_key(ids[0].key()), ids[0]);
     }
 }

@@ -1,10 +1,10 @@
 //! What a file holds, whatever its format: a head, blocks, and items, one after the other.
 
-pub use crate::figure::Sum;
+pub use crate::values::Sum;
 
-use crate::reason::{FileFault, ItemFault};
+use crate::reason::{FileError, ItemError};
 use fen_book::batches::Acceptance;
-use fen_book::loan::product::StatedTerms;
+use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{Currency, Day};
 use std::fmt;
 
@@ -45,7 +45,7 @@ impl fmt::Display for Format {
 
 /// What a file says of itself.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Head {
+pub struct FileHeader {
     /// Its name, given by its maker; empty where the format has none.
     pub message_id: String,
     /// Who made it.
@@ -97,7 +97,7 @@ pub struct Texts {
 
 /// What an item asks for.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum Act {
+pub enum Operation {
     /// Money from one account to another.
     #[default]
     Transfer,
@@ -107,7 +107,7 @@ pub enum Act {
     Repay,
 }
 
-impl Act {
+impl Operation {
     /// The name in CSV, NDJSON and results.
     pub const fn name(self) -> &'static str {
         match self {
@@ -119,7 +119,7 @@ impl Act {
 
     /// The act of a name.
     pub fn from_name(name: &str) -> Option<Self> {
-        [Self::Transfer, Self::Disburse, Self::Repay].into_iter().find(|act| act.name() == name)
+        [Self::Transfer, Self::Disburse, Self::Repay].into_iter().find(|operation| operation.name() == name)
     }
 }
 
@@ -128,7 +128,7 @@ pub const DUE: u128 = fen_book::loan::order::DUE.get();
 
 /// The ids under which the accounts of an item may be in the books.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct FormerIds {
+pub struct LegacyIds {
     /// Of the account that is debited.
     pub(crate) debit: Vec<u128>,
     /// Of the account that is credited.
@@ -143,7 +143,7 @@ pub struct Item {
     /// What its maker calls the instruction; mostly empty.
     pub instruction_id: String,
     /// What it asks for.
-    pub act: Act,
+    pub operation: Operation,
     /// The account that is debited; zero where none is named.
     pub debit: u128,
     /// The account that is credited; zero where none is named.
@@ -155,28 +155,28 @@ pub struct Item {
     /// How much, in minor units, or [`DUE`].
     pub amount: u128,
     /// What it says it comes to, where that is no amount of its currency: control sums count it all the same.
-    pub claimed: Sum,
+    pub declared_amount: Sum,
     /// Its currency's ISO 4217 number.
     pub ledger: u32,
     /// The day on which it is to be done; `None` is at once.
     pub on: Option<Day>,
     /// What a new loan states.
-    pub terms: Option<Box<StatedTerms>>,
+    pub terms: Option<Box<SpecifiedTerms>>,
     /// Why it can't be carried out as it is written.
-    pub fault: Option<Box<ItemFault>>,
+    pub error: Option<Box<ItemError>>,
     /// What its payer wrote.
     pub texts: Option<Box<Texts>>,
     /// Ids under which an earlier release may have opened its accounts, until it is known which the books have.
-    pub former: Option<Box<FormerIds>>,
+    pub legacy_ids: Option<Box<LegacyIds>>,
     /// Where an earlier item of the file has the same id, what names this one beside it.
-    pub told_apart: Option<Box<str>>,
+    pub disambiguator: Option<Box<str>>,
 }
 
 impl Item {
     /// What it is known by within its file: the end-to-end id, else the instruction's, else nothing.
     pub fn name(&self) -> Option<&str> {
-        let has_own = !self.end_to_end_id.is_empty() && self.end_to_end_id != "NOTPROVIDED";
-        if has_own {
+        let has_end_to_end_id = !self.end_to_end_id.is_empty() && self.end_to_end_id != "NOTPROVIDED";
+        if has_end_to_end_id {
             return Some(&self.end_to_end_id);
         }
         Some(self.instruction_id.as_str()).filter(|name| !name.is_empty())
@@ -184,57 +184,57 @@ impl Item {
 
     /// Whether it opens a loan that it does not name.
     pub(crate) fn opens_unnamed_loan(&self) -> bool {
-        self.act == Act::Disburse && self.loan_id == 0
+        self.operation == Operation::Disburse && self.loan_id == 0
     }
 
     /// How much it adds to what a file comes to: nothing where that is known only when it is done.
-    pub fn stated(&self) -> u128 {
+    pub fn specified_amount(&self) -> u128 {
         if self.amount == DUE { 0 } else { self.amount }
     }
 
     /// How much it adds to control sums; nothing where that can't be reckoned.
-    pub fn control(&self) -> Sum {
-        if self.amount == 0 { self.claimed } else { Sum::of(self.stated(), self.ledger).unwrap_or_default() }
+    pub fn control_sum(&self) -> Sum {
+        if self.amount == 0 { self.declared_amount } else { Sum::of(self.specified_amount(), self.ledger).unwrap_or_default() }
     }
 
     /// Takes an amount as it is written, in a currency.
-    pub(crate) fn take_amount(&mut self, text: &str, currency: &Result<Currency, ItemFault>) {
-        match currency.clone().and_then(|currency| crate::figure::amount(text, currency)) {
+    pub(crate) fn parse_amount(&mut self, text: &str, currency: &Result<Currency, ItemError>) {
+        match currency.clone().and_then(|currency| crate::values::amount(text, currency)) {
             Ok(amount) => self.amount = amount,
-            Err(fault) => {
-                self.claimed = Sum::parse(text).unwrap_or_default();
-                self.note(fault);
+            Err(error) => {
+                self.declared_amount = Sum::parse(text).unwrap_or_default();
+                self.record_error(error);
             }
         }
     }
 
     /// The same as people write it.
-    pub(crate) fn take_typed_amount(
+    pub(crate) fn parse_localized_amount(
         &mut self,
         text: &str,
-        currency: &Result<Currency, ItemFault>,
-        signs: crate::figure::AmountSigns,
+        currency: &Result<Currency, ItemError>,
+        separators: crate::values::AmountSeparators,
     ) {
-        match currency.clone().and_then(|currency| signs.amount(text, currency)) {
+        match currency.clone().and_then(|currency| separators.amount(text, currency)) {
             Ok(amount) => self.amount = amount,
-            Err(fault) => {
-                self.claimed = signs.sum(text).or_else(|| Sum::parse(text)).unwrap_or_default();
-                self.note(fault);
+            Err(error) => {
+                self.declared_amount = separators.sum(text).or_else(|| Sum::parse(text)).unwrap_or_default();
+                self.record_error(error);
             }
         }
     }
 
     /// Notes a fault, if it has none yet: the first one found is told.
-    pub(crate) fn note(&mut self, fault: ItemFault) {
-        self.fault.get_or_insert_with(|| Box::new(fault));
+    pub(crate) fn record_error(&mut self, error: ItemError) {
+        self.error.get_or_insert_with(|| Box::new(error));
     }
 }
 
 /// The next thing that a file holds.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum FilePiece {
+pub enum FileElement {
     /// Comes once, first.
-    Head(Box<Head>),
+    Header(Box<FileHeader>),
     /// Begins a block; comes before any item.
     Block(Box<Block>),
     /// An item of the block.
@@ -247,25 +247,25 @@ pub trait ItemSource {
     ///
     /// # Errors
     /// Where the file breaks its format; nothing can be read after that.
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault>;
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError>;
 
     /// Its form; known once the head was read.
     fn format(&self) -> Format;
 
     /// Whether others need the processors too: then one thread reads what several could.
-    fn share(&mut self, _is_shared: bool) {}
+    fn set_shared(&mut self, _is_shared: bool) {}
 }
 
 impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
-        (**self).next_piece()
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        (**self).next_element()
     }
 
     fn format(&self) -> Format {
         (**self).format()
     }
 
-    fn share(&mut self, is_shared: bool) {
-        (**self).share(is_shared);
+    fn set_shared(&mut self, is_shared: bool) {
+        (**self).set_shared(is_shared);
     }
 }

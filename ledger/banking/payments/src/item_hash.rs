@@ -9,12 +9,12 @@ pub(crate) fn hash(name: &str) -> u64 {
 }
 
 /// The hash of all that names an item.
-pub(crate) fn whole_hash(name: &str, item: &Item, block: &str) -> u64 {
-    let instruction = instruction(item);
-    if instruction.is_empty() && block.is_empty() {
+pub(crate) fn full_hash(name: &str, item: &Item, block: &str) -> u64 {
+    let instruction_id = instruction(item);
+    if instruction_id.is_empty() && block.is_empty() {
         return hash(name);
     }
-    BuildHasherDefault::<DefaultHasher>::default().hash_one((name, instruction, block))
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((name, instruction_id, block))
 }
 
 /// The instruction's id, unless it is what the item is known by anyway.

@@ -5,9 +5,9 @@
 //! place: the file makes it again. It is durable up to a position before the registry is told of that position.
 
 use crate::outcome::{ItemStatus, Outcome};
-use crate::paced_write::Trickle;
+use crate::paced_write::PacedWriter;
 use crate::reason::Reason;
-use fen_book::{CreateTransferStatus, Stamp};
+use fen_book::{CreateTransferStatus, Timestamp};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -25,7 +25,7 @@ const BLOCK_RECORDS: u64 = 4_096;
 const OPEN: u8 = 0;
 const TRANSFER: u8 = 1;
 const LOAN: u8 = 2;
-const REFUSED: u8 = 3;
+const REJECTED: u8 = 3;
 const SHORT: u8 = 4;
 const PARTLY: u8 = 5;
 const HELD: u8 = 6;
@@ -35,7 +35,7 @@ const NOTHING_DUE: u8 = 7;
 #[derive(Debug)]
 pub struct Spool {
     file: File,
-    writer: Trickle,
+    writer: PacedWriter,
     /// The block that was read last, and the position of its first record.
     block: Vec<u8>,
     first: u64,
@@ -52,7 +52,7 @@ impl Spool {
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let end = file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
-        let writer = Trickle::new(file.try_clone()?);
+        let writer = PacedWriter::new(file.try_clone()?);
         Ok(Self { file, writer, block: Vec::new(), first: 0, end })
     }
 
@@ -61,12 +61,12 @@ impl Spool {
     /// # Errors
     /// Where the file can't be read.
     pub fn get(&mut self, position: u64) -> io::Result<Outcome> {
-        let at = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
-        let is_there = position >= self.first && at(self.first) + RECORD_BYTES <= self.block.len();
+        let offset_in_block = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
+        let is_cached = position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
         if position >= self.end {
             return Ok(Outcome::default());
         }
-        if !is_there {
+        if !is_cached {
             self.first = position;
             self.block.resize(usize::try_from(BLOCK_RECORDS).unwrap_or(0) * RECORD_BYTES, 0);
             let mut filled = 0;
@@ -80,8 +80,8 @@ impl Spool {
             // What is not written yet may be by the time it is asked for: only whole blocks are kept.
             self.block.truncate(filled - filled % RECORD_BYTES);
         }
-        let place = at(self.first);
-        let record = self.block.get(place..place + RECORD_BYTES);
+        let start = offset_in_block(self.first);
+        let record = self.block.get(start..start + RECORD_BYTES);
         Ok(record.and_then(|record| decode(record, position)).unwrap_or_default())
     }
 
@@ -98,13 +98,13 @@ impl Spool {
                 .zip(*first..)
                 .take_while(|((position, _), expected)| position == expected)
                 .count();
-            let (now, later) = rest.split_at(run);
+            let (contiguous, remainder) = rest.split_at(run);
             bytes.clear();
-            for (position, outcome) in now {
+            for (position, outcome) in contiguous {
                 bytes.extend_from_slice(&encode(outcome, *position));
             }
             self.writer.put(first * 32, &bytes)?;
-            rest = later;
+            rest = remainder;
         }
         Ok(())
     }
@@ -133,7 +133,7 @@ fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
         ItemStatus::Open => (OPEN, 0),
         ItemStatus::Transfer(status) => (TRANSFER, status.number()),
         ItemStatus::Loan(number) => (LOAN, number),
-        ItemStatus::Refused(reason) => (REFUSED, reason.number()),
+        ItemStatus::Rejected(reason) => (REJECTED, reason.number()),
         ItemStatus::Short => (SHORT, 0),
         ItemStatus::Partly => (PARTLY, 0),
         ItemStatus::Held => (HELD, 0),
@@ -143,7 +143,7 @@ fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
     record[0] = kind;
     record[1] = FORMAT;
     record[2..4].copy_from_slice(&number.to_le_bytes());
-    record[8..16].copy_from_slice(&outcome.stamp.get().to_le_bytes());
+    record[8..16].copy_from_slice(&outcome.timestamp.get().to_le_bytes());
     record[16..32].copy_from_slice(&outcome.moved.to_le_bytes());
     let sum = checksum(&record, position);
     record[4..8].copy_from_slice(&sum.to_le_bytes());
@@ -160,7 +160,7 @@ fn decode(record: &[u8], position: u64) -> Option<Outcome> {
     let status = match record[0] {
         TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
         LOAN => ItemStatus::Loan(number),
-        REFUSED => ItemStatus::Refused(Reason::from_number(number)?),
+        REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
         SHORT => ItemStatus::Short,
         PARTLY => ItemStatus::Partly,
         HELD => ItemStatus::Held,
@@ -168,7 +168,7 @@ fn decode(record: &[u8], position: u64) -> Option<Outcome> {
         _ => ItemStatus::Open,
     };
     let moved = u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
-    Some(Outcome { status, stamp: Stamp::new(u64::from_le_bytes(word(8))), moved })
+    Some(Outcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), moved })
 }
 
 /// Over the record but its own place, and where it stands.
@@ -183,32 +183,32 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn outcomes_stand_at_their_positions() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("outcomes");
+    fn outcomes_are_read_back_by_position() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("outcomes");
         let mut spool = Spool::open(&path).unwrap();
         let outcome = |number: u64| Outcome {
             status: ItemStatus::Loan(0),
-            stamp: Stamp::new(number),
+            timestamp: Timestamp::new(number),
             moved: u128::from(number) << 70,
         };
-        let some: Vec<(u64, Outcome)> = [0, 1, 5, 6, 5_000].map(|place| (place, outcome(place))).to_vec();
-        spool.put(&some).unwrap();
+        let outcomes: Vec<(u64, Outcome)> = [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();
+        spool.put(&outcomes).unwrap();
         spool.sync().unwrap();
-        let mut again = Spool::open(&path).unwrap();
-        for (position, outcome) in some {
-            assert_eq!(again.get(position).unwrap(), outcome);
+        let mut reopened = Spool::open(&path).unwrap();
+        for (position, outcome) in outcomes {
+            assert_eq!(reopened.get(position).unwrap(), outcome);
         }
         for position in [2, 4, 4_999, 5_001, 90_000] {
-            assert_eq!(again.get(position).unwrap(), Outcome::default());
+            assert_eq!(reopened.get(position).unwrap(), Outcome::default());
         }
     }
 
     proptest! {
         #[test]
-        fn any_bytes_are_an_outcome_or_none(bytes in proptest::collection::vec(any::<u8>(), 0..80), position in 0_u64..3) {
-            let folder = tempfile::tempdir().unwrap();
-            let path = folder.path().join("outcomes");
+        fn arbitrary_bytes_decode_as_no_outcome(bytes in proptest::collection::vec(any::<u8>(), 0..80), position in 0_u64..3) {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("outcomes");
             std::fs::write(&path, &bytes).unwrap();
             let mut spool = Spool::open(&path).unwrap();
             prop_assert_eq!(spool.get(position).unwrap(), Outcome::default());

@@ -9,18 +9,18 @@
 //! grows neither with what stands in a file nor with how long it is.
 //! **Deliberately absent.** Parquet, exchange of currencies.
 
-pub mod books;
+pub mod ledger;
 pub mod check;
 pub mod csv;
-pub mod days;
+pub mod booking_dates;
 mod duplicates;
 mod earlier_files;
 pub mod encrypted;
 mod extract;
-pub mod figure;
-pub mod file_folder;
+pub mod values;
+pub mod file_store;
 mod format;
-pub mod former_accounts;
+pub mod legacy_accounts;
 mod frame;
 pub mod ids;
 pub mod iso;
@@ -30,11 +30,11 @@ pub mod item_outcomes;
 pub mod ndjson;
 pub mod open;
 pub mod outcome;
-mod pace;
+mod throttle;
 mod paced_write;
 mod parser_bounds;
 mod payment_index;
-mod plain_name;
+mod normalize_id;
 mod plan;
 pub mod preview;
 pub mod reason;
@@ -49,4 +49,4 @@ pub mod submission;
 pub mod texts;
 pub mod uploads;
 
-pub use pace::behind_payments;
+pub use throttle::run_at_low_priority;

@@ -3,14 +3,14 @@
 //!
 //! **Limits.** A line of 64 KiB, in UTF-8. A key that is not known, or stands twice in a line, refuses the file.
 
-use crate::csv::encoding_fault;
-use crate::figure::AmountSigns;
-use crate::item::{Block, FilePiece, Format, Head, Item, ItemSource, Sum};
-use crate::reason::FileFault;
+use crate::csv::encoding_error;
+use crate::values::AmountSeparators;
+use crate::item::{Block, FileElement, Format, FileHeader, Item, ItemSource, Sum};
+use crate::reason::FileError;
 use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
 use fen_book::batches::Acceptance;
-use fen_tabular::EncodingFault;
+use fen_tabular::EncodingError;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -23,7 +23,7 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 /// A file's head, as it is written.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct HeadLine {
+struct HeaderLine {
     message_id: Option<String>,
     #[serde(default)]
     initiator: String,
@@ -79,7 +79,7 @@ impl<'de> Visitor<'de> for ItemLine {
 /// What was read last.
 enum LastLine {
     Start,
-    Head,
+    Header,
     Block,
 }
 
@@ -90,10 +90,10 @@ pub struct NdjsonFile<'a, R> {
     /// What fields that are left out stand for.
     defaults: FieldRow<'a>,
     line: Vec<u8>,
-    number: u64,
+    line_number: u64,
     /// The first line, where it is an item already.
-    waiting: Option<Item>,
-    place: LastLine,
+    first_item: Option<Item>,
+    last_read: LastLine,
 }
 
 impl<'a, R: Read> NdjsonFile<'a, R> {
@@ -101,27 +101,27 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
     pub fn open(file: R, rules: &'a Rules) -> Self {
         let reader = BufReader::with_capacity(256 << 10, file).take(LINE_BYTES_MAX);
         let defaults = rows::defaults(rules);
-        Self { reader, rules, defaults, line: Vec::new(), number: 0, waiting: None, place: LastLine::Start }
+        Self { reader, rules, defaults, line: Vec::new(), line_number: 0, first_item: None, last_read: LastLine::Start }
     }
 
     /// The next line that is not empty.
-    fn next_line(&mut self) -> Result<bool, FileFault> {
+    fn next_line(&mut self) -> Result<bool, FileError> {
         loop {
             self.line.clear();
             self.reader.set_limit(LINE_BYTES_MAX);
             let size =
                 self.reader.read_until(b'\n', &mut self.line).map_err(|error| {
-                    match EncodingFault::of(&error) {
-                        Some(fault) => encoding_fault(&fault),
-                        None => FileFault::format(self.at(), error.to_string()),
+                    match EncodingError::of(&error) {
+                        Some(error) => encoding_error(&error),
+                        None => FileError::format(self.location(), error.to_string()),
                     }
                 })?;
-            self.number += 1;
+            self.line_number += 1;
             if size == 0 {
                 return Ok(false);
             }
             if self.reader.limit() == 0 && self.line.last() != Some(&b'\n') {
-                return Err(FileFault::format(self.at(), format!("longer than {LINE_BYTES_MAX} bytes")));
+                return Err(FileError::format(self.location(), format!("longer than {LINE_BYTES_MAX} bytes")));
             }
             let length = self.line.trim_ascii_end().len();
             if length > 0 {
@@ -131,43 +131,43 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         }
     }
 
-    fn at(&self) -> String {
-        format!("line {}", self.number)
+    fn location(&self) -> String {
+        format!("line {}", self.line_number)
     }
 
     /// The line as JSON; a fault's place is the file's line and its column.
-    fn parse<'line, T: Deserialize<'line>>(&'line self) -> Result<T, FileFault> {
+    fn parse<'line, T: Deserialize<'line>>(&'line self) -> Result<T, FileError> {
         serde_json::from_slice(&self.line).map_err(|error| {
-            let (what, column) = (error.to_string(), error.column());
-            let what = what.strip_suffix(&format!(" at line 1 column {column}")).unwrap_or(&what);
-            FileFault::format(format!("{}, column {column}", self.at()), what)
+            let (message, column) = (error.to_string(), error.column());
+            let message = message.strip_suffix(&format!(" at line 1 column {column}")).unwrap_or(&message);
+            FileError::format(format!("{}, column {column}", self.location()), message)
         })
     }
 
-    fn item(&self) -> Result<Item, FileFault> {
-        let wrong = |what: String| FileFault::format(self.at(), what);
+    fn item(&self) -> Result<Item, FileError> {
+        let format_error = |message: String| FileError::format(self.location(), message);
         let ItemLine(fields) = self.parse()?;
         let mut texts: [Option<String>; FIELDS.len()] = Default::default();
         for (name, value) in fields {
             let field = rows::field(&name).ok_or_else(|| {
-                wrong(format!(
+                format_error(format!(
                     "'{}' is not a field; fields are {}",
-                    crate::figure::shown(&name),
+                    crate::values::excerpt(&name),
                     FIELDS.join(", ")
                 ))
             })?;
             let text = match value {
                 Value::String(text) => text,
-                Value::Number(number) if number.is_u64() => number.to_string(),
-                Value::Number(number) if is_exact(&number.to_string()) => plain(number.to_string()),
+                Value::Number(line_number) if line_number.is_u64() => line_number.to_string(),
+                Value::Number(line_number) if is_exact(&line_number.to_string()) => pad_decimals(line_number.to_string()),
                 Value::Null => String::new(),
                 Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-                    return Err(wrong(format!("'{name}' must be a text or a whole number"))
+                    return Err(format_error(format!("'{name}' must be a text or a whole number"))
                         .help("write amounts and rates as texts, so that no reader on the way rounds them"));
                 }
             };
             if texts[field].replace(text).is_some() {
-                return Err(wrong(format!("'{name}' stands there twice")));
+                return Err(format_error(format!("'{name}' stands there twice")));
             }
         }
         let mut row = self.defaults;
@@ -176,44 +176,44 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 *value = text;
             }
         }
-        Ok(rows::item(&row, self.rules, AmountSigns::default(), self.rules.csv.dates))
+        Ok(rows::item(&row, self.rules, AmountSeparators::default(), self.rules.csv.dates))
     }
 
     /// The head, if the first line is one; else that line is the first item.
-    fn head(&mut self) -> Result<Head, FileFault> {
+    fn read_header(&mut self) -> Result<FileHeader, FileError> {
         if !self.next_line()? {
-            return Ok(Head::default());
+            return Ok(FileHeader::default());
         }
         if !self.line.windows(12).any(|window| window == b"\"message_id\"") {
-            self.waiting = Some(self.item()?);
-            return Ok(Head::default());
+            self.first_item = Some(self.item()?);
+            return Ok(FileHeader::default());
         }
-        let wrong = |what: String| FileFault::format(self.at(), what);
-        let head: HeadLine = self.parse()?;
-        let id = head.message_id.unwrap_or_default();
+        let format_error = |message: String| FileError::format(self.location(), message);
+        let header: HeaderLine = self.parse()?;
+        let id = header.message_id.unwrap_or_default();
         if id.is_empty() || id.chars().count() > 35 || id.contains(char::is_control) {
-            return Err(wrong("'message_id' must have 1 to 35 letters, all of them seen".to_owned()));
+            return Err(format_error("'message_id' must have 1 to 35 letters, all of them seen".to_owned()));
         }
-        let sum = match head.sum {
+        let sum = match header.sum {
             None => None,
             Some(text) => Some(Sum::parse(&text).ok_or_else(|| {
-                wrong(format!("'sum': '{}' is not an amount", crate::figure::shown(&text)))
+                format_error(format!("'sum': '{}' is not an amount", crate::values::excerpt(&text)))
             })?),
         };
-        let items = head.items.map(|text| {
+        let items = header.items.map(|text| {
             let digits = text.trim();
             let items = digits.strip_suffix(".0").unwrap_or(digits).parse();
             items.map_err(|_| {
-                wrong(format!("'items': '{}' is not a number of items", crate::figure::shown(&text)))
+                format_error(format!("'items': '{}' is not a number of items", crate::values::excerpt(&text)))
             })
         });
-        Ok(Head {
+        Ok(FileHeader {
             message_id: id,
-            initiator: head.initiator,
-            created: head.created,
+            initiator: header.initiator,
+            created: header.created,
             items: items.transpose()?,
             sum,
-            acceptance: if head.all_or_nothing { Acceptance::Whole } else { Acceptance::Items },
+            acceptance: if header.all_or_nothing { Acceptance::Whole } else { Acceptance::Items },
         })
     }
 }
@@ -225,24 +225,24 @@ fn is_exact(number: &str) -> bool {
 }
 
 /// A JSON number has no thousands signs: with a fourth decimal, nobody takes its point for one.
-fn plain(number: String) -> String {
-    if number.split_once('.').is_some_and(|(_, part)| part.len() == 3) { number + "0" } else { number }
+fn pad_decimals(number: String) -> String {
+    if number.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 3) { number + "0" } else { number }
 }
 
 impl<R: Read> ItemSource for NdjsonFile<'_, R> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
-        match self.place {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        match self.last_read {
             LastLine::Start => {
-                self.place = LastLine::Head;
-                Ok(Some(FilePiece::Head(Box::new(self.head()?))))
+                self.last_read = LastLine::Header;
+                Ok(Some(FileElement::Header(Box::new(self.read_header()?))))
             }
-            LastLine::Head => {
-                self.place = LastLine::Block;
-                Ok(Some(FilePiece::Block(Box::<Block>::default())))
+            LastLine::Header => {
+                self.last_read = LastLine::Block;
+                Ok(Some(FileElement::Block(Box::<Block>::default())))
             }
-            LastLine::Block => match self.waiting.take() {
-                Some(item) => Ok(Some(FilePiece::Item(item))),
-                None if self.next_line()? => Ok(Some(FilePiece::Item(self.item()?))),
+            LastLine::Block => match self.first_item.take() {
+                Some(item) => Ok(Some(FileElement::Item(item))),
+                None if self.next_line()? => Ok(Some(FileElement::Item(self.item()?))),
                 None => Ok(None),
             },
         }

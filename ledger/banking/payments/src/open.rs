@@ -1,37 +1,37 @@
 //! Finds out what form a file has, by how it begins.
 
 use crate::csv::CsvFile;
-use crate::figure::shown;
-use crate::iso::portions::Portions;
-use crate::item::{FilePiece, Head, ItemSource};
+use crate::values::excerpt;
+use crate::iso::parallel::ParallelParser;
+use crate::item::{FileElement, FileHeader, ItemSource};
 use crate::ndjson::NdjsonFile;
-use crate::reason::FileFault;
+use crate::reason::FileError;
 use crate::rules::Rules;
-use fen_tabular::{NotText, TextEncoding, TextReader};
+use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use std::io::{Cursor, Read};
 
 /// How much of a file tells its form.
 const SNIFF_BYTES: u64 = 512;
 
 /// UTF-8 may begin with it; it is no part of the text.
-const MARK: &[u8] = b"\xef\xbb\xbf";
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// A source over a file of any known form.
 ///
 /// # Errors
 /// Where it begins like none of them.
-pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileFault> {
+pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     let mut start = Vec::new();
-    let unreadable = |error: std::io::Error| FileFault::format("byte 0", error.to_string());
-    file.by_ref().take(SNIFF_BYTES).read_to_end(&mut start).map_err(unreadable)?;
-    if let Some(what) = NotText::of(&start) {
-        return Err(FileFault::format("byte 0", what.to_string()));
+    let read_error = |error: std::io::Error| FileError::format("byte 0", error.to_string());
+    file.by_ref().take(SNIFF_BYTES).read_to_end(&mut start).map_err(read_error)?;
+    if let Some(message) = NotTextError::of(&start) {
+        return Err(FileError::format("byte 0", message.to_string()));
     }
     let mut text = String::new();
     // Whatever its encoding is, the first letters of a file are ASCII.
-    let _cut_off = TextReader::new(&start[..], Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text);
-    if let Some(fault) = other_form(&text) {
-        return Err(fault);
+    let _truncated = TextReader::new(&start[..], Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text);
+    if let Some(error) = unsupported_format(&text) {
+        return Err(error);
     }
     let first = text.trim_start().chars().next();
     if first == Some('<') {
@@ -39,32 +39,32 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     }
     // A comment, or what stands around a text in chats, before lines of JSON.
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let above = lines.next().filter(|line| line.starts_with(['#', '/', '`']));
-    if let Some(above) = above.filter(|_| lines.any(|line| line.starts_with('{'))) {
-        let what = format!("'{}' is no JSON object, as the lines below are", shown(above));
-        return Err(FileFault::format("line 1", what).help("take this line away"));
+    let preamble = lines.next().filter(|line| line.starts_with(['#', '/', '`']));
+    if let Some(preamble) = preamble.filter(|_| lines.any(|line| line.starts_with('{'))) {
+        let message = format!("'{}' is no JSON object, as the lines below are", excerpt(preamble));
+        return Err(FileError::format("line 1", message).help("take this line away"));
     }
-    let whole = Cursor::new(start).chain(file);
+    let input = Cursor::new(start).chain(file);
     Ok(match first {
-        None => return Err(FileFault::format("byte 0", "the file is empty").help("save or send it again")),
-        Some('{') => Box::new(NdjsonFile::open(TextReader::new(whole, rules.encoding()), rules)),
+        None => return Err(FileError::format("byte 0", "the file is empty").help("save or send it again")),
+        Some('{') => Box::new(NdjsonFile::open(TextReader::new(input, rules.encoding()), rules)),
         Some('[') => {
-            let fault = FileFault::format("byte 0", "the file is one JSON array");
-            return Err(fault
+            let error = FileError::format("byte 0", "the file is one JSON array");
+            return Err(error
                 .help("write each item as a JSON object in a line of its own, without brackets around all"));
         }
-        Some(_) => Box::new(CsvFile::open(whole, rules)?),
+        Some(_) => Box::new(CsvFile::open(input, rules)?),
     })
 }
 
 /// Why a file is refused that is in a known form which is not read here.
-fn other_form(text: &str) -> Option<FileFault> {
+fn unsupported_format(text: &str) -> Option<FileError> {
     let text = text.trim_start().to_ascii_lowercase();
-    let is_page = ["<html", "<table", "<!doctype html", "urn:schemas-microsoft-com:office"];
-    if text.starts_with('<') && is_page.iter().any(|word| text.contains(word)) {
-        let what = "this is a web page or a sheet in XML, which some programs name .xls";
+    let html_markers = ["<html", "<table", "<!doctype html", "urn:schemas-microsoft-com:office"];
+    if text.starts_with('<') && html_markers.iter().any(|marker| text.contains(marker)) {
+        let message = "this is a web page or a sheet in XML, which some programs name .xls";
         return Some(
-            FileFault::format("byte 0", what)
+            FileError::format("byte 0", message)
                 .help("open it in a spreadsheet program and save the sheet as CSV (UTF-8)"),
         );
     }
@@ -77,19 +77,19 @@ fn other_form(text: &str) -> Option<FileFault> {
         () => return None,
     };
     Some(
-        FileFault::format("byte 0", format!("this is a {name}, which is not read here"))
+        FileError::format("byte 0", format!("this is a {name}, which is not read here"))
             .help("have the program write pain.001 (credit transfers), pain.008 (direct debits) or CSV"),
     )
 }
 
 /// What an XML declaration says of the encoding, if that is another one than UTF-8.
-fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileFault> {
+fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     let declaration = text.split_once("?>").map_or("", |(declaration, _)| declaration);
     let Some((_, rest)) = declaration.split_once("encoding") else { return Ok(None) };
-    let named = rest.trim_start_matches([' ', '=']).split(['"', '\'']).nth(1).unwrap_or_default();
-    match TextEncoding::from_label(named) {
+    let label = rest.trim_start_matches([' ', '=']).split(['"', '\'']).nth(1).unwrap_or_default();
+    match TextEncoding::from_label(label) {
         Some(encoding) => Ok(Some(encoding).filter(|encoding| *encoding != TextEncoding::UTF_8)),
-        None => Err(FileFault::format("line 1", format!("no encoding is called '{}'", shown(named)))
+        None => Err(FileError::format("line 1", format!("no encoding is called '{}'", excerpt(label)))
             .help("save the file as UTF-8")),
     }
 }
@@ -100,24 +100,24 @@ fn open_xml<'a>(
     declared: Option<TextEncoding>,
     file: impl Read + 'a,
     rules: &'a Rules,
-) -> Result<Box<dyn ItemSource + 'a>, FileFault> {
+) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     if declared.is_some() || start.contains(&0) {
-        return Portions::open(TextReader::new(Cursor::new(start).chain(file), declared), rules);
+        return ParallelParser::open(TextReader::new(Cursor::new(start).chain(file), declared), rules);
     }
-    let mark = u64::from(start.starts_with(MARK)) * MARK.len() as u64;
+    let bom_len = u64::from(start.starts_with(UTF8_BOM)) * UTF8_BOM.len() as u64;
     let mut start = Cursor::new(start);
-    start.set_position(mark);
-    Portions::open(start.chain(file), rules)
+    start.set_position(bom_len);
+    ParallelParser::open(start.chain(file), rules)
 }
 
 /// What a file says of itself and what form it has, as far as it can be read: for the answer to one that is refused.
-pub fn head(file: impl Read, rules: &Rules) -> (Head, &'static str) {
-    let Ok(mut source) = open(file, rules) else { return (Head::default(), "unknown") };
-    let head = match source.next_piece() {
-        Ok(Some(FilePiece::Head(head))) => *head,
-        Ok(_) | Err(_) => Head::default(),
+pub fn header(file: impl Read, rules: &Rules) -> (FileHeader, &'static str) {
+    let Ok(mut source) = open(file, rules) else { return (FileHeader::default(), "unknown") };
+    let header = match source.next_element() {
+        Ok(Some(FileElement::Header(header))) => *header,
+        Ok(_) | Err(_) => FileHeader::default(),
     };
-    (head, source.format().name())
+    (header, source.format().name())
 }
 
 #[cfg(test)]
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_forms_are_called_by_their_names() {
+    fn unsupported_formats_are_named_in_the_error() {
         let nacha = format!("101 {}\n", "0".repeat(90));
         for (file, name) in [
             (":20:X\n:28D:1/1\n:32B:CNY5,00\n", "MT101"),
@@ -134,8 +134,8 @@ mod tests {
             ("0128AGK", "DTAUS"),
             ("<html><table><tr><td>id</td></tr></table></html>", "web page"),
         ] {
-            let fault = open(file.as_bytes(), &Rules::default()).map(|_| ()).unwrap_err();
-            assert!(fault.what.contains(name) && fault.help.is_some(), "{fault}");
+            let error = open(file.as_bytes(), &Rules::default()).map(|_| ()).unwrap_err();
+            assert!(error.message.contains(name) && error.help.is_some(), "{error}");
         }
     }
 }

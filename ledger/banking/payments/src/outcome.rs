@@ -2,7 +2,7 @@
 
 use crate::reason::Reason;
 use fen_book::CreateTransferStatus as Transfer;
-use fen_book::Stamp;
+use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus as Loan;
 
 /// What an item came to.
@@ -16,7 +16,7 @@ pub enum ItemStatus {
     /// The book's answer to a loan event; its number, which never changes.
     Loan(u16),
     /// It was refused before the book was asked.
-    Refused(Reason),
+    Rejected(Reason),
     /// The money is reserved; whether it is posted depends on all the other items.
     Held,
     /// Not all was there; the rest is asked for again on later days.
@@ -29,7 +29,7 @@ pub enum ItemStatus {
 
 /// What banks call it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Word {
+pub enum IsoStatus {
     /// PDNG: not done yet.
     Pending,
     /// ACSC: done.
@@ -40,7 +40,7 @@ pub enum Word {
     Rejected,
 }
 
-impl Word {
+impl IsoStatus {
     /// All, in their order.
     pub const ALL: [Self; 4] = [Self::Pending, Self::Settled, Self::Changed, Self::Rejected];
 
@@ -61,15 +61,15 @@ pub struct Outcome {
     /// What it came to.
     pub status: ItemStatus,
     /// When.
-    pub stamp: Stamp,
+    pub timestamp: Timestamp,
     /// How much was moved, in minor units.
     pub moved: u128,
 }
 
 impl Outcome {
     /// Refused before the book was asked.
-    pub fn refused(reason: Reason) -> Self {
-        Self { status: ItemStatus::Refused(reason), ..Self::default() }
+    pub fn rejected(reason: Reason) -> Self {
+        Self { status: ItemStatus::Rejected(reason), ..Self::default() }
     }
 
     /// Whether nothing more will come of it.
@@ -80,15 +80,15 @@ impl Outcome {
 
 impl ItemStatus {
     /// What banks call it.
-    pub fn word(self) -> Word {
+    pub fn iso_status(self) -> IsoStatus {
         match self {
-            Self::Open | Self::Held | Self::Short => Word::Pending,
-            Self::Partly => Word::Changed,
-            Self::NothingDue | Self::Transfer(Transfer::Created | Transfer::Exists) => Word::Settled,
+            Self::Open | Self::Held | Self::Short => IsoStatus::Pending,
+            Self::Partly => IsoStatus::Changed,
+            Self::NothingDue | Self::Transfer(Transfer::Created | Transfer::Exists) => IsoStatus::Settled,
             Self::Loan(number) if number == Loan::Created.number() || number == Loan::Exists.number() => {
-                Word::Settled
+                IsoStatus::Settled
             }
-            Self::Transfer(_) | Self::Loan(_) | Self::Refused(_) => Word::Rejected,
+            Self::Transfer(_) | Self::Loan(_) | Self::Rejected(_) => IsoStatus::Rejected,
         }
     }
 
@@ -99,7 +99,7 @@ impl ItemStatus {
             Self::Held => "held",
             Self::Transfer(status) => status.name(),
             Self::Loan(number) => Loan::from_number(number).map_or("unknown", Loan::name),
-            Self::Refused(reason) => reason.words(),
+            Self::Rejected(reason) => reason.words(),
             Self::Short => "short",
             Self::Partly => "partly",
             Self::NothingDue => "nothing_due",
@@ -111,9 +111,9 @@ impl ItemStatus {
         match self {
             Self::Open | Self::Held | Self::NothingDue => None,
             Self::Short | Self::Partly => Some(Reason::FundsInsufficient),
-            Self::Refused(reason) => Some(reason),
-            Self::Transfer(status) => of_transfer(status),
-            Self::Loan(number) => Loan::from_number(number).map_or(Some(Reason::NotSpecified), of_loan),
+            Self::Rejected(reason) => Some(reason),
+            Self::Transfer(status) => transfer_reason(status),
+            Self::Loan(number) => Loan::from_number(number).map_or(Some(Reason::NotSpecified), loan_reason),
         }
     }
 }
@@ -139,7 +139,7 @@ const TRANSFER_REASONS: [(Transfer, Reason); 17] = [
     (Transfer::IdAlreadyFailed, Reason::NotSpecified),
 ];
 
-fn of_transfer(status: Transfer) -> Option<Reason> {
+fn transfer_reason(status: Transfer) -> Option<Reason> {
     if matches!(status, Transfer::Created | Transfer::Exists) {
         return None;
     }
@@ -193,12 +193,12 @@ const LOAN_REASONS: [(Loan, Reason); 38] = [
     (Loan::LoanHasDifferentProduct, Reason::Forbidden),
 ];
 
-fn of_loan(status: Loan) -> Option<Reason> {
+fn loan_reason(status: Loan) -> Option<Reason> {
     if matches!(status, Loan::Created | Loan::Exists) {
         return None;
     }
-    if let Loan::Payment(refused) = status {
-        return of_transfer(refused);
+    if let Loan::Payment(rejected) = status {
+        return transfer_reason(rejected);
     }
     let known = LOAN_REASONS.iter().find(|(known, _)| *known == status).map(|(_, reason)| *reason);
     Some(known.unwrap_or(Reason::Narrative))
@@ -209,16 +209,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_refusal_has_a_reason_and_every_success_none() {
+    fn only_rejections_have_a_reason() {
         for status in Transfer::ALL {
-            let is_done = matches!(status, Transfer::Created | Transfer::Exists);
-            assert_eq!(ItemStatus::Transfer(*status).reason().is_none(), is_done, "{status}");
-            assert_eq!(ItemStatus::Transfer(*status).word() == Word::Settled, is_done, "{status}");
+            let is_success = matches!(status, Transfer::Created | Transfer::Exists);
+            assert_eq!(ItemStatus::Transfer(*status).reason().is_none(), is_success, "{status}");
+            assert_eq!(ItemStatus::Transfer(*status).iso_status() == IsoStatus::Settled, is_success, "{status}");
         }
         for status in Loan::ALL {
-            let is_done = matches!(status, Loan::Created | Loan::Exists);
-            let kept = ItemStatus::Loan(status.number());
-            assert_eq!((kept.reason().is_none(), kept.name()), (is_done, status.name()));
+            let is_success = matches!(status, Loan::Created | Loan::Exists);
+            let stored = ItemStatus::Loan(status.number());
+            assert_eq!((stored.reason().is_none(), stored.name()), (is_success, status.name()));
         }
     }
 }

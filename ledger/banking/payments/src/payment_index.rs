@@ -5,10 +5,10 @@
 //! it is missing, as beside files of earlier releases, or does not hold, it is made again from the file.
 
 use crate::encrypted::{self, PaymentFilePart};
-use crate::format::{HEAD_BYTES, PAYMENTS};
-use crate::item::{Act, FilePiece, Format, Item, ItemSource};
-use crate::plain_name::plain_name;
-use crate::reason::{FileFault, Reason};
+use crate::format::{HEADER_BYTES, PAYMENTS};
+use crate::item::{Operation, FileElement, Format, Item, ItemSource};
+use crate::normalize_id::normalize_id;
+use crate::reason::{FileError, Reason};
 use fen_terms::Day;
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -18,7 +18,7 @@ use uuid::Uuid;
 pub(crate) const NAME: &str = "payments.index";
 
 /// Items of a run.
-pub(crate) const RUN: usize = 1 << 18;
+pub(crate) const RUN_ITEMS: usize = 1 << 18;
 
 /// Bytes of an item.
 const ITEM_BYTES: usize = 24;
@@ -36,27 +36,27 @@ pub(crate) struct IndexedPayment {
     /// The day that it states, if it states one.
     pub(crate) on: Option<i32>,
     /// Whether it has an id of its own; not told of what is read from an index.
-    pub(crate) has_name: bool,
+    pub(crate) has_id: bool,
 }
 
 impl IndexedPayment {
     /// A direct debit is known by whom it is collected from, a repayment by its loan, whatever account it comes from. What has no id of its
     /// own is another payment if its amount is another.
     pub(crate) fn of(item: &Item, position: u64, format: Format) -> Self {
-        let payee = match item.act {
-            Act::Repay => (item.loan_id, 0),
-            Act::Transfer if matches!(format, Format::DirectDebit(_)) => (item.credit, item.debit),
-            Act::Transfer | Act::Disburse => (item.credit, 0),
+        let payee = match item.operation {
+            Operation::Repay => (item.loan_id, 0),
+            Operation::Transfer if matches!(format, Format::DirectDebit(_)) => (item.credit, item.debit),
+            Operation::Transfer | Operation::Disburse => (item.credit, 0),
         };
-        let name = item.name().map_or_else(|| format!("\0{}", item.amount), plain_name);
-        let what = format!("{name}\0{}\0{payee:?}\0{}", item.act.name(), item.ledger);
-        let (hash, _) = Uuid::new_v5(&NAMESPACE, what.as_bytes()).as_u64_pair();
+        let name = item.name().map_or_else(|| format!("\0{}", item.amount), normalize_id);
+        let key = format!("{name}\0{}\0{payee:?}\0{}", item.operation.name(), item.ledger);
+        let (hash, _) = Uuid::new_v5(&NAMESPACE, key.as_bytes()).as_u64_pair();
         Self {
             hash,
             amount: u64::try_from(item.amount).unwrap_or(u64::MAX),
             position: u32::try_from(position).unwrap_or(u32::MAX),
             on: item.on.map(Day::number),
-            has_name: item.name().is_some(),
+            has_id: item.name().is_some(),
         }
     }
 
@@ -76,50 +76,50 @@ impl IndexedPayment {
         let (on, _) = rest.split_first_chunk::<4>()?;
         let on = Some(i32::from_le_bytes(*on)).filter(|on| *on != i32::MIN);
         let (hash, amount) = (u64::from_le_bytes(*hash), u64::from_le_bytes(*amount));
-        Some(Self { hash, amount, position: u32::from_le_bytes(*position), on, has_name: false })
+        Some(Self { hash, amount, position: u32::from_le_bytes(*position), on, has_id: false })
     }
 }
 
 /// A source that writes the index of what it reads on the way.
-pub(crate) struct Indexing<S, W> {
+pub(crate) struct IndexingSource<S, W> {
     source: S,
     out: W,
     run: Vec<IndexedPayment>,
     position: u64,
 }
 
-impl<S: ItemSource, W: Write> Indexing<S, W> {
+impl<S: ItemSource, W: Write> IndexingSource<S, W> {
     pub(crate) fn new(source: S, mut out: W) -> io::Result<Self> {
-        out.write_all(&PAYMENTS.head())?;
+        out.write_all(&PAYMENTS.header())?;
         Ok(Self { source, out, run: Vec::new(), position: 0 })
     }
 
     /// Writes the last run; gives the source back.
     pub(crate) fn finish(mut self) -> io::Result<S> {
-        self.send()?;
+        self.flush_run()?;
         Ok(self.source)
     }
 
-    fn send(&mut self) -> io::Result<()> {
+    fn flush_run(&mut self) -> io::Result<()> {
         self.run.sort_unstable();
         let bytes: Vec<u8> = self.run.drain(..).flat_map(IndexedPayment::bytes).collect();
         self.out.write_all(&bytes)
     }
 }
 
-impl<S: ItemSource, W: Write> ItemSource for Indexing<S, W> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
-        let piece = self.source.next_piece()?;
-        if let Some(FilePiece::Item(item)) = &piece {
-            if item.fault.is_none() {
+impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        let element = self.source.next_element()?;
+        if let Some(FileElement::Item(item)) = &element {
+            if item.error.is_none() {
                 self.run.push(IndexedPayment::of(item, self.position, self.source.format()));
             }
             self.position += 1;
-            if self.run.len() == RUN {
-                self.send().map_err(|error| FileFault::of(Reason::Narrative, "", error.to_string()))?;
+            if self.run.len() == RUN_ITEMS {
+                self.flush_run().map_err(|error| FileError::of(Reason::Narrative, "", error.to_string()))?;
             }
         }
-        Ok(piece)
+        Ok(element)
     }
 
     fn format(&self) -> Format {
@@ -128,18 +128,18 @@ impl<S: ItemSource, W: Write> ItemSource for Indexing<S, W> {
 }
 
 /// Reads the index of a file's folder, run by run; `None` where there is none that holds.
-pub(crate) fn runs(folder: &Path) -> Option<IndexRuns<impl Read + use<>>> {
-    let mut reader = encrypted::read(&folder.join(NAME)).ok()?;
-    let mut head = [0; HEAD_BYTES];
-    reader.read_exact(&mut head).ok()?;
-    (head == PAYMENTS.head()).then_some(IndexRuns { reader, bytes: Vec::new(), is_over: false })
+pub(crate) fn runs(dir: &Path) -> Option<IndexRuns<impl Read + use<>>> {
+    let mut reader = encrypted::read(&dir.join(NAME)).ok()?;
+    let mut header = [0; HEADER_BYTES];
+    reader.read_exact(&mut header).ok()?;
+    (header == PAYMENTS.header()).then_some(IndexRuns { reader, bytes: Vec::new(), is_exhausted: false })
 }
 
 /// See [`runs`].
 pub(crate) struct IndexRuns<R> {
     reader: R,
     bytes: Vec<u8>,
-    is_over: bool,
+    is_exhausted: bool,
 }
 
 /// Says of most hashes at once that they are none of some: each of these sets a bit.
@@ -154,48 +154,48 @@ impl HashFilter {
         let bits = (hashes.len() * 64).next_power_of_two().max(1 << 12);
         let mut filter = Self { bits: vec![0; bits / 64], shift: 64 - bits.trailing_zeros() };
         for hash in hashes {
-            let (word, bit) = filter.place(hash);
+            let (word, bit) = filter.locate(hash);
             filter.bits[word] |= bit;
         }
         filter
     }
 
-    fn place(&self, hash: u64) -> (usize, u64) {
+    fn locate(&self, hash: u64) -> (usize, u64) {
         let bit = hash >> self.shift;
         (usize::try_from(bit / 64).unwrap_or_default(), 1 << (bit % 64))
     }
 
-    fn may_have(&self, hash: u64) -> bool {
-        let (word, bit) = self.place(hash);
+    fn may_contain(&self, hash: u64) -> bool {
+        let (word, bit) = self.locate(hash);
         self.bits[word] & bit != 0
     }
 }
 
 impl<R: Read> IndexRuns<R> {
     /// The payments of the next run whose hashes `wanted` may have, sorted; `None` at the end.
-    pub(crate) fn next(&mut self, wanted: &HashFilter) -> io::Result<Option<Vec<IndexedPayment>>> {
-        if self.is_over {
+    pub(crate) fn next(&mut self, filter: &HashFilter) -> io::Result<Option<Vec<IndexedPayment>>> {
+        if self.is_exhausted {
             return Ok(None);
         }
         self.bytes.clear();
-        self.reader.by_ref().take((RUN * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
-        self.is_over = self.bytes.len() < RUN * ITEM_BYTES;
+        self.reader.by_ref().take((RUN_ITEMS * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
+        self.is_exhausted = self.bytes.len() < RUN_ITEMS * ITEM_BYTES;
         let items = self.bytes.chunks_exact(ITEM_BYTES);
         let found = items
-            .filter(|item| item.first_chunk().is_some_and(|hash| wanted.may_have(u64::from_le_bytes(*hash))));
+            .filter(|item| item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash))));
         Ok(Some(found.filter_map(IndexedPayment::read).collect()))
     }
 }
 
 /// Makes the index of a file that has none.
-pub(crate) fn make(folder: &Path, source: impl ItemSource) -> Result<(), FileFault> {
-    let unwritten = |error: io::Error| FileFault::of(Reason::Narrative, "", error.to_string());
-    let draft = folder.join(format!("{NAME}.draft"));
-    let part = PaymentFilePart::create(&draft).map_err(unwritten)?;
-    let mut indexing = Indexing::new(source, part.clone()).map_err(unwritten)?;
-    while indexing.next_piece()?.is_some() {}
-    indexing.finish().and_then(|_source| part.finish()).map_err(unwritten)?;
-    std::fs::rename(&draft, folder.join(NAME)).map_err(unwritten)
+pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
+    let write_error = |error: io::Error| FileError::of(Reason::Narrative, "", error.to_string());
+    let temp_path = dir.join(format!("{NAME}.draft"));
+    let part = PaymentFilePart::create(&temp_path).map_err(write_error)?;
+    let mut indexing = IndexingSource::new(source, part.clone()).map_err(write_error)?;
+    while indexing.next_element()?.is_some() {}
+    indexing.finish().and_then(|_source| part.finish()).map_err(write_error)?;
+    std::fs::rename(&temp_path, dir.join(NAME)).map_err(write_error)
 }
 
 #[cfg(test)]
@@ -205,22 +205,22 @@ mod tests {
     use crate::rules::Rules;
 
     fn index(file: &str) -> Vec<IndexedPayment> {
-        let folder = tempfile::tempdir().unwrap();
-        let place = folder.path().join("file");
-        std::fs::create_dir(&place).unwrap();
+        let temp_dir = tempfile::tempdir().unwrap();
+        let dir = temp_dir.path().join("file");
+        std::fs::create_dir(&dir).unwrap();
         let rules = Rules::default();
-        make(&place, open(file.as_bytes(), &rules).unwrap()).unwrap();
-        let mut all = Indexing::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
-        while all.next_piece().unwrap().is_some() {}
-        let wanted = HashFilter::of(all.run.iter().map(|payment| payment.hash));
-        let mut runs = runs(&place).unwrap();
-        let found = runs.next(&wanted).unwrap().unwrap();
-        assert!(runs.next(&wanted).unwrap().is_none());
+        build(&dir, open(file.as_bytes(), &rules).unwrap()).unwrap();
+        let mut all = IndexingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
+        while all.next_element().unwrap().is_some() {}
+        let filter = HashFilter::of(all.run.iter().map(|payment| payment.hash));
+        let mut runs = runs(&dir).unwrap();
+        let found = runs.next(&filter).unwrap().unwrap();
+        assert!(runs.next(&filter).unwrap().is_none());
         found
     }
 
     #[test]
-    fn a_payment_is_known_again_however_its_file_was_saved() {
+    fn payment_is_recognized_after_file_is_resaved() {
         let clean = index(
             "id,act,debit_account,credit_account,amount,currency\n0017,transfer,1,2,5.00,EUR\nx,transfer,1,2,bad,EUR\n",
         );

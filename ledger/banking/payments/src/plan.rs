@@ -1,9 +1,9 @@
 //! What an item asks of the books.
 
 use crate::ids::FileIds;
-use crate::item::{Act, Item};
+use crate::item::{Operation, Item};
 use crate::rules::{PastDates, Rules};
-use fen_book::loan::order::{Facts, LoanAct, LoanOrder, Opening};
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
     TransferId,
@@ -20,11 +20,11 @@ pub(crate) const LOAN: &str = "loan";
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Planner<'a> {
     pub(crate) rules: &'a Rules,
-    pub(crate) names: FileIds,
+    pub(crate) ids: FileIds,
     /// The day on which this is done.
     pub(crate) today: Day,
     /// Whether the books know their day; before the first loan they don't.
-    pub(crate) has_day: bool,
+    pub(crate) has_business_date: bool,
     pub(crate) open_flags: AccountFlags,
 }
 
@@ -36,7 +36,7 @@ impl Planner<'_> {
             debit_account_id: AccountId::new(item.debit),
             credit_account_id: AccountId::new(item.credit),
             amount: Amount::new(item.amount),
-            user_data_128: self.names.key(),
+            user_data_128: self.ids.key(),
             ledger: LedgerCode::new(item.ledger),
             code: self.rules.transfer_code(),
             ..Transfer::default()
@@ -45,16 +45,16 @@ impl Planner<'_> {
 
     /// Reserves what a transfer is to move.
     pub(crate) fn hold(&self, item: &Item, id: u128) -> Transfer {
-        Transfer { flags: TransferFlags::PENDING, ..self.transfer(item, FileIds::further(id, HOLD)) }
+        Transfer { flags: TransferFlags::PENDING, ..self.transfer(item, FileIds::derived(id, HOLD)) }
     }
 
     /// Posts what was reserved, under the item's own id.
     pub(crate) fn post(&self, item: &Item, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
-            pending_id: TransferId::new(FileIds::further(id, HOLD)),
+            pending_id: TransferId::new(FileIds::derived(id, HOLD)),
             amount: Amount::new(item.amount),
-            user_data_128: self.names.key(),
+            user_data_128: self.ids.key(),
             flags: TransferFlags::POST_PENDING_TRANSFER,
             ..Transfer::default()
         }
@@ -63,21 +63,21 @@ impl Planner<'_> {
     /// Lets go what was reserved.
     pub(crate) fn void(id: u128) -> Transfer {
         Transfer {
-            id: TransferId::new(FileIds::further(id, "void")),
-            pending_id: TransferId::new(FileIds::further(id, HOLD)),
+            id: TransferId::new(FileIds::derived(id, "void")),
+            pending_id: TransferId::new(FileIds::derived(id, HOLD)),
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         }
     }
 
     /// A disbursement, or a repayment of so much.
-    pub(crate) fn order(&self, item: &Item, id: u128, amount: u128) -> LoanOrder {
+    pub(crate) fn loan_command(&self, item: &Item, id: u128, amount: u128) -> LoanOrder {
         LoanOrder {
             id,
-            loan_id: if item.opens_unnamed_loan() { FileIds::further(id, LOAN) } else { item.loan_id },
+            loan_id: if item.opens_unnamed_loan() { FileIds::derived(id, LOAN) } else { item.loan_id },
             effective_on: self.effective_on(item),
-            act: if item.act == Act::Disburse {
-                LoanAct::Disburse(Box::new(Opening {
+            act: if item.operation == Operation::Disburse {
+                LoanAction::Disburse(Box::new(Opening {
                     product_id: item.product_id,
                     account_id: AccountId::new(item.credit),
                     amount: Amount::new(amount),
@@ -85,7 +85,7 @@ impl Planner<'_> {
                     facts: Facts::default(),
                 }))
             } else {
-                LoanAct::Repay {
+                LoanAction::Repay {
                     account_id: AccountId::new(item.debit),
                     amount: Amount::new(amount),
                     in_advance: None,
@@ -95,9 +95,9 @@ impl Planner<'_> {
     }
 
     /// The account that the money comes to, if it is to be opened.
-    pub(crate) fn opening(&self, item: &Item) -> Option<Account> {
+    pub(crate) fn account_to_open(&self, item: &Item) -> Option<Account> {
         let rule = self.rules.open.as_ref()?;
-        (item.act != Act::Repay && item.credit != 0).then(|| Account {
+        (item.operation != Operation::Repay && item.credit != 0).then(|| Account {
             id: AccountId::new(item.credit),
             ledger: LedgerCode::new(item.ledger),
             code: Code::new(rule.code),
@@ -108,10 +108,10 @@ impl Planner<'_> {
 
     /// Zero stands for the bank's day, whatever it is when the order comes.
     fn effective_on(&self, item: &Item) -> BusinessDate {
-        let stated = item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDates::AsStated);
-        match stated {
+        let requested = item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDates::AsStated);
+        match requested {
             Some(day) => BusinessDate::new(day.number()),
-            None if self.has_day => BusinessDate::ZERO,
+            None if self.has_business_date => BusinessDate::ZERO,
             None => BusinessDate::new(self.today.number()),
         }
     }

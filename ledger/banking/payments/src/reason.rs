@@ -66,26 +66,26 @@ impl Reason {
 
 /// Why a whole file is turned away.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FileFault {
+pub struct FileError {
     /// The code.
     pub reason: Reason,
     /// Where: a line, an element, a byte.
-    pub place: String,
+    pub location: String,
     /// What is wrong there.
-    pub what: String,
+    pub message: String,
     /// What to do about it.
     pub help: Option<String>,
 }
 
-impl FileFault {
+impl FileError {
     /// The file is not of its format.
-    pub fn format(place: impl Into<String>, what: impl Into<String>) -> Self {
-        Self { reason: Reason::FormatInvalid, place: place.into(), what: what.into(), help: None }
+    pub fn format(location: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { reason: Reason::FormatInvalid, location: location.into(), message: message.into(), help: None }
     }
 
     /// Another reason.
-    pub fn of(reason: Reason, place: impl Into<String>, what: impl Into<String>) -> Self {
-        Self { reason, place: place.into(), what: what.into(), help: None }
+    pub fn of(reason: Reason, location: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { reason, location: location.into(), message: message.into(), help: None }
     }
 
     /// Adds what to do about it.
@@ -102,36 +102,36 @@ impl FileFault {
     }
 }
 
-impl fmt::Display for FileFault {
+impl fmt::Display for FileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.place.is_empty() {
-            write!(f, "{}: ", self.place)?;
+        if !self.location.is_empty() {
+            write!(f, "{}: ", self.location)?;
         }
-        write!(f, "{} ({})", self.what, self.reason.code())
+        write!(f, "{} ({})", self.message, self.reason.code())
     }
 }
 
-impl std::error::Error for FileFault {}
+impl std::error::Error for FileError {}
 
 /// Why one item can't be carried out, found before anybody is asked.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ItemFault {
+pub struct ItemError {
     /// The code.
     pub reason: Reason,
     /// What is wrong.
-    pub what: String,
+    pub message: String,
 }
 
-impl ItemFault {
+impl ItemError {
     /// A fault.
-    pub fn new(reason: Reason, what: impl Into<String>) -> Self {
-        Self { reason, what: what.into() }
+    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
     }
 }
 
-impl fmt::Display for ItemFault {
+impl fmt::Display for ItemError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.what, self.reason.code())
+        write!(f, "{} ({})", self.message, self.reason.code())
     }
 }
 
@@ -141,7 +141,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn numbers_are_of_one_reason_each() {
+    fn reason_numbers_are_unique() {
         let numbers: BTreeSet<u16> = Reason::ALL.iter().map(|reason| reason.number()).collect();
         assert_eq!(numbers.len(), Reason::ALL.len());
         for reason in Reason::ALL {

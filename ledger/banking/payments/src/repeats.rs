@@ -16,36 +16,36 @@
 //! Memory is that of `WINDOW` items, and 48 bytes for each that comes again. Of files that lie elsewhere the last `ELSEWHERE_MAX` are asked
 //! for. Of payments with one id, payee and amount the first `DAYS_MAX` that are free are held against an earlier one.
 
-use crate::books::PaymentBooks;
-use crate::check::NAMED_MAX;
-use crate::file_folder::{DeskFault, FileFolder, Looked};
+use crate::ledger::PaymentLedger;
+use crate::check::LISTED_ERRORS_MAX;
+use crate::file_store::{FileStoreError, FileStore, FileInspection};
 use crate::ids::FileIds;
-use crate::item::{Act, FilePiece, Item, ItemSource};
+use crate::item::{Operation, FileElement, Item, ItemSource};
 use crate::item_hash::hash;
 use crate::item_outcomes::Spool;
-use crate::outcome::{Outcome, Word};
-use crate::payment_index::{HashFilter, IndexedPayment, RUN as WINDOW};
-use crate::run::RunFault;
-use crate::shared_ids::beside;
+use crate::outcome::{Outcome, IsoStatus};
+use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
+use crate::run::RunError;
+use crate::shared_ids::qualifier;
 use fen_book::batches::{BatchEntry, BatchFile};
 use fen_tabular::folded;
 use std::collections::BTreeSet;
 
 /// Files that lie elsewhere and are asked for in the books.
-const ELSEWHERE_MAX: usize = 64;
+const REMOTE_FILES_MAX: usize = 64;
 
 /// Ids that the books are asked for at once.
-const IDS: usize = 4_096;
+const LOOKUP_BATCH_SIZE: usize = 4_096;
 
 /// Two payments alike, of which one states no day, are one if fewer days lie between them.
-pub const SAME_DAYS: i32 = 28;
+pub const DUPLICATE_WINDOW_DAYS: i32 = 28;
 
 /// A list that is made again has another day, and less than so many lie between; wages of a week have more.
-pub const SAME_LIST_DAYS: i32 = 7;
+pub const SAME_LIST_WINDOW_DAYS: i32 = 7;
 
 /// An item that an earlier file paid, or is about to pay.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Repeat {
+pub struct Duplicate {
     /// Its place in the new file, from one.
     pub position: u64,
     /// Its id.
@@ -55,14 +55,14 @@ pub struct Repeat {
     /// The currency's ISO 4217 number.
     pub ledger: u32,
     /// The earlier file's message id.
-    pub earlier: String,
+    pub earlier_message_id: String,
     /// Whether that one has paid it; else it will.
     pub is_paid: bool,
     /// What that one paid or will pay; another amount where this one was corrected.
     pub earlier_amount: u128,
 }
 
-impl Repeat {
+impl Duplicate {
     /// Whether the earlier file has it with another amount.
     pub fn is_changed(&self) -> bool {
         self.earlier_amount != self.amount
@@ -84,24 +84,24 @@ pub struct NewPayment {
 
 /// What a file asks for once more, and what beside it.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Repeats {
+pub struct Duplicates {
     /// How many items.
     pub count: u64,
     /// How many of these have another amount than in the earlier file.
     pub changed: u64,
     /// Some of them.
-    pub named: Vec<Repeat>,
+    pub samples: Vec<Duplicate>,
     /// The places of all of them in the file, from zero and rising.
     pub positions: Vec<u64>,
     /// How many items are new; told only where others are not.
     pub new_count: u64,
     /// Some of them.
-    pub new_named: Vec<NewPayment>,
+    pub new_samples: Vec<NewPayment>,
 }
 
 /// An item of the new file that was found in an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct FoundRepeat {
+struct DuplicateMatch {
     /// Its place, from zero.
     position: u64,
     is_changed: bool,
@@ -110,38 +110,38 @@ struct FoundRepeat {
     /// Whether that has paid it.
     is_paid: bool,
     earlier_amount: u128,
-    has_name: bool,
+    has_explicit_id: bool,
 }
 
 /// How sure it is that two payments are one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Likeness {
-    Sure,
+enum MatchConfidence {
+    Certain,
     /// If their files are one list.
-    OfOneList,
+    IfSameList,
 }
 
 /// What one earlier file has of the new one.
 #[derive(Clone, Default, Debug)]
-struct SameList {
+struct FileOverlap {
     /// Items with the same amounts.
-    alike: u64,
+    equal_amount_count: u64,
     /// Whether one of them has an id of its own.
-    has_name: bool,
+    has_explicit_id: bool,
     /// What is a repeat if the files are one list.
-    likely: Vec<FoundRepeat>,
+    likely: Vec<DuplicateMatch>,
 }
 
-impl SameList {
-    fn note(&mut self, likeness: Likeness, repeat: FoundRepeat, sure: &mut Vec<FoundRepeat>) {
-        self.alike += u64::from(!repeat.is_changed);
-        self.has_name |= repeat.has_name;
-        if likeness == Likeness::Sure { sure.push(repeat) } else { self.likely.push(repeat) }
+impl FileOverlap {
+    fn record(&mut self, confidence: MatchConfidence, duplicate: DuplicateMatch, certain: &mut Vec<DuplicateMatch>) {
+        self.equal_amount_count += u64::from(!duplicate.is_changed);
+        self.has_explicit_id |= duplicate.has_explicit_id;
+        if confidence == MatchConfidence::Certain { certain.push(duplicate) } else { self.likely.push(duplicate) }
     }
 
     /// Whether most of a file of so many items is in the earlier one. A single payment without an id is no list: some are made daily.
-    fn is_one(&self, items: u64) -> bool {
-        self.alike * 2 > items && (self.has_name || self.alike > 1)
+    fn is_same_list(&self, items: u64) -> bool {
+        self.equal_amount_count * 2 > items && (self.has_explicit_id || self.equal_amount_count > 1)
     }
 }
 
@@ -150,125 +150,125 @@ impl SameList {
 /// # Errors
 /// See [`RunFault`].
 pub fn find<'a>(
-    books: &dyn PaymentBooks,
-    desk: &FileFolder,
-    looked: &Looked,
-    open: &dyn Fn() -> Result<Box<dyn ItemSource + 'a>, DeskFault>,
-) -> Result<Repeats, RunFault> {
-    let files = earlier(books, looked)?;
+    ledger: &dyn PaymentLedger,
+    file_dir: &FileStore,
+    inspected: &FileInspection,
+    open: &dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileStoreError>,
+) -> Result<Duplicates, RunError> {
+    let files = earlier_files(ledger, inspected)?;
     if files.is_empty() {
-        return Ok(Repeats::default());
+        return Ok(Duplicates::default());
     }
-    let (mut found, mut elsewhere) = (Vec::new(), BTreeSet::new());
-    let mut lists = vec![SameList::default(); files.len()];
+    let (mut found, mut remote_files) = (Vec::new(), BTreeSet::new());
+    let mut overlaps = vec![FileOverlap::default(); files.len()];
     let (mut items, mut count) = (Items::new(open()?), 0);
     loop {
-        let mut window = Window::read(&mut items, &looked.file)?;
+        let mut window = Window::read(&mut items, &inspected.file)?;
         if window.payments.is_empty() {
             break;
         }
         count += window.payments.len() as u64;
-        for ((entry, list), place) in files.iter().zip(&mut lists).zip(0_u32..) {
-            let mut note = |likeness, repeat| {
-                list.note(likeness, FoundRepeat { file: place, ..repeat }, &mut found);
+        for ((entry, overlap), file_index) in files.iter().zip(&mut overlaps).zip(0_u32..) {
+            let mut record = |confidence, duplicate| {
+                overlap.record(confidence, DuplicateMatch { file: file_index, ..duplicate }, &mut found);
             };
-            if !elsewhere.contains(&place) && !window.compare(desk, entry, &mut note)? {
-                elsewhere.insert(place);
+            if !remote_files.contains(&file_index) && !window.compare(file_dir, entry, &mut record)? {
+                remote_files.insert(file_index);
             }
         }
     }
-    settle(&mut found, &mut lists, count);
+    merge_matches(&mut found, &mut overlaps, count);
     // The latest of them.
-    let elsewhere: Vec<u32> = elsewhere.into_iter().rev().take(ELSEWHERE_MAX).collect();
-    if !elsewhere.is_empty() {
-        let (files, items) = ((&*files, &*elsewhere), Items::new(open()?));
-        let asked = ask_all(books, files, looked, items, (&found, &mut lists))?;
-        found.extend(asked);
-        settle(&mut found, &mut lists, count);
+    let remote_files: Vec<u32> = remote_files.into_iter().rev().take(REMOTE_FILES_MAX).collect();
+    if !remote_files.is_empty() {
+        let (files, items) = ((&*files, &*remote_files), Items::new(open()?));
+        let remote_matches = find_in_remote_files(ledger, files, inspected, items, (&found, &mut overlaps))?;
+        found.extend(remote_matches);
+        merge_matches(&mut found, &mut overlaps, count);
     }
     if found.is_empty() {
-        return Ok(Repeats::default());
+        return Ok(Duplicates::default());
     }
-    told(Items::new(open()?), &found, &files)
+    build_report(Items::new(open()?), &found, &files)
 }
 
 /// Adds what is a repeat as its file is the same list as an earlier one; leaves one find for each item, in their order.
-fn settle(found: &mut Vec<FoundRepeat>, lists: &mut [SameList], items: u64) {
-    for list in lists.iter_mut().filter(|list| list.is_one(items)) {
-        found.append(&mut list.likely);
+fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], items: u64) {
+    for overlap in overlaps.iter_mut().filter(|overlap| overlap.is_same_list(items)) {
+        found.append(&mut overlap.likely);
     }
     found.sort_unstable();
-    found.dedup_by_key(|repeat| repeat.position);
+    found.dedup_by_key(|duplicate| duplicate.position);
 }
 
 /// Asks the books for items that were not found here, in files that lie elsewhere.
-fn ask_all(
-    books: &dyn PaymentBooks,
-    (files, elsewhere): (&[BatchEntry], &[u32]),
-    looked: &Looked,
+fn find_in_remote_files(
+    ledger: &dyn PaymentLedger,
+    (files, remote_files): (&[BatchEntry], &[u32]),
+    inspected: &FileInspection,
     mut items: Items<'_>,
-    (found, lists): (&[FoundRepeat], &mut [SameList]),
-) -> Result<Vec<FoundRepeat>, RunFault> {
+    (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
+) -> Result<Vec<DuplicateMatch>, RunError> {
     let is_new =
-        |(position, _): &(u64, Item)| found.binary_search_by_key(position, |repeat| repeat.position).is_err();
-    let mut asked = Vec::new();
+        |(position, _): &(u64, Item)| found.binary_search_by_key(position, |duplicate| duplicate.position).is_err();
+    let mut remote_matches = Vec::new();
     loop {
-        let mut some = items.take(IDS)?;
-        if some.is_empty() {
-            return Ok(asked);
+        let mut batch = items.take(LOOKUP_BATCH_SIZE)?;
+        if batch.is_empty() {
+            return Ok(remote_matches);
         }
-        some.retain(is_new);
-        for place in elsewhere {
-            let (Some(entry), Some(list)) = (files.get(*place as usize), lists.get_mut(*place as usize))
+        batch.retain(is_new);
+        for file_index in remote_files {
+            let (Some(entry), Some(overlap)) = (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
             else {
                 continue;
             };
-            let before = asked.len();
-            for (likeness, repeat) in ask(books, entry, looked, &some)? {
-                list.note(likeness, FoundRepeat { file: *place, ..repeat }, &mut asked);
+            let before = remote_matches.len();
+            for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
+                overlap.record(confidence, DuplicateMatch { file: *file_index, ..duplicate }, &mut remote_matches);
             }
-            let sure: Vec<u64> = asked[before..].iter().map(|repeat| repeat.position).collect();
-            some.retain(|(position, _)| !sure.contains(position));
+            let certain: Vec<u64> = remote_matches[before..].iter().map(|duplicate| duplicate.position).collect();
+            batch.retain(|(position, _)| !certain.contains(position));
         }
     }
 }
 
 /// Names what was found, and what is new beside it.
-fn told(mut items: Items<'_>, found: &[FoundRepeat], files: &[BatchEntry]) -> Result<Repeats, RunFault> {
-    let positions: Vec<u64> = found.iter().map(|repeat| repeat.position).collect();
-    let changed = found.iter().filter(|repeat| repeat.is_changed).count() as u64;
-    let mut repeats = Repeats { count: positions.len() as u64, changed, positions, ..Repeats::default() };
+fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEntry]) -> Result<Duplicates, RunError> {
+    let positions: Vec<u64> = found.iter().map(|duplicate| duplicate.position).collect();
+    let changed = found.iter().filter(|duplicate| duplicate.is_changed).count() as u64;
+    let mut duplicates = Duplicates { count: positions.len() as u64, changed, positions, ..Duplicates::default() };
     while let Some((position, item)) = items.next()? {
         let id = || item.name().unwrap_or(&item.end_to_end_id).to_owned();
-        let (amount, ledger, place) = (item.stated(), item.ledger, position + 1);
-        match found.binary_search_by_key(&position, |repeat| repeat.position) {
-            Ok(at) if repeats.named.len() < NAMED_MAX => {
-                let FoundRepeat { file, is_paid, is_changed, earlier_amount, .. } = found[at];
-                let earlier = files.get(file as usize).map(|entry| entry.file.message_id.clone());
-                let earlier = earlier.unwrap_or_default();
+        let (amount, ledger, item_number) = (item.specified_amount(), item.ledger, position + 1);
+        match found.binary_search_by_key(&position, |duplicate| duplicate.position) {
+            Ok(index) if duplicates.samples.len() < LISTED_ERRORS_MAX => {
+                let DuplicateMatch { file, is_paid, is_changed, earlier_amount, .. } = found[index];
+                let earlier_message_id = files.get(file as usize).map(|entry| entry.file.message_id.clone());
+                let earlier_message_id = earlier_message_id.unwrap_or_default();
                 let earlier_amount = if is_changed { earlier_amount } else { amount };
-                let (position, id) = (place, id());
-                repeats.named.push(Repeat { position, id, amount, ledger, earlier, is_paid, earlier_amount });
+                let (position, id) = (item_number, id());
+                duplicates.samples.push(Duplicate { position, id, amount, ledger, earlier_message_id, is_paid, earlier_amount });
             }
             Ok(_) => {}
             Err(_) => {
-                repeats.new_count += 1;
-                if repeats.new_named.len() < NAMED_MAX {
-                    repeats.new_named.push(NewPayment { position: place, id: id(), amount, ledger });
+                duplicates.new_count += 1;
+                if duplicates.new_samples.len() < LISTED_ERRORS_MAX {
+                    duplicates.new_samples.push(NewPayment { position: item_number, id: id(), amount, ledger });
                 }
             }
         }
     }
-    Ok(repeats)
+    Ok(duplicates)
 }
 
 /// Other files of the same party that paid something or will, on the new file's days, in the order in which they came.
-fn earlier(books: &dyn PaymentBooks, looked: &Looked) -> Result<Vec<BatchEntry>, RunFault> {
-    let file = &looked.file;
-    let stated = looked.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
-    let first = stated.min(file.first_on.get()) - SAME_DAYS;
-    let mut entries = books.batches(None)?;
-    let party = &looked.checked.head.initiator;
+fn earlier_files(ledger: &dyn PaymentLedger, inspected: &FileInspection) -> Result<Vec<BatchEntry>, RunError> {
+    let file = &inspected.file;
+    let first_item_date = inspected.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
+    let first = first_item_date.min(file.first_on.get()) - DUPLICATE_WINDOW_DAYS;
+    let mut entries = ledger.batches(None)?;
+    let party = &inspected.checked.head.initiator;
     // The registry cuts long names: their files' keys tell whether they are one.
     let is_same_party_as = |other: &BatchFile| {
         if file.initiator.len() < party.len() {
@@ -279,9 +279,9 @@ fn earlier(books: &dyn PaymentBooks, looked: &Looked) -> Result<Vec<BatchEntry>,
     };
     entries.retain(|entry| {
         let other = &entry.file;
-        let has_nothing =
+        let is_irrelevant =
             entry.state.has_ended() && (entry.progress.taken == 0 || entry.next_on.get() <= first);
-        !has_nothing && other.key != file.key && is_same_party_as(other)
+        !is_irrelevant && other.key != file.key && is_same_party_as(other)
     });
     entries.sort_by_key(|entry| entry.submitted_at);
     Ok(entries)
@@ -320,7 +320,7 @@ const LEGAL_FORMS: [&str; 28] = [
 ];
 
 /// The same in Chinese, the longest first.
-const LEGAL_ENDINGS: [&str; 4] = ["有限责任公司", "股份有限公司", "有限公司", "公司"];
+const CHINESE_LEGAL_FORMS: [&str; 4] = ["有限责任公司", "股份有限公司", "有限公司", "公司"];
 
 /// However its name is spaced, in small letters or large, and with or without its legal form.
 fn is_same_party(one: &str, other: &str) -> bool {
@@ -329,8 +329,8 @@ fn is_same_party(one: &str, other: &str) -> bool {
 
 fn party_words(name: &str) -> Vec<String> {
     let name = folded(name).replace('.', "");
-    let name = LEGAL_ENDINGS.iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
-    let words = name.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
+    let name = CHINESE_LEGAL_FORMS.iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
+    let words = name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
     let mut words: Vec<String> = words.map(str::to_owned).collect();
     while words.len() > 1 && words.last().is_some_and(|word| LEGAL_FORMS.contains(&word.as_str())) {
         words.pop();
@@ -351,32 +351,32 @@ impl<'a> Items<'a> {
     }
 
     /// The next item that can be carried out, with its place from zero.
-    fn next(&mut self) -> Result<Option<(u64, Item)>, RunFault> {
-        while let Some(piece) = self.source.next_piece()? {
-            let item = match piece {
-                FilePiece::Item(item) => item,
-                FilePiece::Block(block) => {
+    fn next(&mut self) -> Result<Option<(u64, Item)>, RunError> {
+        while let Some(element) = self.source.next_element()? {
+            let item = match element {
+                FileElement::Item(item) => item,
+                FileElement::Block(block) => {
                     self.block = block.id;
                     continue;
                 }
-                FilePiece::Head(_) => continue,
+                FileElement::Header(_) => continue,
             };
             self.position += 1;
-            if item.fault.is_none() {
+            if item.error.is_none() {
                 return Ok(Some((self.position - 1, item)));
             }
         }
         Ok(None)
     }
 
-    fn take(&mut self, count: usize) -> Result<Vec<(u64, Item)>, RunFault> {
+    fn take(&mut self, count: usize) -> Result<Vec<(u64, Item)>, RunError> {
         let mut items = Vec::new();
         while items.len() < count
             && let Some((position, mut item)) = self.next()?
         {
             // An earlier file may have it behind another item of its id.
-            let beside = beside(&item, &self.block);
-            item.told_apart = (!beside.is_empty()).then(|| beside.into());
+            let discriminator = qualifier(&item, &self.block);
+            item.disambiguator = (!discriminator.is_empty()).then(|| discriminator.into());
             items.push((position, item));
         }
         Ok(items)
@@ -389,34 +389,34 @@ fn day(item: &Item, file: &BatchFile) -> i32 {
 }
 
 /// An id that more payments to one payee have names none of them: another amount is another payment then.
-const ALIKE_MAX: usize = 16;
+const SHARED_ID_MAX: usize = 16;
 
 /// Payments alike but for their days that are looked at for one of the right day.
-const DAYS_MAX: usize = 1_024;
+const DATE_CANDIDATES_MAX: usize = 1_024;
 
 /// Places of which some are taken; for each the next one that may be free.
 #[derive(Clone, Debug)]
-struct FreePlaces(Vec<usize>);
+struct FreeSlots(Vec<usize>);
 
-impl FreePlaces {
+impl FreeSlots {
     fn all(count: usize) -> Self {
         Self((0..=count).collect())
     }
 
     /// The first free place from here on; their count where there is none.
     fn first(&mut self, from: usize) -> usize {
-        let mut place = from.min(self.0.len() - 1);
-        while self.0[place] != place {
-            let next = self.0[place];
+        let mut slot = from.min(self.0.len() - 1);
+        while self.0[slot] != slot {
+            let next = self.0[slot];
             // Whoever comes this way again has half of it to go.
-            self.0[place] = self.0[next];
-            place = next;
+            self.0[slot] = self.0[next];
+            slot = next;
         }
-        place
+        slot
     }
 
-    fn take(&mut self, place: usize) {
-        self.0[place] = place + 1;
+    fn take(&mut self, slot: usize) {
+        self.0[slot] = slot + 1;
     }
 }
 
@@ -424,14 +424,14 @@ impl FreePlaces {
 struct Window {
     payments: Vec<IndexedPayment>,
     /// Those that were not found yet, so that none is counted twice.
-    free: FreePlaces,
+    free: FreeSlots,
     /// The day of those that state none.
     first_on: i32,
     filter: HashFilter,
 }
 
 impl Window {
-    fn read(items: &mut Items<'_>, file: &BatchFile) -> Result<Self, RunFault> {
+    fn read(items: &mut Items<'_>, file: &BatchFile) -> Result<Self, RunError> {
         let mut payments = Vec::new();
         while payments.len() < WINDOW
             && let Some((position, item)) = items.next()?
@@ -439,7 +439,7 @@ impl Window {
             payments.push(IndexedPayment::of(&item, position, items.source.format()));
         }
         payments.sort_unstable();
-        let free = FreePlaces::all(payments.len());
+        let free = FreeSlots::all(payments.len());
         let filter = HashFilter::of(payments.iter().map(|payment| payment.hash));
         Ok(Self { payments, free, first_on: file.first_on.get(), filter })
     }
@@ -447,28 +447,28 @@ impl Window {
     /// Looks for the items in an earlier file; false where it lies elsewhere, or was done from there.
     fn compare(
         &mut self,
-        desk: &FileFolder,
+        file_dir: &FileStore,
         entry: &BatchEntry,
-        found: &mut dyn FnMut(Likeness, FoundRepeat),
-    ) -> Result<bool, RunFault> {
-        let Ok(mut runs) = desk.index(entry) else { return Ok(false) };
+        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
+    ) -> Result<bool, RunError> {
+        let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
         let mut outcomes: Option<Spool> = None;
         // Each payment of the earlier file makes one of the new one a repeat: first those with the same amount.
         let (mut free, mut others) = (self.free.clone(), Vec::new());
         while let Some(run) = runs.next(&self.filter)? {
-            for earlier in run {
-                let Some(like) = self.like(&earlier, entry, &mut free, true) else {
-                    others.extend(self.like(&earlier, entry, &mut free, false).map(|_| earlier));
+            for previous in run {
+                let Some(matched) = self.best_match(&previous, entry, &mut free, true) else {
+                    others.extend(self.best_match(&previous, entry, &mut free, false).map(|_| previous));
                     continue;
                 };
-                if !self.take(desk, entry, (&earlier, like), (&mut free, &mut outcomes), found)? {
+                if !self.record_match(file_dir, entry, (&previous, matched), (&mut free, &mut outcomes), found)? {
                     return Ok(false);
                 }
             }
         }
-        for earlier in others {
-            if let Some(like) = self.like(&earlier, entry, &mut free, false)
-                && !self.take(desk, entry, (&earlier, like), (&mut free, &mut outcomes), found)?
+        for previous in others {
+            if let Some(matched) = self.best_match(&previous, entry, &mut free, false)
+                && !self.record_match(file_dir, entry, (&previous, matched), (&mut free, &mut outcomes), found)?
             {
                 return Ok(false);
             }
@@ -477,149 +477,149 @@ impl Window {
     }
 
     /// The item that is most surely the one that an earlier file has; of those with the same amount, or of the others.
-    fn like(
+    fn best_match(
         &self,
-        earlier: &IndexedPayment,
+        previous: &IndexedPayment,
         entry: &BatchEntry,
-        free: &mut FreePlaces,
+        free: &mut FreeSlots,
         has_same_amount: bool,
-    ) -> Option<(Likeness, usize)> {
-        let least = if has_same_amount { earlier.amount } else { 0 };
-        let from = self.payments.partition_point(|other| (other.hash, other.amount) < (earlier.hash, least));
-        let is_one = |other: &IndexedPayment| {
-            other.hash == earlier.hash && (!has_same_amount || other.amount == earlier.amount)
+    ) -> Option<(MatchConfidence, usize)> {
+        let min_amount = if has_same_amount { previous.amount } else { 0 };
+        let from = self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
+        let is_candidate = |other: &IndexedPayment| {
+            other.hash == previous.hash && (!has_same_amount || other.amount == previous.amount)
         };
         let count =
-            self.payments[from..].iter().take(ALIKE_MAX + 1).take_while(|other| is_one(other)).count();
-        if !has_same_amount && count > ALIKE_MAX {
+            self.payments[from..].iter().take(SHARED_ID_MAX + 1).take_while(|other| is_candidate(other)).count();
+        if !has_same_amount && count > SHARED_ID_MAX {
             return None;
         }
-        let (mut place, mut likely) = (free.first(from), None);
-        for _ in 0..DAYS_MAX {
-            let Some(payment) = self.payments.get(place).filter(|other| is_one(other)) else { break };
-            let days = ((payment.on, self.first_on), (earlier.on, entry.file.first_on.get()));
-            match likeness(days, payment.amount == earlier.amount) {
-                Some(Likeness::Sure) => return Some((Likeness::Sure, place)),
-                Some(likeness) => likely = likely.or(Some((likeness, place))),
+        let (mut slot, mut likely) = (free.first(from), None);
+        for _ in 0..DATE_CANDIDATES_MAX {
+            let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
+            let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
+            match confidence(days, payment.amount == previous.amount) {
+                Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
+                Some(confidence) => likely = likely.or(Some((confidence, slot))),
                 None => {}
             }
-            place = free.first(place + 1);
+            slot = free.first(slot + 1);
         }
         likely
     }
 
     /// Takes an item for one that an earlier file paid or will pay; false where it is not known here what became of that.
-    fn take(
+    fn record_match(
         &mut self,
-        desk: &FileFolder,
+        file_dir: &FileStore,
         entry: &BatchEntry,
-        (earlier, (likeness, place)): (&IndexedPayment, (Likeness, usize)),
-        (free, outcomes): (&mut FreePlaces, &mut Option<Spool>),
-        found: &mut dyn FnMut(Likeness, FoundRepeat),
-    ) -> Result<bool, RunFault> {
+        (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
+        (free, outcomes): (&mut FreeSlots, &mut Option<Spool>),
+        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
+    ) -> Result<bool, RunError> {
         if outcomes.is_none() {
-            *outcomes = desk.outcomes(entry)?;
+            *outcomes = file_dir.outcomes(entry)?;
         }
         let Some(outcomes) = outcomes else { return Ok(false) };
-        let (payment, outcome) = (&self.payments[place], outcomes.get(earlier.position.into())?);
-        let Some(is_paid) = pays(entry, &outcome) else { return Ok(true) };
-        let repeat = FoundRepeat {
+        let (payment, outcome) = (&self.payments[slot], outcomes.get(previous.position.into())?);
+        let Some(is_paid) = payment_state(entry, &outcome) else { return Ok(true) };
+        let duplicate = DuplicateMatch {
             position: payment.position.into(),
-            is_changed: payment.amount != earlier.amount,
+            is_changed: payment.amount != previous.amount,
             file: 0,
             is_paid,
-            earlier_amount: if outcome.moved > 0 { outcome.moved } else { earlier.amount.into() },
-            has_name: payment.has_name,
+            earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
+            has_explicit_id: payment.has_id,
         };
-        free.take(place);
-        if likeness == Likeness::Sure {
-            self.free.take(place);
+        free.take(slot);
+        if confidence == MatchConfidence::Certain {
+            self.free.take(slot);
         }
-        found(likeness, repeat);
+        found(confidence, duplicate);
         Ok(true)
     }
 }
 
 /// Whether two payments of one id and payee are one, by the days that they state and those on which their files were taken.
-fn likeness(
-    ((stated, on), (other_stated, other_on)): ((Option<i32>, i32), (Option<i32>, i32)),
+fn confidence(
+    ((specified, on), (other_specified, other_on)): ((Option<i32>, i32), (Option<i32>, i32)),
     has_same_amount: bool,
-) -> Option<Likeness> {
-    let apart = (stated.unwrap_or(on) - other_stated.unwrap_or(other_on)).abs();
-    let may_move = has_same_amount && (stated.is_none() || other_stated.is_none());
-    match apart {
-        0 => Some(Likeness::Sure),
-        _ if may_move && apart < SAME_DAYS => Some(Likeness::Sure),
-        _ if apart < SAME_LIST_DAYS => Some(Likeness::OfOneList),
+) -> Option<MatchConfidence> {
+    let days_apart = (specified.unwrap_or(on) - other_specified.unwrap_or(other_on)).abs();
+    let is_date_flexible = has_same_amount && (specified.is_none() || other_specified.is_none());
+    match days_apart {
+        0 => Some(MatchConfidence::Certain),
+        _ if is_date_flexible && days_apart < DUPLICATE_WINDOW_DAYS => Some(MatchConfidence::Certain),
+        _ if days_apart < SAME_LIST_WINDOW_DAYS => Some(MatchConfidence::IfSameList),
         _ => None,
     }
 }
 
 /// Whether an earlier file has paid an item, or will; nothing where it has not and will not.
-fn pays(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
-    match outcome.status.word() {
-        Word::Settled | Word::Changed => Some(true),
-        Word::Rejected => None,
-        Word::Pending if entry.state.has_ended() => (outcome.moved > 0).then_some(true),
-        Word::Pending => Some(outcome.moved > 0),
+fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
+    match outcome.status.iso_status() {
+        IsoStatus::Settled | IsoStatus::Changed => Some(true),
+        IsoStatus::Rejected => None,
+        IsoStatus::Pending if entry.state.has_ended() => (outcome.moved > 0).then_some(true),
+        IsoStatus::Pending => Some(outcome.moved > 0),
     }
 }
 
 /// Asks the books for items under the ids that they have in a file that lies elsewhere.
-fn ask(
-    books: &dyn PaymentBooks,
+fn find_in_ledger(
+    ledger: &dyn PaymentLedger,
     entry: &BatchEntry,
-    looked: &Looked,
+    inspected: &FileInspection,
     items: &[(u64, Item)],
-) -> Result<Vec<(Likeness, FoundRepeat)>, RunFault> {
+) -> Result<Vec<(MatchConfidence, DuplicateMatch)>, RunError> {
     let last = entry.next_on.max(entry.file.first_on).get();
     // The books don't say which day an item of the earlier file stated: none is behind its last one.
-    let likeness = |item: &Item, has_same_amount| {
-        let on = day(item, &looked.file).max(last);
-        likeness(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
+    let confidence = |item: &Item, has_same_amount| {
+        let on = day(item, &inspected.file).max(last);
+        confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
     };
-    let mut asked: Vec<&(u64, Item)> =
-        items.iter().filter(|(_, item)| likeness(item, true).is_some()).collect();
-    let (names, mut found) = (FileIds::of_key(entry.file.key), Vec::new());
+    let mut candidates: Vec<&(u64, Item)> =
+        items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
+    let (file_ids, mut found) = (FileIds::from_key(entry.file.key), Vec::new());
     // Of items that share an id the first has it, and the others have what tells them apart.
     for is_first in [true, false] {
         let id = |(position, item): &&(u64, Item)| {
-            let told_apart = item.told_apart.clone().filter(|_| !is_first);
-            names.item(&Item { told_apart, ..item.clone() }, *position)
+            let discriminator = item.disambiguator.clone().filter(|_| !is_first);
+            file_ids.item(&Item { disambiguator: discriminator, ..item.clone() }, *position)
         };
-        if asked.is_empty() {
+        if candidates.is_empty() {
             break;
         }
-        let known = books.transfers(&asked.iter().map(id).collect::<Vec<u128>>())?;
+        let transfers = ledger.transfers(&candidates.iter().map(id).collect::<Vec<u128>>())?;
         let mut others = Vec::new();
-        for (each, transfer) in asked.into_iter().zip(known) {
-            let (position, item) = each;
+        for (candidate, transfer) in candidates.into_iter().zip(transfers) {
+            let (position, item) = candidate;
             let Some(transfer) = transfer else {
                 // The first of its id may have been refused, or left out.
-                let is_shared = item.name().is_some_and(|name| looked.checked.shared.contains(&hash(name)));
-                others.extend((is_shared && item.told_apart.is_some()).then_some(each));
+                let is_shared = item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
+                others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
             // A loan event posts in parts, which are not the item's amount.
-            let is_plain = item.act == Act::Transfer;
+            let is_plain = item.operation == Operation::Transfer;
             if is_plain && transfer.credit_account_id.get() != item.credit {
-                others.extend(item.told_apart.is_some().then_some(each));
+                others.extend(item.disambiguator.is_some().then_some(candidate));
                 continue;
             }
             let is_changed = is_plain && transfer.amount.get() != item.amount;
             let earlier_amount = transfer.amount.get();
-            let repeat = FoundRepeat {
+            let duplicate = DuplicateMatch {
                 position: *position,
                 is_changed,
                 file: 0,
                 is_paid: true,
                 earlier_amount,
-                has_name: item.name().is_some(),
+                has_explicit_id: item.name().is_some(),
             };
-            let is_own = !is_changed || item.name().is_some();
-            found.extend(likeness(item, !is_changed).filter(|_| is_own).map(|likeness| (likeness, repeat)));
+            let is_identified = !is_changed || item.name().is_some();
+            found.extend(confidence(item, !is_changed).filter(|_| is_identified).map(|confidence| (confidence, duplicate)));
         }
-        asked = others;
+        candidates = others;
     }
     Ok(found)
 }
@@ -629,29 +629,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_say_whether_a_payment_is_made_again() {
+    fn dates_determine_duplicate_confidence() {
         let (monday, tuesday, next_week, next_month) = (20_000, 20_001, 20_007, 20_028);
-        let like = |stated: Option<i32>, on, other, has_same_amount| {
-            likeness(((stated, on), (other, monday)), has_same_amount)
+        let confidence_of = |specified: Option<i32>, on, other, has_same_amount| {
+            confidence(((specified, on), (other, monday)), has_same_amount)
         };
-        assert_eq!(like(None, tuesday, None, true), Some(Likeness::Sure));
-        assert_eq!(like(Some(tuesday), tuesday, None, true), Some(Likeness::Sure));
-        assert_eq!(like(None, next_month, None, true), None);
+        assert_eq!(confidence_of(None, tuesday, None, true), Some(MatchConfidence::Certain));
+        assert_eq!(confidence_of(Some(tuesday), tuesday, None, true), Some(MatchConfidence::Certain));
+        assert_eq!(confidence_of(None, next_month, None, true), None);
         assert_eq!(
-            like(Some(monday), monday, Some(monday), false),
-            Some(Likeness::Sure),
+            confidence_of(Some(monday), monday, Some(monday), false),
+            Some(MatchConfidence::Certain),
             "a corrected amount"
         );
-        assert_eq!(like(Some(tuesday), monday, Some(monday), true), Some(Likeness::OfOneList));
-        assert_eq!(like(None, tuesday, None, false), Some(Likeness::OfOneList));
-        assert_eq!(like(Some(next_week), monday, Some(monday), true), None, "wages of a week");
+        assert_eq!(confidence_of(Some(tuesday), monday, Some(monday), true), Some(MatchConfidence::IfSameList));
+        assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSameList));
+        assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "wages of a week");
     }
 
     #[test]
-    fn a_place_is_taken_once() {
-        let mut free = FreePlaces::all(4);
-        for place in [1, 2, 0] {
-            free.take(place);
+    fn slot_is_taken_only_once() {
+        let mut free = FreeSlots::all(4);
+        for slot in [1, 2, 0] {
+            free.take(slot);
         }
         assert_eq!([0, 1, 3, 4].map(|from| free.first(from)), [3, 3, 3, 4]);
         free.take(3);
@@ -659,7 +659,7 @@ mod tests {
     }
 
     #[test]
-    fn a_party_is_one_with_and_without_its_legal_form() {
+    fn party_matches_with_or_without_legal_form() {
         for name in [
             "harbour  machines",
             "Harbour Machines Ltd.",

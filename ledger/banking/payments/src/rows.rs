@@ -2,12 +2,12 @@
 
 pub use crate::rules::FIELDS;
 
-use crate::figure::{self, AmountSigns, shown};
-use crate::item::{Act, DUE, FormerIds, Item, Party, Texts};
-use crate::reason::{ItemFault, Reason};
+use crate::values::{self, AmountSeparators, excerpt};
+use crate::item::{Operation, DUE, LegacyIds, Item, Party, Texts};
+use crate::reason::{ItemError, Reason};
 use crate::rules::{DateOrder, Rules};
-use fen_book::loan::product::StatedTerms;
-use fen_tabular::{Spelling, folded, is_shortened, plain_number, tidy};
+use fen_book::loan::product::SpecifiedTerms;
+use fen_tabular::{IntegerFormat, folded, is_scientific_notation, plain_number, tidy};
 use fen_terms::{Day, Percent, Rate};
 use std::borrow::Cow;
 
@@ -26,32 +26,32 @@ const ID_CHARACTERS_MAX: usize = 35;
 const NAME_CHARACTERS_MAX: usize = 140;
 
 /// The item of a row. What is wrong with it is in the item: it is refused, and the rest of the file goes on.
-pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, signs: AmountSigns, order: Option<DateOrder>) -> Item {
+pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparators, order: Option<DateOrder>) -> Item {
     let [id, instruction_id, act, loan_id, product_id, debit, credit, amount, currency, on, ..] = *row;
     let mut item = Item {
-        end_to_end_id: cut(id).to_owned(),
-        instruction_id: cut(instruction_id).to_owned(),
+        end_to_end_id: truncate_id(id).to_owned(),
+        instruction_id: truncate_id(instruction_id).to_owned(),
         ..Item::default()
     };
-    if id.is_empty() || cut(id).len() < id.len() {
-        item.note(ItemFault::new(Reason::FormatInvalid, "the id has no letters, or more than 35"));
+    if id.is_empty() || truncate_id(id).len() < id.len() {
+        item.record_error(ItemError::new(Reason::FormatInvalid, "the id has no letters, or more than 35"));
     }
     if id.contains(char::is_control) {
-        let what = format!("the id '{}' has a sign in it that is not seen: type it again", shown(id));
-        item.note(ItemFault::new(Reason::FormatInvalid, what));
+        let message = format!("the id '{}' has a sign in it that is not seen: type it again", excerpt(id));
+        item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
-    if is_shortened(id) {
-        let what = format!("the id '{}' {SHORTENED}", shown(id));
-        item.note(ItemFault::new(Reason::FormatInvalid, what));
+    if is_scientific_notation(id) {
+        let message = format!("the id '{}' {TRUNCATED_HINT}", excerpt(id));
+        item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
-    match Act::from_name(&folded(act)) {
-        Some(act) => item.act = act,
-        None => item.note(ItemFault::new(
+    match Operation::from_name(&folded(act)) {
+        Some(act) => item.operation = act,
+        None => item.record_error(ItemError::new(
             Reason::OperationInvalid,
-            format!("'{}' is none of transfer, disburse, repay", shown(act)),
+            format!("'{}' is none of transfer, disburse, repay", excerpt(act)),
         )),
     }
-    for (name, place, what) in [
+    for (name, target, message) in [
         (debit, &mut item.debit, "account"),
         (credit, &mut item.credit, "account"),
         (loan_id, &mut item.loan_id, "loan"),
@@ -60,34 +60,34 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, signs: AmountSigns, order:
         if name.is_empty() {
             continue;
         }
-        if let Some(id) = id_of(name, rules) {
-            *place = id;
+        if let Some(id) = parse_id(name, rules) {
+            *target = id;
         } else {
-            let what = format!("'{}' is not an id of any {what}{}", shown(name), spelling(name));
-            item.fault.get_or_insert_with(|| Box::new(ItemFault::new(Reason::AccountIncorrect, what)));
+            let message = format!("'{}' is not an id of any {message}{}", excerpt(name), spreadsheet_hint(name));
+            item.error.get_or_insert_with(|| Box::new(ItemError::new(Reason::AccountIncorrect, message)));
         }
     }
-    let former = FormerIds { debit: rules.former_ids(debit), credit: rules.former_ids(credit) };
-    item.former = Some(Box::new(former)).filter(|former| **former != FormerIds::default());
-    let currency = figure::typed_currency(currency);
+    let former = LegacyIds { debit: rules.former_ids(debit), credit: rules.former_ids(credit) };
+    item.legacy_ids = Some(Box::new(former)).filter(|former| **former != LegacyIds::default());
+    let currency = values::lenient_currency(currency);
     item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
-    if amount.eq_ignore_ascii_case("due") && item.act == Act::Repay && currency.is_ok() {
+    if amount.eq_ignore_ascii_case("due") && item.operation == Operation::Repay && currency.is_ok() {
         item.amount = DUE;
     } else {
-        item.take_typed_amount(amount, &currency, signs);
+        item.parse_localized_amount(amount, &currency, separators);
     }
     match day(on, order) {
         Ok(on) => item.on = on,
-        Err(fault) => item.note(fault),
+        Err(error) => item.record_error(error),
     }
-    match stated(&row[10..14], order) {
+    match parse_terms(&row[10..14], order) {
         Ok(terms) => item.terms = terms,
-        Err(fault) => item.note(fault),
+        Err(error) => item.record_error(error),
     }
     let [.., remittance, debtor_name, creditor_name] = *row;
     let is_number = |account: &str| number(account).is_some() || plain_number(account).is_some();
     let party = |name: &str, account: &str| Party {
-        name: cut_to(name, NAME_CHARACTERS_MAX).to_owned(),
+        name: truncate(name, NAME_CHARACTERS_MAX).to_owned(),
         account: if is_number(account) { String::new() } else { account.to_owned() },
     };
     let texts = Texts {
@@ -102,47 +102,47 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, signs: AmountSigns, order:
 
 /// The field of a column, however its name is spelt: `Debit Account` is `debit_account`.
 pub(crate) fn field(name: &str) -> Option<usize> {
-    let letters = |name: &str| folded(name).replace([' ', '_', '-'], "");
+    let normalize = |name: &str| folded(name).replace([' ', '_', '-'], "");
     let exact = FIELDS.iter().position(|field| *field == name);
     exact.or_else(|| {
-        let wanted = letters(name);
-        FIELDS.iter().position(|field| letters(field) == wanted)
+        let normalized = normalize(name);
+        FIELDS.iter().position(|field| normalize(field) == normalized)
     })
 }
 
 /// An id that is written as a number; programs that keep whole columns as decimals write 1001.0.
 fn number(name: &str) -> Option<u128> {
-    figure::id(name.strip_suffix(".0").unwrap_or(name))
+    values::id(name.strip_suffix(".0").unwrap_or(name))
 }
 
 /// What to say of a number that a spreadsheet has cut.
-const SHORTENED: &str = "was shortened by a spreadsheet: format the column as text there, and take the numbers from the first file again";
+const TRUNCATED_HINT: &str = "was shortened by a spreadsheet: format the column as text there, and take the numbers from the first file again";
 
 /// The id that a cell names: a number, an IBAN, or a name under the bank's namespace.
-fn id_of(name: &str, rules: &Rules) -> Option<u128> {
+fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
     let name = &*tidy(name);
     if let Some(id) = number(name) {
         return Some(id);
     }
     // 1.23E+15 is what a spreadsheet left of a longer number: it is nobody's name.
-    if is_shortened(name) {
+    if is_scientific_notation(name) {
         return None;
     }
     // 1,001 is what it made of 1001, unless a bank has names of its own.
-    if let Some((digits, Spelling::Grouped(_))) = plain_number(name) {
-        return if rules.namespace.is_none() { figure::id(&digits) } else { None };
+    if let Some((digits, IntegerFormat::Grouped(_))) = plain_number(name) {
+        return if rules.namespace.is_none() { values::id(&digits) } else { None };
     }
     // An IBAN is one account, whatever names a bank has.
-    figure::typed_iban(name).or_else(|| rules.id(name))
+    values::lenient_iban(name).or_else(|| rules.id(name))
 }
 
 /// What a spreadsheet did to a name that is none, and what to do.
-fn spelling(name: &str) -> String {
+fn spreadsheet_hint(name: &str) -> String {
     match plain_number(name) {
         Some((digits, _)) => format!(
             ": it may be {digits} as a spreadsheet has written it; format the column as text or as a number without thousands"
         ),
-        None if is_shortened(name) => format!(", and {SHORTENED}"),
+        None if is_scientific_notation(name) => format!(", and {TRUNCATED_HINT}"),
         None => String::new(),
     }
 }
@@ -154,26 +154,26 @@ fn lines(text: &str) -> Vec<String> {
 }
 
 /// As much of an id as one may have.
-fn cut(id: &str) -> &str {
-    cut_to(id, ID_CHARACTERS_MAX)
+fn truncate_id(id: &str) -> &str {
+    truncate(id, ID_CHARACTERS_MAX)
 }
 
-fn cut_to(text: &str, characters_max: usize) -> &str {
+fn truncate(text: &str, characters_max: usize) -> &str {
     text.char_indices().nth(characters_max).map_or(text, |(end, _)| &text[..end])
 }
 
 /// A day with slashes or hyphens and its year last.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SlashedDay<'t> {
+pub(crate) struct YearLastDate<'t> {
     first: &'t str,
     second: &'t str,
     year: &'t str,
 }
 
-impl SlashedDay<'_> {
+impl YearLastDate<'_> {
     /// What comes first, where one of both can be no month.
     pub(crate) fn order(self) -> Option<DateOrder> {
-        match (is_no_month(self.first), is_no_month(self.second)) {
+        match (cannot_be_month(self.first), cannot_be_month(self.second)) {
             (true, false) => Some(DateOrder::DayFirst),
             (false, true) => Some(DateOrder::MonthFirst),
             (true, true) | (false, false) => None,
@@ -181,9 +181,9 @@ impl SlashedDay<'_> {
     }
 
     /// Whether it is one of two days.
-    pub(crate) fn is_doubtful(self) -> bool {
+    pub(crate) fn is_ambiguous(self) -> bool {
         let number = |part: &str| part.parse::<u8>().ok();
-        !is_no_month(self.first) && !is_no_month(self.second) && number(self.first) != number(self.second)
+        !cannot_be_month(self.first) && !cannot_be_month(self.second) && number(self.first) != number(self.second)
     }
 
     fn day(self, order: DateOrder) -> Option<Day> {
@@ -193,60 +193,60 @@ impl SlashedDay<'_> {
     }
 }
 
-fn is_no_month(part: &str) -> bool {
+fn cannot_be_month(part: &str) -> bool {
     part.parse::<u8>().is_ok_and(|number| number > 12)
 }
 
 /// A text such as `04/11/2026` or `4-11-2026`.
-pub(crate) fn slashed_day(text: &str) -> Option<SlashedDay<'_>> {
+pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
     let text = without_midnight(text);
-    let sign =
-        text.chars().find(|letter| !letter.is_ascii_digit()).filter(|sign| matches!(sign, '/' | '-'))?;
-    let mut parts = text.split(sign);
+    let separator =
+        text.chars().find(|character| !character.is_ascii_digit()).filter(|separator| matches!(separator, '/' | '-'))?;
+    let mut parts = text.split(separator);
     let (first, second, year) = (parts.next()?, parts.next()?, parts.next()?);
     let is_number = |part: &str, digits: &[usize]| {
         digits.contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit())
     };
-    let is_one = is_number(first, &[1, 2]) && is_number(second, &[1, 2]) && is_number(year, &[4]);
-    (is_one && parts.next().is_none()).then_some(SlashedDay { first, second, year })
+    let is_valid = is_number(first, &[1, 2]) && is_number(second, &[1, 2]) && is_number(year, &[4]);
+    (is_valid && parts.next().is_none()).then_some(YearLastDate { first, second, year })
 }
 
 /// A day, if one is given.
-fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemFault> {
+fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     if text.is_empty() {
         return Ok(None);
     }
-    let slashed = slashed_day(text);
-    let read = match (slashed, order) {
-        (Some(slashed), Some(order)) => slashed.day(order),
-        (Some(_), None) | (None, _) => written_day(text),
+    let year_last = year_last_date(text);
+    let parsed = match (year_last, order) {
+        (Some(year_last), Some(order)) => year_last.day(order),
+        (Some(_), None) | (None, _) => parse_date(text),
     };
-    read.map(Some).ok_or_else(|| {
-        let what = match (spreadsheet_day(text), slashed, order) {
+    parsed.map(Some).ok_or_else(|| {
+        let message = match (parse_serial_date(text), year_last, order) {
             (Some(day), ..) => {
-                format!("'{}' is a spreadsheet's number for {day}: format the column as a date", shown(text))
+                format!("'{}' is a spreadsheet's number for {day}: format the column as a date", excerpt(text))
             }
-            (None, Some(slashed), None) if slashed.is_doubtful() => format!(
+            (None, Some(year_last), None) if year_last.is_ambiguous() => format!(
                 "'{}' may begin with the day or with the month: state it in the rules, [csv] dates = \"dd/mm/yyyy\" or \"mm/dd/yyyy\"",
-                shown(text)
+                excerpt(text)
             ),
             (None, Some(_), Some(order)) => {
                 let order = if order == DateOrder::DayFirst { "day" } else { "month" };
-                format!("invalid date '{}': in this file the {order} comes first", shown(text))
+                format!("invalid date '{}': in this file the {order} comes first", excerpt(text))
             }
-            (None, ..) => format!("invalid date '{}': write it as 2026-03-02", shown(text)),
+            (None, ..) => format!("invalid date '{}': write it as 2026-03-02", excerpt(text)),
         };
-        ItemFault::new(Reason::DateInvalid, what)
+        ItemError::new(Reason::DateInvalid, message)
     })
 }
 
 /// The day of a text as people, programs and spreadsheets write it, where it has one reading.
-pub fn written_day(text: &str) -> Option<Day> {
-    Day::parse(text).or_else(|| typed_day(text))
+pub fn parse_date(text: &str) -> Option<Day> {
+    Day::parse(text).or_else(|| parse_informal_date(text))
 }
 
 /// The day for which a spreadsheet writes a number such as 46083 where a cell is no date to it: days since 1899-12-30.
-pub fn spreadsheet_day(text: &str) -> Option<Day> {
+pub fn parse_serial_date(text: &str) -> Option<Day> {
     let number: i32 = text.strip_suffix(".0").unwrap_or(text).parse().ok()?;
     // From 1990 to 2099; what is smaller or larger is some other number.
     (32_874..73_051).contains(&number).then(|| Day::from_number(number - 25_569)).flatten()
@@ -260,28 +260,28 @@ fn without_midnight(text: &str) -> &str {
 
 /// A day as people and spreadsheets write it, where it has one reading: `2026/3/2`, `2.3.2026`, `2026-03-02 00:00:00`. What has
 /// slashes and begins with the day or the month is a day only if one of both can't be a month.
-fn typed_day(text: &str) -> Option<Day> {
+fn parse_informal_date(text: &str) -> Option<Day> {
     let text = without_midnight(text);
-    if let Some(slashed) = slashed_day(text) {
-        return if slashed.is_doubtful() {
+    if let Some(year_last) = year_last_date(text) {
+        return if year_last.is_ambiguous() {
             None
         } else {
-            slashed.day(slashed.order().unwrap_or(DateOrder::DayFirst))
+            year_last.day(year_last.order().unwrap_or(DateOrder::DayFirst))
         };
     }
-    let sign = text.chars().find(|letter| !letter.is_ascii_digit());
-    if sign.is_none() && text.len() == 8 {
+    let separator = text.chars().find(|character| !character.is_ascii_digit());
+    if separator.is_none() && text.len() == 8 {
         return Day::parse(&format!("{}-{}-{}", &text[..4], &text[4..6], &text[6..]));
     }
-    let is_between = |letter: char| "-/., 年月日".contains(letter);
-    let parts: Vec<&str> = text.split(is_between).filter(|part| !part.is_empty()).collect();
+    let is_separator = |character: char| "-/., 年月日".contains(character);
+    let parts: Vec<&str> = text.split(is_separator).filter(|part| !part.is_empty()).collect();
     let [first, second, third] = parts[..] else { return None };
     if let Some((month, [day, year])) = named_month([first, second, third]) {
         return Day::parse(&format!("{year}-{month:02}-{day:0>2}"));
     }
     let (year, month, day) = if first.len() == 4 {
         (first, second, third)
-    } else if third.len() == 4 && sign == Some('.') {
+    } else if third.len() == 4 && separator == Some('.') {
         (third, second, first)
     } else {
         return None;
@@ -295,7 +295,7 @@ fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
         ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
     let month = |text: &str| {
         let text = text.to_ascii_lowercase();
-        MONTHS.iter().position(|month| text.starts_with(month)).map(|place| place + 1)
+        MONTHS.iter().position(|month| text.starts_with(month)).map(|index| index + 1)
     };
     let (month, day) =
         month(second).map(|month| (month, first)).or(month(first).map(|month| (month, second)))?;
@@ -303,37 +303,37 @@ fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
 }
 
 /// What a loan states of its own: periods, annual rate, daily rate, first due day.
-pub(crate) fn stated(
+pub(crate) fn parse_terms(
     values: &[&str],
     order: Option<DateOrder>,
-) -> Result<Option<Box<StatedTerms>>, ItemFault> {
+) -> Result<Option<Box<SpecifiedTerms>>, ItemError> {
     let [periods, annual, daily, first_due_on] = *values else { return Ok(None) };
     if values.iter().all(|value| value.is_empty()) {
         return Ok(None);
     }
-    let wrong = |what: String| ItemFault::new(Reason::Narrative, what);
+    let invalid = |message: String| ItemError::new(Reason::Narrative, message);
     let percent = |text: &str| {
-        let read = Percent::parse(&rate(text));
-        read.ok_or_else(|| wrong(format!("'{}' is not a percentage: write it as 7.2", shown(text))))
+        let parsed = Percent::parse(&rate(text));
+        parsed.ok_or_else(|| invalid(format!("'{}' is not a percentage: write it as 7.2", excerpt(text))))
     };
     let rate = match (annual, daily) {
         ("", "") => None,
         (annual, "") => Some(Rate::annual(percent(annual)?)),
         ("", daily) => Some(Rate::daily(percent(daily)?)),
-        _ => return Err(wrong("annual_rate and daily_rate are both given".to_owned())),
+        _ => return Err(invalid("annual_rate and daily_rate are both given".to_owned())),
     };
     let periods = match periods {
         "" => None,
         text => {
             let digits = text.strip_suffix(".0").unwrap_or(text);
-            Some(digits.parse().map_err(|_| wrong(format!("'{}' is not a number of periods", shown(text))))?)
+            Some(digits.parse().map_err(|_| invalid(format!("'{}' is not a number of periods", excerpt(text))))?)
         }
     };
-    Ok(Some(Box::new(StatedTerms {
+    Ok(Some(Box::new(SpecifiedTerms {
         rate,
         periods,
         first_due_on: day(first_due_on, order)?,
-        ..StatedTerms::default()
+        ..SpecifiedTerms::default()
     })))
 }
 
@@ -341,7 +341,7 @@ pub(crate) fn stated(
 fn rate(text: &str) -> Cow<'_, str> {
     let text = text.trim_end_matches('%').trim_end();
     match text.split_once(',') {
-        Some((whole, part)) if !part.contains('.') && (part.len() != 3 || whole == "0") => {
+        Some((integer, fraction)) if !fraction.contains('.') && (fraction.len() != 3 || integer == "0") => {
             Cow::Owned(text.replacen(',', ".", 1))
         }
         Some(_) | None => Cow::Borrowed(text),
@@ -353,18 +353,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn terms_are_read_as_spreadsheets_write_them() {
-        let told = |periods, daily| stated(&[periods, "", daily, ""], None).map(|terms| terms.unwrap());
+    fn terms_accept_spreadsheet_formats() {
+        let parse = |periods, daily| parse_terms(&[periods, "", daily, ""], None).map(|terms| terms.unwrap());
         for (periods, daily) in [("10", "0.05"), ("10.0", "0,05"), ("10", "0,050 %")] {
-            assert_eq!(told(periods, daily), told("10", "0.05"), "{periods} {daily}");
+            assert_eq!(parse(periods, daily), parse("10", "0.05"), "{periods} {daily}");
         }
         for (periods, daily) in [("10.5", "0.05"), ("10", "1,250"), ("10", "1,0.5")] {
-            assert!(told(periods, daily).is_err(), "{periods} {daily}");
+            assert!(parse(periods, daily).is_err(), "{periods} {daily}");
         }
     }
 
     #[test]
-    fn days_are_read_where_they_have_one_reading() {
+    fn only_unambiguous_dates_are_parsed() {
         let day = |text| day(text, None);
         for text in [
             "2026-03-02",
@@ -385,16 +385,16 @@ mod tests {
         assert_eq!(day("31-12-2026").unwrap(), day("12/31/2026").unwrap());
         let november = super::day("04/11/2026", Some(DateOrder::DayFirst)).unwrap().unwrap();
         assert_eq!(november.to_string(), "2026-11-04");
-        let fault = super::day("11/13/2026", Some(DateOrder::DayFirst)).unwrap_err();
-        assert!(fault.what.contains("the day comes first"), "{fault}");
-        assert!(day("46083").unwrap_err().what.contains("a spreadsheet's number for 2026-03-02"));
+        let error = super::day("11/13/2026", Some(DateOrder::DayFirst)).unwrap_err();
+        assert!(error.message.contains("the day comes first"), "{error}");
+        assert!(day("46083").unwrap_err().message.contains("a spreadsheet's number for 2026-03-02"));
         for text in ["02/03/2026", "2.3.26", "46083", "2026-02-30", "soon", "2026-03-02 14:00:00"] {
             assert_eq!(day(text).unwrap_err().reason, Reason::DateInvalid, "{text}");
         }
     }
 
     #[test]
-    fn columns_are_fields_however_they_are_spelt() {
+    fn column_names_ignore_case_and_separators() {
         for name in ["debit_account", "Debit Account", "DEBIT-ACCOUNT", " debitaccount"] {
             assert_eq!(field(name), Some(5), "{name}");
         }
@@ -402,24 +402,24 @@ mod tests {
     }
 
     #[test]
-    fn what_a_spreadsheet_made_of_a_number_is_nobodys_name() {
-        let named = Rules::parse("namespace = \"bank\"").unwrap();
+    fn spreadsheet_formatted_number_is_not_a_name() {
+        let with_namespace = Rules::parse("namespace = \"bank\"").unwrap();
         for text in ["1,001", "1.001", "12,345,678", "1.23E+15"] {
-            assert_eq!(id_of(text, &named), None, "{text}");
+            assert_eq!(parse_id(text, &with_namespace), None, "{text}");
         }
-        assert_eq!(id_of("1001.0", &named), Some(1_001));
+        assert_eq!(parse_id("1001.0", &with_namespace), Some(1_001));
         for text in ["1,001", "1.001", "1\u{a0}001"] {
-            assert_eq!(id_of(text, &Rules::default()), Some(1_001), "{text}");
+            assert_eq!(parse_id(text, &Rules::default()), Some(1_001), "{text}");
         }
-        assert_eq!(id_of("1.23E+15", &Rules::default()), None);
+        assert_eq!(parse_id("1.23E+15", &Rules::default()), None);
         assert!(
-            id_of("1234.56.78903", &named).is_some() && id_of("E15", &named).is_some(),
+            parse_id("1234.56.78903", &with_namespace).is_some() && parse_id("E15", &with_namespace).is_some(),
             "these are names"
         );
-        assert!(id_of("Anna", &named).is_some() && id_of("Anna", &Rules::default()).is_none());
+        assert!(parse_id("Anna", &with_namespace).is_some() && parse_id("Anna", &Rules::default()).is_none());
         // Saved by another system, an accent may be a letter of its own.
-        assert_eq!(id_of("Jo\u{308}rg", &named), id_of("J\u{f6}rg", &named));
-        let iban = figure::iban_account("DE89370400440532013000").ok();
-        assert_eq!(id_of("DE89 3704 0044 0532 0130 00", &Rules::default()), iban);
+        assert_eq!(parse_id("Jo\u{308}rg", &with_namespace), parse_id("J\u{f6}rg", &with_namespace));
+        let iban = values::iban_account("DE89370400440532013000").ok();
+        assert_eq!(parse_id("DE89 3704 0044 0532 0130 00", &Rules::default()), iban);
     }
 }

@@ -1,11 +1,11 @@
 //! The rules under which a bank takes files, in TOML: what columns mean, which accounts are opened, whose release a
 //! file waits for, and which days it is done on. A key that is not known is refused.
 
-use crate::figure::{self, AmountSigns};
-use crate::former_accounts::former_ids;
+use crate::values::{self, AmountSeparators};
+use crate::legacy_accounts::legacy_ids;
 use fen_book::loan::holidays::{Holidays, Roll, WEEKDAYS};
 use fen_book::{AccountFlags, Code};
-use fen_tabular::{Signs, TextEncoding};
+use fen_tabular::{Separators, TextEncoding};
 use fen_terms::Day;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
@@ -44,13 +44,13 @@ pub struct Rules {
     /// What is true of every item that does not say otherwise: field names and their values.
     pub every: BTreeMap<String, String>,
     /// The outer form of CSV files.
-    pub csv: CsvForm,
+    pub csv: CsvFormat,
     /// Plain transfers.
     pub transfer: TransferRule,
     /// Accounts that are opened when money comes for them.
     pub open: Option<OpenRule>,
     /// Four eyes.
-    pub release: ReleaseRule,
+    pub release: ApprovalRule,
     /// Days.
     pub dates: DateRule,
     /// Direct debits and collections.
@@ -60,7 +60,7 @@ pub struct Rules {
 /// The outer form of CSV files.
 #[derive(Deserialize, Clone, Debug)]
 #[serde(deny_unknown_fields, default)]
-pub struct CsvForm {
+pub struct CsvFormat {
     /// Between columns; one ASCII character.
     pub delimiter: char,
     /// Around texts; one ASCII character.
@@ -91,15 +91,15 @@ pub enum DateOrder {
     MonthFirst,
 }
 
-impl CsvForm {
+impl CsvFormat {
     /// The signs in amounts, as far as they are stated.
-    pub(crate) fn signs(&self) -> AmountSigns {
-        let other = self.decimal.map(|decimal| Signs::of(decimal).thousands);
-        AmountSigns { decimal: self.decimal, thousands: self.thousands.or(other) }
+    pub(crate) fn separators(&self) -> AmountSeparators {
+        let other = self.decimal.map(|decimal| Separators::of(decimal).thousands);
+        AmountSeparators { decimal: self.decimal, thousands: self.thousands.or(other) }
     }
 }
 
-impl Default for CsvForm {
+impl Default for CsvFormat {
     fn default() -> Self {
         Self {
             delimiter: ',',
@@ -142,7 +142,7 @@ pub struct OpenRule {
 /// Four eyes.
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
-pub struct ReleaseRule {
+pub struct ApprovalRule {
     /// A file that comes to more than this, in major units, waits for a second person; nothing is never.
     pub above: Option<String>,
 }
@@ -192,7 +192,7 @@ pub struct CollectRule {
 
 impl CollectRule {
     /// Whether more is done about a repayment that was short.
-    pub(crate) fn goes_on(self) -> bool {
+    pub(crate) fn allows_partial_or_retry(self) -> bool {
         self.partly || self.retry_days > 0
     }
 }
@@ -202,8 +202,8 @@ impl Rules {
     ///
     /// # Errors
     /// In words, with the place.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let rules: Self = fen_tabular::from_toml(text).map_err(|fault| in_plain_words(&fault))?;
+    pub fn parse(decode: &str) -> Result<Self, String> {
+        let rules: Self = fen_tabular::from_toml(decode).map_err(|error| simplify_parse_error(&error))?;
         rules.check()?;
         Ok(rules)
     }
@@ -212,7 +212,7 @@ impl Rules {
     ///
     /// # Errors
     /// In words, where its bytes are no text that shows its encoding.
-    pub fn text(bytes: &[u8]) -> Result<String, String> {
+    pub fn decode(bytes: &[u8]) -> Result<String, String> {
         fen_tabular::read_document(bytes).map_err(|error| error.to_string())
     }
 
@@ -223,7 +223,7 @@ impl Rules {
         if self.csv.encoding.is_some() && self.encoding().is_none() {
             return Err("csv.encoding: no encoding that is known; utf-8, windows-1252 or gb18030 are".into());
         }
-        let is_decimal = |sign: char| matches!(sign, '.' | ',');
+        let is_decimal = |separator: char| matches!(separator, '.' | ',');
         if !self.csv.decimal.is_none_or(is_decimal)
             || (self.csv.decimal.is_some() && self.csv.decimal == self.csv.thousands)
         {
@@ -232,8 +232,8 @@ impl Rules {
         if self.transfer.code == 0 || self.open.as_ref().is_some_and(|open| open.code == 0) {
             return Err("transfer.code, open.code: no code may be 0".into());
         }
-        let known = |name: &String| FIELDS.contains(&name.as_str());
-        if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !known(name)) {
+        let is_field = |name: &String| FIELDS.contains(&name.as_str());
+        if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
             return Err(format!("'{name}' is not a field; fields are {}", FIELDS.join(", ")));
         }
         self.open_flags()?;
@@ -257,24 +257,24 @@ impl Rules {
 
     /// The id that a name stands for.
     pub(crate) fn id(&self, name: &str) -> Option<u128> {
-        if let Some(id) = figure::id(name) {
+        if let Some(id) = values::id(name) {
             return Some(id);
         }
         let namespace = self.uuid().filter(|_| !name.is_empty())?;
-        Some(Uuid::new_v5(&namespace, letters(name).as_bytes()).as_u128())
+        Some(Uuid::new_v5(&namespace, normalize(name).as_bytes()).as_u128())
     }
 
     /// The namespace under which names become ids.
     fn uuid(&self) -> Option<Uuid> {
         let name = self.namespace.as_deref()?;
-        let of_text = || Uuid::new_v5(&Uuid::NAMESPACE_OID, letters(name).as_bytes());
-        Some(Uuid::parse_str(name).unwrap_or_else(|_| of_text()))
+        let derive_from_name = || Uuid::new_v5(&Uuid::NAMESPACE_OID, normalize(name).as_bytes());
+        Some(Uuid::parse_str(name).unwrap_or_else(|_| derive_from_name()))
     }
 
     /// The ids that earlier releases made of an IBAN; none of any other name.
     pub(crate) fn former_ids(&self, name: &str) -> Vec<u128> {
-        let namespace = self.uuid().filter(|_| figure::typed_iban(name).is_some());
-        namespace.map(|namespace| former_ids(&namespace, &letters(name))).unwrap_or_default()
+        let namespace = self.uuid().filter(|_| values::lenient_iban(name).is_some());
+        namespace.map(|namespace| legacy_ids(&namespace, &normalize(name))).unwrap_or_default()
     }
 
     /// The flags of accounts that are opened.
@@ -284,10 +284,10 @@ impl Rules {
     pub(crate) fn open_flags(&self) -> Result<AccountFlags, String> {
         let mut flags = AccountFlags::NONE;
         for name in self.open.iter().flat_map(|open| &open.flags) {
-            let set_by_others = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
+            let disallowed = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
             let found = AccountFlags::NAMES
                 .iter()
-                .find(|(known, flag)| known == name && !set_by_others.contains(flag));
+                .find(|(known, flag)| known == name && !disallowed.contains(flag));
             let (_, flag) = found.ok_or_else(|| format!("open.flags: '{name}' is not a flag here"))?;
             flags = flags.with(*flag);
         }
@@ -300,7 +300,7 @@ impl Rules {
     }
 
     /// Whether a file that comes to so much waits for a second person.
-    pub fn needs_release(&self, sum: crate::item::Sum) -> bool {
+    pub fn needs_approval(&self, sum: crate::item::Sum) -> bool {
         let above = self.release.above.as_deref().and_then(crate::item::Sum::parse);
         above.is_some_and(|above| sum > above)
     }
@@ -308,17 +308,17 @@ impl Rules {
     /// The bank's days off.
     pub(crate) fn holidays(&self) -> Result<Holidays, String> {
         let days = |name: &str, texts: &[String]| -> Result<Vec<Day>, String> {
-            let day = |text: &String| {
-                Day::parse(text)
-                    .ok_or_else(|| format!("dates.{name}: '{text}' is not a date like 2026-10-01"))
+            let day = |decode: &String| {
+                Day::parse(decode)
+                    .ok_or_else(|| format!("dates.{name}: '{decode}' is not a date like 2026-10-01"))
             };
             texts.iter().map(day).collect()
         };
-        let weekday = |text: &String| {
-            let known = WEEKDAYS.iter().find(|(_, name)| name.eq_ignore_ascii_case(text));
+        let weekday = |decode: &String| {
+            let known = WEEKDAYS.iter().find(|(_, name)| name.eq_ignore_ascii_case(decode));
             known
                 .map(|(day, _)| *day)
-                .ok_or_else(|| format!("dates.weekend: '{text}' is not a day of the week"))
+                .ok_or_else(|| format!("dates.weekend: '{decode}' is not a day of the week"))
         };
         let holidays = Holidays {
             roll: Roll::Following,
@@ -334,10 +334,10 @@ impl Rules {
 
     /// The first business day on which something of a file can be done that comes at an instant of the calendar, while
     /// the bank's day is `today`.
-    pub(crate) fn earliest(&self, today: Day, now: (Day, u16)) -> Day {
+    pub(crate) fn earliest_business_day(&self, today: Day, now: (Day, u16)) -> Day {
         let cut_off = self.cut_off_minutes().ok().flatten();
-        let is_after = cut_off.is_some_and(|cut_off| now > (today, cut_off));
-        let day = if is_after { today.plus_days(1).unwrap_or(today) } else { today };
+        let is_after_cut_off = cut_off.is_some_and(|cut_off| now > (today, cut_off));
+        let day = if is_after_cut_off { today.plus_days(1).unwrap_or(today) } else { today };
         self.holidays().map_or(day, |holidays| holidays.rolled(day))
     }
 
@@ -350,9 +350,9 @@ impl Rules {
             return Err("dates: give zone or zone_hours, not both".to_owned());
         }
         let offset =
-            name.strip_prefix('+').map(|text| (1, text)).or(name.strip_prefix('-').map(|text| (-1, text)));
+            name.strip_prefix('+').map(|decode| (1, decode)).or(name.strip_prefix('-').map(|decode| (-1, decode)));
         let zone = match offset {
-            Some((sign, text)) => minutes(text)
+            Some((sign, decode)) => minutes(decode)
                 .and_then(|minutes| Offset::from_seconds(sign * i32::from(minutes) * 60).ok())
                 .map(TimeZone::fixed),
             None => TimeZone::get(name).ok(),
@@ -361,27 +361,27 @@ impl Rules {
     }
 
     /// The day and its minute in the bank's zone, by seconds since 1970.
-    pub fn local(&self, seconds: i64) -> (Day, u16) {
-        let local = self.zone().ok().zip(Timestamp::from_second(seconds).ok());
-        let Some(local) = local.map(|(zone, instant)| zone.to_datetime(instant)) else {
+    pub fn local_time(&self, seconds: i64) -> (Day, u16) {
+        let local_time = self.zone().ok().zip(Timestamp::from_second(seconds).ok());
+        let Some(local_time) = local_time.map(|(zone, instant)| zone.to_datetime(instant)) else {
             return (Day::MIN, 0);
         };
-        let (hour, minute) = (local.hour().unsigned_abs(), local.minute().unsigned_abs());
-        (Day::parse(&local.date().to_string()).unwrap_or(Day::MIN), u16::from(hour) * 60 + u16::from(minute))
+        let (hour, minute) = (local_time.hour().unsigned_abs(), local_time.minute().unsigned_abs());
+        (Day::parse(&local_time.date().to_string()).unwrap_or(Day::MIN), u16::from(hour) * 60 + u16::from(minute))
     }
 
     /// The day of an instant as it is written; in the bank's own zone where both name one.
-    pub(crate) fn day_of_instant(&self, text: &str) -> Option<Day> {
-        let written = Day::parse(text.get(..10)?)?;
+    pub(crate) fn day_of_instant(&self, decode: &str) -> Option<Day> {
+        let written = Day::parse(decode.get(..10)?)?;
         let has_zone = self.dates.zone.is_some() || self.dates.zone_hours != 0;
-        let instant = text.parse::<Timestamp>().ok().filter(|_| has_zone);
-        Some(instant.map_or(written, |instant| self.local(instant.as_second()).0))
+        let instant = decode.parse::<Timestamp>().ok().filter(|_| has_zone);
+        Some(instant.map_or(written, |instant| self.local_time(instant.as_second()).0))
     }
 
     /// The cut-off, in minutes of the day.
     fn cut_off_minutes(&self) -> Result<Option<u16>, String> {
-        let Some(text) = &self.dates.cut_off else { return Ok(None) };
-        minutes(text).map(Some).ok_or_else(|| format!("dates.cut_off: '{text}' is not a time like 16:30"))
+        let Some(decode) = &self.dates.cut_off else { return Ok(None) };
+        minutes(decode).map(Some).ok_or_else(|| format!("dates.cut_off: '{decode}' is not a time like 16:30"))
     }
 
     /// The default of a field, if it has one.
@@ -391,23 +391,23 @@ impl Rules {
 }
 
 /// A fault of the parser without the names that programmers have for values.
-fn in_plain_words(fault: &str) -> String {
-    let Some((before, what)) = fault.split_once("invalid type: ") else { return fault.to_owned() };
-    let (found, wanted) = what.split_once(", expected ").unwrap_or((what, ""));
-    let is_number = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"].contains(&wanted.trim());
-    let told = match () {
+fn simplify_parse_error(error: &str) -> String {
+    let Some((before, detail)) = error.split_once("invalid type: ") else { return error.to_owned() };
+    let (found, expected) = detail.split_once(", expected ").unwrap_or((detail, ""));
+    let is_number = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"].contains(&expected.trim());
+    let hint = match () {
         () if is_number && found.starts_with("string") => "a number is wanted: write it without quotes",
         () if is_number => "a whole number is wanted",
-        () if wanted.starts_with("a string") => "a text is wanted: write it in quotes",
-        () if wanted.starts_with("a sequence") => "a list is wanted: write it in brackets, [\"...\"]",
-        () if wanted.starts_with("a boolean") => "true or false is wanted, without quotes",
-        () => return fault.to_owned(),
+        () if expected.starts_with("a string") => "a text is wanted: write it in quotes",
+        () if expected.starts_with("a sequence") => "a list is wanted: write it in brackets, [\"...\"]",
+        () if expected.starts_with("a boolean") => "true or false is wanted, without quotes",
+        () => return error.to_owned(),
     };
-    format!("{before}{told}")
+    format!("{before}{hint}")
 }
 
 /// However a system writes accents, a name is the same one.
-fn letters(text: &str) -> String {
+fn normalize(text: &str) -> String {
     text.nfc().collect()
 }
 
@@ -423,7 +423,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_invalid_setting() {
         assert!(Rules::parse("colour = 1").unwrap_err().contains("colour"));
         assert!(Rules::parse("[every]\nshoe = \"1\"").unwrap_err().contains("'shoe' is not a field"));
         assert!(Rules::parse("[dates]\ncut_off = \"25:00\"").unwrap_err().contains("cut_off"));
@@ -436,40 +436,40 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_after_the_cut_off_is_for_the_next_business_day() {
+    fn file_after_cut_off_moves_to_next_business_day() {
         let rules =
             "[dates]\ncut_off = \"16:30\"\nweekend = [\"saturday\", \"sunday\"]\ndays_off = [\"2026-10-05\"]";
         let rules = Rules::parse(rules).unwrap();
         let day = |text: &str| Day::parse(text).unwrap();
         let (thursday, friday) = (day("2026-10-01"), day("2026-10-02"));
         let half_past_four = 16 * 60 + 30;
-        assert_eq!(rules.earliest(thursday, (thursday, half_past_four)), thursday);
-        assert_eq!(rules.earliest(thursday, (thursday, half_past_four + 1)), friday);
-        assert_eq!(rules.earliest(thursday, (friday, 60)), friday, "Thursday is not closed yet, and is over");
+        assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four)), thursday);
+        assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four + 1)), friday);
+        assert_eq!(rules.earliest_business_day(thursday, (friday, 60)), friday, "Thursday is not closed yet, and is over");
         assert_eq!(
-            rules.earliest(friday, (thursday, half_past_four + 1)),
+            rules.earliest_business_day(friday, (thursday, half_past_four + 1)),
             friday,
             "Thursday is closed already"
         );
-        assert_eq!(rules.earliest(friday, (friday, 1_439)), day("2026-10-06"), "a weekend and a day off");
-        assert_eq!(rules.earliest(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
+        assert_eq!(rules.earliest_business_day(friday, (friday, 1_439)), day("2026-10-06"), "a weekend and a day off");
+        assert_eq!(rules.earliest_business_day(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
         assert!(Rules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
     }
 
     #[test]
-    fn zones_have_half_hours_and_summer_time() {
-        let at = |rules: &str, instant: &str| {
+    fn zones_support_half_hour_offsets_and_dst() {
+        let local_time_at = |rules: &str, instant: &str| {
             let rules = Rules::parse(&format!("[dates]\n{rules}")).unwrap();
-            let (day, minute) = rules.local(instant.parse::<Timestamp>().unwrap().as_second());
+            let (day, minute) = rules.local_time(instant.parse::<Timestamp>().unwrap().as_second());
             format!("{day} {:02}:{:02}", minute / 60, minute % 60)
         };
-        assert_eq!(at("zone = \"Asia/Kolkata\"", "2026-03-02T18:45:00Z"), "2026-03-03 00:15");
-        assert_eq!(at("zone = \"+05:30\"", "2026-03-02T18:45:00Z"), "2026-03-03 00:15");
-        assert_eq!(at("zone = \"Europe/Berlin\"", "2026-03-02T15:30:00Z"), "2026-03-02 16:30");
-        assert_eq!(at("zone = \"Europe/Berlin\"", "2026-07-02T15:30:00Z"), "2026-07-02 17:30");
-        assert_eq!(at("zone = \"-03:30\"", "2026-03-02T03:00:00Z"), "2026-03-01 23:30");
-        assert_eq!(at("zone_hours = 8", "2026-03-02T18:00:00Z"), "2026-03-03 02:00");
-        assert_eq!(at("", "2026-03-02T18:00:00Z"), "2026-03-02 18:00");
+        assert_eq!(local_time_at("zone = \"Asia/Kolkata\"", "2026-03-02T18:45:00Z"), "2026-03-03 00:15");
+        assert_eq!(local_time_at("zone = \"+05:30\"", "2026-03-02T18:45:00Z"), "2026-03-03 00:15");
+        assert_eq!(local_time_at("zone = \"Europe/Berlin\"", "2026-03-02T15:30:00Z"), "2026-03-02 16:30");
+        assert_eq!(local_time_at("zone = \"Europe/Berlin\"", "2026-07-02T15:30:00Z"), "2026-07-02 17:30");
+        assert_eq!(local_time_at("zone = \"-03:30\"", "2026-03-02T03:00:00Z"), "2026-03-01 23:30");
+        assert_eq!(local_time_at("zone_hours = 8", "2026-03-02T18:00:00Z"), "2026-03-03 02:00");
+        assert_eq!(local_time_at("", "2026-03-02T18:00:00Z"), "2026-03-02 18:00");
         assert!(Rules::parse("[dates]\nzone = \"Mars\"").unwrap_err().contains("'Mars'"));
         assert!(Rules::parse("[dates]\nzone = \"+08:00\"\nzone_hours = 8").unwrap_err().contains("not both"));
     }
@@ -478,7 +478,7 @@ mod tests {
     fn names_become_ids_only_under_a_namespace() {
         assert_eq!(Rules::default().id("7"), Some(7));
         assert_eq!(Rules::default().id("Anna"), None);
-        let named = Rules::parse("namespace = \"bank\"").unwrap();
-        assert!(named.id("Anna").is_some_and(|id| Some(id) != named.id("Bo")));
+        let with_namespace = Rules::parse("namespace = \"bank\"").unwrap();
+        assert!(with_namespace.id("Anna").is_some_and(|id| Some(id) != with_namespace.id("Bo")));
     }
 }

@@ -14,24 +14,24 @@
 
 mod collect;
 
-use crate::books::{BooksFault, ItemCommands, PaymentBooks, Room, Sent};
-use crate::days;
+use crate::ledger::{LedgerError, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
+use crate::booking_dates;
 use crate::ids::FileIds;
-use crate::item::{Act, DUE, FilePiece, Item, ItemSource, Sum};
+use crate::item::{Operation, DUE, FileElement, Item, ItemSource, Sum};
 use crate::item_hash::hash;
 use crate::item_outcomes::Spool;
-use crate::outcome::{ItemStatus, Outcome, Word};
-use crate::pace::RunPace;
+use crate::outcome::{ItemStatus, Outcome, IsoStatus};
+use crate::throttle::Throttle;
 use crate::plan::Planner;
-use crate::reason::{FileFault, Reason};
+use crate::reason::{FileError, Reason};
 use crate::rules::{PastDates, Rules};
 pub(crate) use collect::is_attempt;
-use collect::is_short;
+use collect::is_insufficient_funds;
 use fen_book::batches::{Acceptance, BatchEntry, BatchOrder, BatchProgress, BatchState, Decision, Next};
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Stamp, Transfer, TransferFlags,
+    Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags,
 };
 use fen_terms::Day;
 use std::collections::{HashSet, VecDeque};
@@ -40,46 +40,46 @@ use std::{fmt, io};
 use tokio::time::Instant;
 
 /// How often outcomes are made durable and the registry is told.
-const REPORT_EVERY: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a run ended before its end.
 #[derive(Debug)]
-pub enum RunFault {
+pub enum RunError {
     /// The file is not what was checked.
-    File(FileFault),
+    File(FileError),
     /// The books could not be asked; the same run may be begun again.
-    Books(BooksFault),
+    Ledger(LedgerError),
     /// The outcomes could not be kept; the same run may be begun again.
     Spool(io::Error),
 }
 
-impl fmt::Display for RunFault {
+impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::File(fault) => fault.fmt(f),
-            Self::Books(fault) => fault.fmt(f),
-            Self::Spool(fault) => write!(f, "the outcomes cannot be kept: {fault}"),
+            Self::File(error) => error.fmt(f),
+            Self::Ledger(error) => error.fmt(f),
+            Self::Spool(error) => write!(f, "the outcomes cannot be kept: {error}"),
         }
     }
 }
 
-impl std::error::Error for RunFault {}
+impl std::error::Error for RunError {}
 
-impl From<FileFault> for RunFault {
-    fn from(fault: FileFault) -> Self {
-        Self::File(fault)
+impl From<FileError> for RunError {
+    fn from(error: FileError) -> Self {
+        Self::File(error)
     }
 }
 
-impl From<BooksFault> for RunFault {
-    fn from(fault: BooksFault) -> Self {
-        Self::Books(fault)
+impl From<LedgerError> for RunError {
+    fn from(error: LedgerError) -> Self {
+        Self::Ledger(error)
     }
 }
 
-impl From<io::Error> for RunFault {
-    fn from(fault: io::Error) -> Self {
-        Self::Spool(fault)
+impl From<io::Error> for RunError {
+    fn from(error: io::Error) -> Self {
+        Self::Spool(error)
     }
 }
 
@@ -90,14 +90,14 @@ pub struct FileRun<'a> {
     /// The rules that it was taken under.
     pub rules: &'a Rules,
     /// Items that stand in it twice, as the check found them, unless its source tells them.
-    pub twice: &'a HashSet<u64>,
+    pub duplicates: &'a HashSet<u64>,
     /// The day, where the books know none.
     pub today: Day,
 }
 
 /// How a run ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Ended {
+pub struct RunResult {
     /// Where the file stands now.
     pub state: BatchState,
     /// How far it is.
@@ -110,7 +110,7 @@ pub struct Ended {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ItemPass {
     /// What it asks for.
-    Do,
+    Execute,
     /// Reserves its money, until one can't be reserved.
     Hold,
     /// Posts what is reserved.
@@ -136,7 +136,7 @@ impl ItemPass {
             (Acceptance::Held, BatchState::AwaitsRelease | BatchState::GoesOn | BatchState::Waits) => {
                 Self::Hold
             }
-            (Acceptance::Items | Acceptance::Whole, _) => Self::Do,
+            (Acceptance::Items | Acceptance::Whole, _) => Self::Execute,
         }
     }
 }
@@ -148,15 +148,15 @@ pub(crate) struct SentItem {
     /// The id under which it was or will be asked for first.
     pub(crate) id: u128,
     /// What it came to so far.
-    pub(crate) before: Outcome,
+    pub(crate) previous: Outcome,
 }
 
 /// A place in a chunk.
 enum ChunkItem {
     /// Part of the command.
-    Asked(SentItem),
+    Requested(SentItem),
     /// Was short on an earlier day: what is missing is asked for when the command has its answers.
-    Again(SentItem),
+    Retry(SentItem),
     /// Decided without asking: where it stands, its currency, and what it came to.
     Decided(u64, u32, Outcome),
 }
@@ -164,47 +164,47 @@ enum ChunkItem {
 /// A command in the making.
 #[derive(Default)]
 struct Chunk {
-    places: Vec<ChunkItem>,
+    entries: Vec<ChunkItem>,
     openings: Vec<Account>,
     /// Sent first; nobody waits for what they come to.
-    before: Vec<Transfer>,
+    pre_holds: Vec<Transfer>,
     transfers: Vec<Transfer>,
-    orders: Vec<fen_book::loan::order::LoanOrder>,
+    loan_operations: Vec<fen_book::loan::order::LoanOrder>,
 }
 
 impl Chunk {
     /// Whether it should go; a file that is taken as a whole goes in one command.
-    fn is_full(&self, acceptance: Acceptance, room: Room) -> bool {
-        let transfers_max = if acceptance == Acceptance::Whole { room.chain } else { room.transfers };
+    fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
+        let transfers_max = if acceptance == Acceptance::Whole { limits.chain } else { limits.transfers };
         self.transfers.len() >= transfers_max
-            || self.orders.len() >= room.orders
-            || self.places.len() >= EVENTS_MAX
+            || self.loan_operations.len() >= limits.orders
+            || self.entries.len() >= EVENTS_MAX
     }
 }
 
 /// A command that has no answer yet.
-struct UnderWay<'a> {
-    places: Vec<ChunkItem>,
-    before: Option<Sent<'a>>,
-    sent: Sent<'a>,
+struct InFlight<'a> {
+    entries: Vec<ChunkItem>,
+    pre_holds: Option<PendingOutcomes<'a>>,
+    sent: PendingOutcomes<'a>,
 }
 
-pub(crate) struct RunContext<'a, B: PaymentBooks + ?Sized> {
+pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     pub(crate) books: &'a B,
     pub(crate) job: &'a FileRun<'a>,
     pub(crate) planner: Planner<'a>,
     spool: &'a mut Spool,
     pass: ItemPass,
-    room: Room,
+    limits: BatchLimits,
     chunk: Chunk,
-    under_way: VecDeque<UnderWay<'a>>,
-    pace: RunPace,
+    in_flight: VecDeque<InFlight<'a>>,
+    pace: Throttle,
     progress: BatchProgress,
     pub(crate) holidays: Holidays,
     /// The next day on which an item that is open is to be done.
-    pub(crate) later: Option<Day>,
-    seen_twice: HashSet<String>,
-    reported: Instant,
+    pub(crate) next_due_on: Option<Day>,
+    seen_duplicates: HashSet<String>,
+    last_report: Instant,
     /// Where the file stands, as the registry said last.
     state: BatchState,
 }
@@ -213,23 +213,23 @@ pub(crate) struct RunContext<'a, B: PaymentBooks + ?Sized> {
 ///
 /// # Errors
 /// See [`RunFault`]. What was done before is kept.
-pub fn run<B: PaymentBooks + ?Sized>(
+pub fn run<B: PaymentLedger + ?Sized>(
     books: &B,
     job: &FileRun<'_>,
     source: &mut dyn ItemSource,
     spool: &mut Spool,
-    watch: &mut dyn FnMut(&BatchProgress),
-) -> Result<Ended, RunFault> {
-    let known = books.business_date()?;
+    on_progress: &mut dyn FnMut(&BatchProgress),
+) -> Result<RunResult, RunError> {
+    let business_date = books.business_date()?;
     let file = &job.entry.file;
-    let today = known.and_then(|date| Day::from_number(date.get()));
-    let today = today.unwrap_or_else(|| days::first_of_books(file, job.rules, job.today));
-    let open_flags = job.rules.open_flags().map_err(BooksFault::Other)?;
+    let today = business_date.and_then(|date| Day::from_number(date.get()));
+    let today = today.unwrap_or_else(|| booking_dates::initial_business_date(file, job.rules, job.today));
+    let open_flags = job.rules.open_flags().map_err(LedgerError::Other)?;
     let planner = Planner {
         rules: job.rules,
-        names: FileIds::of_key(file.key),
+        ids: FileIds::from_key(file.key),
         today,
-        has_day: known.is_some(),
+        has_business_date: business_date.is_some(),
         open_flags,
     };
     let mut run = RunContext {
@@ -238,41 +238,41 @@ pub fn run<B: PaymentBooks + ?Sized>(
         planner,
         spool,
         pass: ItemPass::of(job.entry),
-        room: books.room(),
-        holidays: job.rules.holidays().map_err(BooksFault::Other)?,
+        limits: books.batch_limits(),
+        holidays: job.rules.holidays().map_err(LedgerError::Other)?,
         chunk: Chunk::default(),
-        under_way: VecDeque::new(),
-        pace: RunPace::new(books.commands()),
+        in_flight: VecDeque::new(),
+        pace: Throttle::new(books.command_count()),
         progress: BatchProgress::default(),
-        later: None,
-        seen_twice: HashSet::new(),
-        reported: Instant::now(),
+        next_due_on: None,
+        seen_duplicates: HashSet::new(),
+        last_report: Instant::now(),
         state: job.entry.state,
     };
     let next_on = Day::from_number(job.entry.next_on.get()).filter(|day| *day > today);
     if let Some(day) = next_on.filter(|_| !run.state.is_decided() && !run.has_ended()) {
         run.progress = job.entry.progress;
-        run.later = Some(day);
-        return run.end(watch);
+        run.next_due_on = Some(day);
+        return run.finish(on_progress);
     }
     run.spool.rewind()?;
     let mut position = 0;
-    while let Some(piece) = source.next_piece()? {
-        let FilePiece::Item(item) = piece else { continue };
+    while let Some(element) = source.next_element()? {
+        let FileElement::Item(item) = element else { continue };
         run.item(item, position)?;
         position += 1;
-        if run.chunk.is_full(file.acceptance, run.room) {
+        if run.chunk.is_full(file.acceptance, run.limits) {
             run.send()?;
-            watch(&run.progress);
+            on_progress(&run.progress);
             if run.must_stop() {
                 break;
             }
         }
     }
-    run.end(watch)
+    run.finish(on_progress)
 }
 
-impl<'a, B: PaymentBooks + ?Sized> RunContext<'a, B> {
+impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Whether the file was done before this run, which gathers what its items came to.
     pub(crate) fn has_ended(&self) -> bool {
         self.job.entry.state.has_ended()
@@ -285,129 +285,129 @@ impl<'a, B: PaymentBooks + ?Sized> RunContext<'a, B> {
 
     /// Whether the rest of the file is not looked at: it was cancelled meanwhile, or one item of the whole can't be reserved.
     fn must_stop(&self) -> bool {
-        let is_refused =
+        let is_rejected =
             self.pass == ItemPass::Hold && (self.progress.refused > 0 || self.state.is_decided());
-        is_refused || (self.state == BatchState::Cancelled && !self.was_cancelled())
+        is_rejected || (self.state == BatchState::Cancelled && !self.was_cancelled())
     }
 
     /// Puts an item into the chunk, unless it has its outcome.
-    fn item(&mut self, item: Item, position: u64) -> Result<(), RunFault> {
-        let before = self.spool.get(position)?;
-        let is_twice = item.name().filter(|_| item.told_apart.is_none()).is_some_and(|name| {
-            self.job.twice.contains(&hash(name)) && !self.seen_twice.insert(name.to_owned())
+    fn item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
+        let previous = self.spool.get(position)?;
+        let is_duplicate = item.name().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
+            self.job.duplicates.contains(&hash(name)) && !self.seen_duplicates.insert(name.to_owned())
         });
-        let is_kept = self.pass == ItemPass::Hold && before.status == ItemStatus::Held;
-        if before.is_final() || is_kept {
-            self.tally(item.ledger, &before);
+        let is_already_held = self.pass == ItemPass::Hold && previous.status == ItemStatus::Held;
+        if previous.is_final() || is_already_held {
+            self.tally(item.ledger, &previous);
             return Ok(());
         }
-        let decided = match &item.fault {
-            Some(fault) => Some(Outcome::refused(fault.reason)),
-            None if is_twice => Some(Outcome::refused(Reason::EndToEndDuplicate)),
+        let decided = match &item.error {
+            Some(error) => Some(Outcome::rejected(error.reason)),
+            None if is_duplicate => Some(Outcome::rejected(Reason::EndToEndDuplicate)),
             None if self.state.is_decided() || self.has_ended() => None,
-            None => self.by_its_day(&item),
+            None => self.outcome_by_date(&item),
         };
         if let Some(outcome) = decided {
-            self.chunk.places.push(ChunkItem::Decided(position, item.ledger, outcome));
+            self.chunk.entries.push(ChunkItem::Decided(position, item.ledger, outcome));
             return Ok(());
         }
-        self.ask(item, position, before)
+        self.enqueue(item, position, previous)
     }
 
     /// What an item's day decides: it is for later, or too late.
-    fn by_its_day(&mut self, item: &Item) -> Option<Outcome> {
+    fn outcome_by_date(&mut self, item: &Item) -> Option<Outcome> {
         let on = self.holidays.rolled(item.on?);
         if on > self.planner.today {
-            self.later = Some(self.later.map_or(on, |later| later.min(on)));
+            self.next_due_on = Some(self.next_due_on.map_or(on, |next_due_on| next_due_on.min(on)));
             return Some(Outcome::default());
         }
         let is_late = on < self.planner.today && self.job.rules.dates.past == PastDates::Refuse;
-        is_late.then(|| Outcome::refused(Reason::DateInvalid))
+        is_late.then(|| Outcome::rejected(Reason::DateInvalid))
     }
 
     /// Items of one kind share a command; where the kind changes, the command goes, so that the file's order is kept.
-    fn ask(&mut self, item: Item, position: u64, before: Outcome) -> Result<(), RunFault> {
-        let is_transfer = item.act == Act::Transfer;
-        let is_other =
-            if is_transfer { !self.chunk.orders.is_empty() } else { !self.chunk.transfers.is_empty() };
-        if is_other {
+    fn enqueue(&mut self, item: Item, position: u64, previous: Outcome) -> Result<(), RunError> {
+        let is_transfer = item.operation == Operation::Transfer;
+        let kind_changes =
+            if is_transfer { !self.chunk.loan_operations.is_empty() } else { !self.chunk.transfers.is_empty() };
+        if kind_changes {
             self.send()?;
         }
-        self.chunk.openings.extend(self.planner.opening(&item));
-        let asked = SentItem { id: self.planner.names.item(&item, position), position, before, item };
-        if before.status == ItemStatus::Short {
-            self.chunk.places.push(ChunkItem::Again(asked));
+        self.chunk.openings.extend(self.planner.account_to_open(&item));
+        let sent_item = SentItem { id: self.planner.ids.item(&item, position), position, previous, item };
+        if previous.status == ItemStatus::Short {
+            self.chunk.entries.push(ChunkItem::Retry(sent_item));
             return Ok(());
         }
-        let (planner, asked_for) = (&self.planner, &asked.item);
+        let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.pass {
-            ItemPass::Do if is_transfer => self.chunk.transfers.push(planner.transfer(asked_for, asked.id)),
-            ItemPass::Do => self.chunk.orders.push(planner.order(asked_for, asked.id, asked_for.amount)),
-            ItemPass::Hold => self.chunk.transfers.push(planner.hold(asked_for, asked.id)),
-            ItemPass::Post => self.chunk.transfers.push(planner.post(asked_for, asked.id)),
+            ItemPass::Execute if is_transfer => self.chunk.transfers.push(planner.transfer(source_item, sent_item.id)),
+            ItemPass::Execute => self.chunk.loan_operations.push(planner.loan_command(source_item, sent_item.id, source_item.amount)),
+            ItemPass::Hold => self.chunk.transfers.push(planner.hold(source_item, sent_item.id)),
+            ItemPass::Post => self.chunk.transfers.push(planner.post(source_item, sent_item.id)),
             ItemPass::Void => {
-                if before.status == ItemStatus::Open {
-                    self.chunk.before.push(planner.hold(asked_for, asked.id));
+                if previous.status == ItemStatus::Open {
+                    self.chunk.pre_holds.push(planner.hold(source_item, sent_item.id));
                 }
-                self.chunk.transfers.push(Planner::void(asked.id));
+                self.chunk.transfers.push(Planner::void(sent_item.id));
             }
         }
-        self.chunk.places.push(ChunkItem::Asked(asked));
+        self.chunk.entries.push(ChunkItem::Requested(sent_item));
         Ok(())
     }
 
     /// Sends the chunk; where too many are under way, waits for the first of them.
-    fn send(&mut self) -> Result<(), RunFault> {
+    fn send(&mut self) -> Result<(), RunError> {
         let mut chunk = std::mem::take(&mut self.chunk);
-        if self.job.entry.file.acceptance == Acceptance::Whole && !self.find_whole(&mut chunk)? {
+        if self.job.entry.file.acceptance == Acceptance::Whole && !self.recover_applied_chain(&mut chunk)? {
             let count = chunk.transfers.len();
             for transfer in chunk.transfers.iter_mut().take(count.saturating_sub(1)) {
                 transfer.flags = TransferFlags::LINKED;
             }
         }
-        if self.was_cancelled() || (self.has_ended() && !chunk.orders.is_empty()) {
-            self.keep_done(&mut chunk)?;
+        if self.was_cancelled() || (self.has_ended() && !chunk.loan_operations.is_empty()) {
+            self.retain_applied(&mut chunk)?;
         }
-        let work = if chunk.orders.is_empty() {
+        let work = if chunk.loan_operations.is_empty() {
             ItemCommands::Transfers(chunk.transfers)
         } else {
-            ItemCommands::Orders(chunk.orders)
+            ItemCommands::Orders(chunk.loan_operations)
         };
-        let has_work = chunk.places.iter().any(|place| matches!(place, ChunkItem::Asked(_)));
+        let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::Requested(_)));
         let books = self.books;
-        let under_way_max = self.pace.under_way_max(books.commands(), self.room);
-        let mut before = None;
-        if !chunk.before.is_empty() {
+        let in_flight_max = self.pace.in_flight_max(books.command_count(), self.limits);
+        let mut pre_holds = None;
+        if !chunk.pre_holds.is_empty() {
             let openings = std::mem::take(&mut chunk.openings);
-            before = Some(books.send(openings, ItemCommands::Transfers(chunk.before))?);
+            pre_holds = Some(books.send(openings, ItemCommands::Transfers(chunk.pre_holds))?);
         }
-        let sent: Sent<'a> =
+        let sent: PendingOutcomes<'a> =
             if has_work { books.send(chunk.openings, work)? } else { Box::new(|| Ok(Vec::new())) };
-        self.under_way.push_back(UnderWay { places: chunk.places, before, sent });
-        while self.under_way.len() >= under_way_max {
+        self.in_flight.push_back(InFlight { entries: chunk.entries, pre_holds, sent });
+        while self.in_flight.len() >= in_flight_max {
             self.settle_one()?;
         }
-        if self.reported.elapsed() >= REPORT_EVERY {
+        if self.last_report.elapsed() >= REPORT_INTERVAL {
             self.report(Next::GoesOn)?;
         }
-        self.pace.rest(|| books.commands());
+        self.pace.pause(|| books.command_count());
         Ok(())
     }
 
     /// Whether a file that goes as one linked command was done before, by a run that did not live to keep what it came to.
     /// Asked again, a chain whose members exist would be refused.
-    fn find_whole(&self, chunk: &mut Chunk) -> Result<bool, RunFault> {
+    fn recover_applied_chain(&self, chunk: &mut Chunk) -> Result<bool, RunError> {
         let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
-        let done: Option<Vec<_>> = self.books.done(&ids)?.into_iter().collect();
+        let done: Option<Vec<_>> = self.books.executed_at(&ids)?.into_iter().collect();
         // Where only some exist, somebody else took their ids: the chain is asked, and refused.
-        let Some(stamps) = done.filter(|stamps| !stamps.is_empty()) else { return Ok(false) };
-        let mut stamps = stamps.into_iter();
-        for place in &mut chunk.places {
-            let ChunkItem::Asked(asked) = place else { continue };
+        let Some(timestamps) = done.filter(|timestamps| !timestamps.is_empty()) else { return Ok(false) };
+        let mut timestamps = timestamps.into_iter();
+        for chunk_item in &mut chunk.entries {
+            let ChunkItem::Requested(sent_item) = chunk_item else { continue };
             let status = ItemStatus::Transfer(CreateTransferStatus::Created);
-            let stamp = stamps.next().expect("each transfer asked has its stamp");
-            let outcome = Outcome { status, stamp, moved: asked.item.amount };
-            *place = ChunkItem::Decided(asked.position, asked.item.ledger, outcome);
+            let timestamp = timestamps.next().expect("each transfer asked has its stamp");
+            let outcome = Outcome { status, timestamp, moved: sent_item.item.amount };
+            *chunk_item = ChunkItem::Decided(sent_item.position, sent_item.item.ledger, outcome);
         }
         chunk.transfers.clear();
         Ok(true)
@@ -416,56 +416,56 @@ impl<'a, B: PaymentBooks + ?Sized> RunContext<'a, B> {
     /// Of a file that has ended, asks again only for what the books have, which answers as the first time. What they do not
     /// have was refused, whatever they would say today: unlike a transfer's, a loan event's id is free again after most
     /// refusals. Or the file was cancelled before it.
-    fn keep_done(&self, chunk: &mut Chunk) -> Result<(), RunFault> {
-        let asked = chunk.places.iter().filter_map(|place| match place {
-            ChunkItem::Asked(asked) => Some(asked.id),
-            ChunkItem::Again(_) | ChunkItem::Decided(..) => None,
+    fn retain_applied(&self, chunk: &mut Chunk) -> Result<(), RunError> {
+        let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
+            ChunkItem::Requested(requested_ids) => Some(requested_ids.id),
+            ChunkItem::Retry(_) | ChunkItem::Decided(..) => None,
         });
-        let done = self.books.done(&asked.collect::<Vec<u128>>())?;
+        let done = self.books.executed_at(&requested_ids.collect::<Vec<u128>>())?;
         chunk.openings.clear();
-        let [mut each_order, mut each_transfer] = [done.iter(), done.iter()];
-        chunk.orders.retain(|_| each_order.next().is_some_and(Option::is_some));
-        chunk.transfers.retain(|_| each_transfer.next().is_some_and(Option::is_some));
-        let mut each = done.into_iter();
-        let is_collected = self.job.rules.collect.goes_on();
-        let places = std::mem::take(&mut chunk.places).into_iter();
-        let kept = places.map(|place| match place {
-            ChunkItem::Asked(asked) if each.next().flatten().is_some() => ChunkItem::Asked(asked),
+        let [mut operation_results, mut transfer_results] = [done.iter(), done.iter()];
+        chunk.loan_operations.retain(|_| operation_results.next().is_some_and(Option::is_some));
+        chunk.transfers.retain(|_| transfer_results.next().is_some_and(Option::is_some));
+        let mut results = done.into_iter();
+        let is_collected = self.job.rules.collect.allows_partial_or_retry();
+        let entries = std::mem::take(&mut chunk.entries).into_iter();
+        let retained = entries.map(|chunk_item| match chunk_item {
+            ChunkItem::Requested(requested_ids) if results.next().flatten().is_some() => ChunkItem::Requested(requested_ids),
             // What later attempts took, the loan tells.
-            ChunkItem::Asked(asked) if asked.item.act == Act::Repay && is_collected => {
-                ChunkItem::Again(asked)
+            ChunkItem::Requested(requested_ids) if requested_ids.item.operation == Operation::Repay && is_collected => {
+                ChunkItem::Retry(requested_ids)
             }
-            ChunkItem::Asked(asked) => {
+            ChunkItem::Requested(requested_ids) => {
                 let is_open = self.was_cancelled();
                 let outcome =
-                    if is_open { Outcome::default() } else { Outcome::refused(Reason::NotSpecified) };
-                ChunkItem::Decided(asked.position, asked.item.ledger, outcome)
+                    if is_open { Outcome::default() } else { Outcome::rejected(Reason::NotSpecified) };
+                ChunkItem::Decided(requested_ids.position, requested_ids.item.ledger, outcome)
             }
-            ChunkItem::Again(_) | ChunkItem::Decided(..) => place,
+            ChunkItem::Retry(_) | ChunkItem::Decided(..) => chunk_item,
         });
-        chunk.places = kept.collect();
+        chunk.entries = retained.collect();
         Ok(())
     }
 
     /// Waits for the oldest command, and keeps what its items came to.
-    fn settle_one(&mut self) -> Result<(), RunFault> {
-        let Some(UnderWay { places, before, sent }) = self.under_way.pop_front() else { return Ok(()) };
-        let mut held = match before {
-            Some(before) => before()?.into_iter(),
+    fn settle_one(&mut self) -> Result<(), RunError> {
+        let Some(InFlight { entries, pre_holds, sent }) = self.in_flight.pop_front() else { return Ok(()) };
+        let mut held = match pre_holds {
+            Some(pre_holds) => pre_holds()?.into_iter(),
             None => Vec::new().into_iter(),
         };
-        let mut answers = sent()?.into_iter();
-        let mut outcomes = Vec::with_capacity(places.len());
-        for place in places {
-            let (position, ledger, outcome) = match place {
+        let mut results = sent()?.into_iter();
+        let mut outcomes = Vec::with_capacity(entries.len());
+        for chunk_item in entries {
+            let (position, ledger, outcome) = match chunk_item {
                 ChunkItem::Decided(position, ledger, outcome) => (position, ledger, outcome),
-                ChunkItem::Again(asked) => (asked.position, asked.item.ledger, self.collect(&asked)?),
-                ChunkItem::Asked(asked) => {
-                    let answer = answers.next().expect("every event of a command has its answer");
+                ChunkItem::Retry(sent_item) => (sent_item.position, sent_item.item.ledger, self.collect(&sent_item)?),
+                ChunkItem::Requested(sent_item) => {
+                    let result = results.next().expect("every event of a command has its answer");
                     let is_held_again =
-                        self.pass == ItemPass::Void && asked.before.status == ItemStatus::Open;
-                    let hold = if is_held_again { held.next().map(|answer| answer.status) } else { None };
-                    (asked.position, asked.item.ledger, self.outcome(&asked, answer, hold)?)
+                        self.pass == ItemPass::Void && sent_item.previous.status == ItemStatus::Open;
+                    let hold = if is_held_again { held.next().map(|result| result.status) } else { None };
+                    (sent_item.position, sent_item.item.ledger, self.outcome(&sent_item, result, hold)?)
                 }
             };
             self.tally(ledger, &outcome);
@@ -479,65 +479,65 @@ impl<'a, B: PaymentBooks + ?Sized> RunContext<'a, B> {
 
     fn outcome(
         &mut self,
-        asked: &SentItem,
-        answer: fen_book::Outcome<ItemStatus>,
+        sent_item: &SentItem,
+        result: fen_book::Outcome<ItemStatus>,
         hold: Option<ItemStatus>,
-    ) -> Result<Outcome, RunFault> {
-        let (status, stamp) = (answer.status, answer.timestamp);
+    ) -> Result<Outcome, RunError> {
+        let (status, timestamp) = (result.status, result.timestamp);
         let rule = self.job.rules.collect;
-        let is_settled = status.word() == Word::Settled;
-        if asked.item.amount == DUE {
+        let is_settled = status.iso_status() == IsoStatus::Settled;
+        if sent_item.item.amount == DUE {
             // Where the account is empty behind it, only a part of what was due may have been there.
-            let is_open = is_short(status)
-                || (is_settled && self.books.available(asked.item.debit, asked.item.loan_id)? == Some(0));
-            if self.pass == ItemPass::Do && rule.goes_on() && is_open {
-                let outcome = self.collect(asked)?;
+            let is_open = is_insufficient_funds(status)
+                || (is_settled && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
+            if self.pass == ItemPass::Execute && rule.allows_partial_or_retry() && is_open {
+                let outcome = self.collect(sent_item)?;
                 // What the first order took is the latest, unless more came since.
-                let took_first = is_settled && outcome.stamp.is_zero();
-                return Ok(if took_first { Outcome { stamp, ..outcome } } else { outcome });
+                let first_is_latest = is_settled && outcome.timestamp.is_zero();
+                return Ok(if first_is_latest { Outcome { timestamp, ..outcome } } else { outcome });
             }
-            return self.collected(asked, status, stamp);
+            return self.due_repayment_outcome(sent_item, status, timestamp);
         }
         match self.pass {
-            ItemPass::Do if is_short(status) && asked.item.act == Act::Repay && rule.goes_on() => {
-                return self.collect(asked);
+            ItemPass::Execute if is_insufficient_funds(status) && sent_item.item.operation == Operation::Repay && rule.allows_partial_or_retry() => {
+                return self.collect(sent_item);
             }
-            ItemPass::Hold if is_settled => return Ok(Outcome { status: ItemStatus::Held, stamp, moved: 0 }),
-            ItemPass::Do | ItemPass::Hold | ItemPass::Post => {}
+            ItemPass::Hold if is_settled => return Ok(Outcome { status: ItemStatus::Held, timestamp, moved: 0 }),
+            ItemPass::Execute | ItemPass::Hold | ItemPass::Post => {}
             ItemPass::Void => {
-                let of_all = if self.job.entry.cancelled_by.is_empty() {
-                    ItemStatus::Refused(Reason::SettlementFailed)
+                let batch_status = if self.job.entry.cancelled_by.is_empty() {
+                    ItemStatus::Rejected(Reason::SettlementFailed)
                 } else {
-                    ItemStatus::Refused(Reason::Cancelled)
+                    ItemStatus::Rejected(Reason::Cancelled)
                 };
-                let own = hold.filter(|hold| hold.word() == Word::Rejected);
-                return Ok(Outcome { status: own.unwrap_or(of_all), stamp, moved: 0 });
+                let item_status = hold.filter(|hold| hold.iso_status() == IsoStatus::Rejected);
+                return Ok(Outcome { status: item_status.unwrap_or(batch_status), timestamp, moved: 0 });
             }
         }
-        Ok(Outcome { status, stamp, moved: if is_settled { asked.item.amount } else { 0 } })
+        Ok(Outcome { status, timestamp, moved: if is_settled { sent_item.item.amount } else { 0 } })
     }
 
     /// What a repayment of whatever was due came to: the loan tells how much that was.
-    fn collected(&self, asked: &SentItem, status: ItemStatus, stamp: Stamp) -> Result<Outcome, RunFault> {
+    fn due_repayment_outcome(&self, sent_item: &SentItem, status: ItemStatus, timestamp: Timestamp) -> Result<Outcome, RunError> {
         if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
-            return Ok(Outcome { status: ItemStatus::NothingDue, stamp, moved: 0 });
+            return Ok(Outcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
         }
         let mut moved = 0;
-        if status.word() == Word::Settled {
-            let taken = self.books.collected(asked.item.loan_id, &[asked.id])?;
+        if status.iso_status() == IsoStatus::Settled {
+            let taken = self.books.collected(sent_item.item.loan_id, &[sent_item.id])?;
             moved = taken.amounts.into_iter().flatten().sum();
         }
-        Ok(Outcome { status, stamp, moved })
+        Ok(Outcome { status, timestamp, moved })
     }
 
     fn tally(&mut self, ledger: u32, outcome: &Outcome) {
-        let word = outcome.status.word();
+        let category = outcome.status.iso_status();
         // A file that was cancelled stands behind what was done of it.
-        self.progress.position += u64::from(word != Word::Pending || !self.was_cancelled());
-        match word {
-            Word::Pending => {}
-            Word::Settled | Word::Changed => self.progress.taken += 1,
-            Word::Rejected => self.progress.refused += 1,
+        self.progress.position += u64::from(category != IsoStatus::Pending || !self.was_cancelled());
+        match category {
+            IsoStatus::Pending => {}
+            IsoStatus::Settled | IsoStatus::Changed => self.progress.taken += 1,
+            IsoStatus::Rejected => self.progress.refused += 1,
         }
         // Of several currencies it is a control sum, as the file's own is.
         let moved = if self.job.entry.file.ledger.is_zero() {
@@ -549,50 +549,50 @@ impl<'a, B: PaymentBooks + ?Sized> RunContext<'a, B> {
     }
 
     /// Outcomes first, then the registry: it never knows more than is kept.
-    fn report(&mut self, next: Next) -> Result<(), RunFault> {
+    fn report(&mut self, next: Next) -> Result<(), RunError> {
         self.spool.sync()?;
-        let order = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
-        self.tell(&order)?;
-        self.reported = Instant::now();
+        let command = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
+        self.send_to_registry(&command)?;
+        self.last_report = Instant::now();
         Ok(())
     }
 
-    fn tell(&mut self, order: &BatchOrder) -> Result<(), RunFault> {
-        let reply = self.books.registry(order)?;
+    fn send_to_registry(&mut self, command: &BatchOrder) -> Result<(), RunError> {
+        let reply = self.books.registry(command)?;
         self.state = reply.entry.map_or(BatchState::Cancelled, |entry| entry.state);
         Ok(())
     }
 
-    fn end(mut self, watch: &mut dyn FnMut(&BatchProgress)) -> Result<Ended, RunFault> {
-        if !self.must_stop() && !self.chunk.places.is_empty() {
+    fn finish(mut self, on_progress: &mut dyn FnMut(&BatchProgress)) -> Result<RunResult, RunError> {
+        if !self.must_stop() && !self.chunk.entries.is_empty() {
             self.send()?;
         }
-        while !self.under_way.is_empty() {
+        while !self.in_flight.is_empty() {
             self.settle_one()?;
-            watch(&self.progress);
+            on_progress(&self.progress);
         }
-        let next = match self.later {
+        let next = match self.next_due_on {
             Some(day) => Next::WaitsFor(BusinessDate::new(day.number())),
             None => Next::Done,
         };
-        if self.pass == ItemPass::Hold && self.later.is_none() {
+        if self.pass == ItemPass::Hold && self.next_due_on.is_none() {
             self.decide()?;
         } else {
             self.report(next)?;
         }
-        Ok(Ended { state: self.state, progress: self.progress, next_on: self.later })
+        Ok(RunResult { state: self.state, progress: self.progress, next_on: self.next_due_on })
     }
 
     /// Everything was reserved, or something could not be. What the registry heard first is what happens, whichever run
     /// said it.
-    fn decide(&mut self) -> Result<(), RunFault> {
+    fn decide(&mut self) -> Result<(), RunError> {
         self.spool.sync()?;
         if self.state.is_decided() || self.state.has_ended() {
             return Ok(());
         }
         let file = &self.job.entry.file;
-        let is_all = self.progress.refused == 0 && self.progress.position == file.items;
-        let decision = if is_all { Decision::Post } else { Decision::Void };
-        self.tell(&BatchOrder::Decide { key: file.key, decision })
+        let all_reserved = self.progress.refused == 0 && self.progress.position == file.items;
+        let decision = if all_reserved { Decision::Post } else { Decision::Void };
+        self.send_to_registry(&BatchOrder::Decide { key: file.key, decision })
     }
 }

@@ -8,18 +8,18 @@
 //! **Invariants.** One day, one message id, one content: an instruction is done once on each of its days. No day begins
 //! before the file of the one before is entered.
 
-use crate::books::PaymentBooks;
-use crate::figure::{currency_code, money, print_id};
-use crate::file_folder::{DeskFault, FileFolder, Submission};
+use crate::ledger::PaymentLedger;
+use crate::values::{currency_code, money, format_id};
+use crate::file_store::{FileStoreError, FileStore, Submission};
 use crate::ids::FileIds;
-use crate::item::{Act, DUE, FilePiece, Item, Texts};
+use crate::item::{Operation, DUE, FileElement, Item, Texts};
 use crate::open::open;
-use crate::plain_name::plain_name;
-use crate::reason::{FileFault, Reason};
+use crate::normalize_id::normalize_id;
+use crate::reason::{FileError, Reason};
 use crate::rules::Rules;
-use crate::run::RunFault;
-pub use crate::texts::Given;
-use crate::texts::{Giving, INITIATOR, Writings};
+use crate::run::RunError;
+pub use crate::texts::RegistrationSummary;
+use crate::texts::{InstructionTextWriter, INITIATOR, RemittanceStore};
 use fen_book::batches::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
@@ -30,7 +30,7 @@ use std::io::{BufReader, BufWriter, Write};
 
 /// How the items of a file recur.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Recurring {
+pub struct Recurrence {
     /// How often.
     pub every: Period,
     /// The first day, where an item names none; else the day after the bank's.
@@ -46,58 +46,58 @@ pub struct Recurring {
 ///
 /// # Errors
 /// See [`RunFault`]; the same call goes on.
-pub fn give(
-    books: &dyn PaymentBooks,
-    desk: &FileFolder,
-    writings: &mut Writings,
+pub fn register(
+    books: &dyn PaymentLedger,
+    file_store: &FileStore,
+    remittance_store: &mut RemittanceStore,
     (file, rules): (File, &Rules),
-    (recurring, today): (&Recurring, Day),
-) -> Result<Given, RunFault> {
+    (recurrence, today): (&Recurrence, Day),
+) -> Result<RegistrationSummary, RunError> {
     let mut source = open(BufReader::new(file), rules)?;
-    let (mut told, mut giving) = (Given::default(), Giving::begin(desk.folder())?);
-    let known = books.standing(Which::All)?.found.into_iter();
-    let mut known: HashMap<String, Vec<Instruction>> =
-        known.fold(HashMap::new(), |mut known, instruction| {
-            known.entry(plain_name(&instruction.name)).or_default().push(instruction);
-            known
+    let (mut summary, mut text_writer) = (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
+    let existing = books.standing_instructions(Which::All)?.found.into_iter();
+    let mut existing: HashMap<String, Vec<Instruction>> =
+        existing.fold(HashMap::new(), |mut existing, instruction| {
+            existing.entry(normalize_id(&instruction.name)).or_default().push(instruction);
+            existing
         });
-    while let Some(piece) = source.next_piece()? {
+    while let Some(element) = source.next_element()? {
         let format = source.format();
-        let FilePiece::Item(item) = &piece else {
-            giving.piece(&piece, format)?;
+        let FileElement::Item(item) = &element else {
+            text_writer.append(&element, format)?;
             continue;
         };
         let name = item.name().unwrap_or_default();
-        let mut asked = match instruction(item, recurring, rules, today) {
-            Ok(asked) => asked,
-            Err(why) => {
-                told.refused.push((name.to_owned(), why));
+        let mut requested = match instruction(item, recurrence, rules, today) {
+            Ok(requested) => requested,
+            Err(reason) => {
+                summary.rejected.push((name.to_owned(), reason));
                 continue;
             }
         };
-        let alike = known.entry(plain_name(name)).or_default();
-        let is_it = |known: &&Instruction| is_same_payment(known, &asked);
-        if let Some(known) = alike.iter().find(is_it).filter(|_| alike.iter().all(|known| known.name != name))
+        let same_name = existing.entry(normalize_id(name)).or_default();
+        let is_match = |existing: &&Instruction| is_same_payment(existing, &requested);
+        if let Some(existing) = same_name.iter().find(is_match).filter(|_| same_name.iter().all(|existing| existing.name != name))
         {
-            asked.name.clone_from(&known.name);
+            requested.name.clone_from(&existing.name);
         }
-        let name = &*asked.name.clone();
-        alike.push(asked.clone());
-        let status = books.registry(&BatchOrder::Instruct(Box::new(asked)))?.outcome.status;
-        told.given += u64::from(status == BatchStatus::Created);
-        told.known += u64::from(status == BatchStatus::Exists);
+        let name = &*requested.name.clone();
+        same_name.push(requested.clone());
+        let status = books.registry(&BatchOrder::Instruct(Box::new(requested)))?.outcome.status;
+        summary.created += u64::from(status == BatchStatus::Created);
+        summary.existing += u64::from(status == BatchStatus::Exists);
         if !matches!(status, BatchStatus::Created | BatchStatus::Exists) {
-            told.refused.push((name.to_owned(), status.to_string()));
+            summary.rejected.push((name.to_owned(), status.to_string()));
             continue;
         }
         // Stopped before it had kept the texts, the same call goes on with them.
-        let is_kept = status == BatchStatus::Exists && writings.of_instruction(name).is_some();
-        if item.texts.is_some() && !is_kept {
-            giving.piece(&piece, format)?;
+        let is_stored = status == BatchStatus::Exists && remittance_store.for_instruction(name).is_some();
+        if item.texts.is_some() && !is_stored {
+            text_writer.append(&element, format)?;
         }
     }
-    told.texts = giving.finish()?;
-    Ok(told)
+    summary.texts = text_writer.finish()?;
+    Ok(summary)
 }
 
 /// Whether two instructions pay the same to the same, from wherever and whenever.
@@ -109,23 +109,23 @@ fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
 }
 
 /// The instruction that an item is, or why it is none.
-fn instruction(item: &Item, recurring: &Recurring, rules: &Rules, today: Day) -> Result<Instruction, String> {
-    if let Some(fault) = &item.fault {
-        return Err(fault.to_string());
+fn instruction(item: &Item, recurrence: &Recurrence, rules: &Rules, today: Day) -> Result<Instruction, String> {
+    if let Some(error) = &item.error {
+        return Err(error.to_string());
     }
-    if item.act == Act::Disburse {
+    if item.operation == Operation::Disburse {
         return Err("a loan is not paid out again and again: transfers and repayments may stand".to_owned());
     }
-    if rules.needs_release(item.control()) {
+    if rules.needs_approval(item.control_sum()) {
         return Err("it is more than one person may pay (release.above in the rules): submit it as a payment file each \
                     time, which a second person releases"
             .to_owned());
     }
-    let first_on = item.on.or(recurring.from).or_else(|| today.plus_days(1)).unwrap_or(today);
+    let first_on = item.on.or(recurrence.from).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
         return Err(format!("its first day, {first_on}, is past: the bank's day is {today}"));
     }
-    let is_transfer = item.act == Act::Transfer;
+    let is_transfer = item.operation == Operation::Transfer;
     Ok(Instruction {
         name: item.name().unwrap_or_default().to_owned(),
         debit_account_id: AccountId::new(item.debit),
@@ -134,9 +134,9 @@ fn instruction(item: &Item, recurring: &Recurring, rules: &Rules, today: Day) ->
         amount: Some(Amount::new(item.amount)).filter(|_| item.amount != DUE),
         ledger: LedgerCode::new(item.ledger),
         first_on: BusinessDate::new(first_on.number()),
-        every: recurring.every,
-        last_on: recurring.until.map(|until| BusinessDate::new(until.number())),
-        given_by: recurring.by.clone(),
+        every: recurrence.every,
+        last_on: recurrence.until.map(|until| BusinessDate::new(until.number())),
+        given_by: recurrence.by.clone(),
         cancelled_by: String::new(),
     })
 }
@@ -146,19 +146,19 @@ fn instruction(item: &Item, recurring: &Recurring, rules: &Rules, today: Day) ->
 /// # Errors
 /// See [`RunFault`]; the same call goes on.
 pub fn enter_days(
-    books: &dyn PaymentBooks,
-    desk: &FileFolder,
-    writings: &mut Writings,
+    books: &dyn PaymentLedger,
+    file_store: &FileStore,
+    remittance_store: &mut RemittanceStore,
     (rules, rules_text): (&Rules, &str),
     today: Day,
-) -> Result<Option<Day>, RunFault> {
+) -> Result<Option<Day>, RunError> {
     loop {
-        let known = books.standing(Which::OfDay)?;
-        let begun = Day::from_number(known.begun.get()).filter(|_| !known.found.is_empty());
-        if let Some(day) = begun {
-            enter((books, desk), writings, (rules, rules_text), (day, &known.found))?;
+        let current = books.standing_instructions(Which::OfDay)?;
+        let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
+        if let Some(day) = started {
+            enter((books, file_store), remittance_store, (rules, rules_text), (day, &current.found))?;
         }
-        let next = known.next_on.and_then(|next| Day::from_number(next.get()));
+        let next = current.next_on.and_then(|next| Day::from_number(next.get()));
         let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
         books.registry(&BatchOrder::Begin { day: BusinessDate::new(due.number()) })?;
     }
@@ -166,57 +166,57 @@ pub fn enter_days(
 
 /// Makes a day's file and enters it, unless it lies here or is done.
 fn enter(
-    (books, desk): (&dyn PaymentBooks, &FileFolder),
-    writings: &mut Writings,
+    (books, file_store): (&dyn PaymentLedger, &FileStore),
+    remittance_store: &mut RemittanceStore,
     rules: (&Rules, &str),
-    (day, falling): (Day, &[Instruction]),
-) -> Result<(), RunFault> {
+    (day, due_instructions): (Day, &[Instruction]),
+) -> Result<(), RunError> {
     let message_id = format!("STANDING-{day}");
     let key = FileIds::new(INITIATOR, &message_id).key();
     let entry = books.batches(Some(&message_id))?.into_iter().find(|entry| entry.file.key == key);
-    if entry.is_some_and(|entry| entry.state.has_ended() || desk.find(&entry).is_ok()) {
+    if entry.is_some_and(|entry| entry.state.has_ended() || file_store.find(&entry).is_ok()) {
         return Ok(());
     }
-    let path = desk.draft(&format!("{message_id}.ndjson"))?;
-    let at = |error| DeskFault::Disk(path.clone(), error);
-    let mut out = BufWriter::new(std::fs::File::create(&path).map_err(at)?);
-    write(&mut out, &message_id, falling).map_err(at)?;
+    let path = file_store.draft(&format!("{message_id}.ndjson"))?;
+    let disk_error = |error| FileStoreError::Io(path.clone(), error);
+    let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
+    write(&mut out, &message_id, due_instructions).map_err(disk_error)?;
     let submission = Submission {
         by: INITIATOR,
         message_id: None,
         today: day,
         now: (day, 0),
-        chain_max: books.room().chain,
+        chain_max: books.batch_limits().chain,
         only_new: false,
     };
-    let looked = desk.lay_down(books, &path, rules, &submission, &mut |_| {});
-    std::fs::remove_file(&path).map_err(at)?;
+    let inspection = file_store.store(books, &path, rules, &submission, &mut |_| {});
+    std::fs::remove_file(&path).map_err(disk_error)?;
     // No instruction was taken that asks for somebody's release, so the day's sum asks for none.
-    let file = BatchFile { needs_release: false, ..looked?.file };
-    let mut texts = |item: &Item| -> Option<Texts> { Some(writings.of_instruction(item.name()?)?.texts) };
-    desk.laid(&file)?.tell(&mut texts)?;
+    let file = BatchFile { needs_release: false, ..inspection?.file };
+    let mut texts = |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.name()?)?.texts) };
+    file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
     if matches!(status, BatchStatus::Created | BatchStatus::Exists) {
         return Ok(());
     }
-    let what = format!("the day's standing instructions were not entered: {status}");
-    Err(FileFault::of(Reason::MessageDuplicate, message_id, what).into())
+    let message = format!("the day's standing instructions were not entered: {status}");
+    Err(FileError::of(Reason::MessageDuplicate, message_id, message).into())
 }
 
-fn write(out: &mut impl Write, message_id: &str, falling: &[Instruction]) -> std::io::Result<()> {
-    writeln!(out, "{}", json!({"message_id": message_id, "initiator": INITIATOR, "items": falling.len()}))?;
-    for instruction in falling {
+fn write(out: &mut impl Write, message_id: &str, due_instructions: &[Instruction]) -> std::io::Result<()> {
+    writeln!(out, "{}", json!({"message_id": message_id, "initiator": INITIATOR, "items": due_instructions.len()}))?;
+    for instruction in due_instructions {
         let ledger = instruction.ledger.get();
-        let act = if instruction.loan_id == 0 { Act::Transfer } else { Act::Repay };
+        let action = if instruction.loan_id == 0 { Operation::Transfer } else { Operation::Repay };
         let amount =
             instruction.amount.map_or_else(|| "due".to_owned(), |amount| money(amount.get(), ledger));
         let item = json!({
             "id": instruction.name,
-            "act": act.name(),
-            "debit_account": print_id(instruction.debit_account_id.get()),
-            "credit_account": print_id(instruction.credit_account_id.get()),
-            "loan_id": print_id(instruction.loan_id),
+            "act": action.name(),
+            "debit_account": format_id(instruction.debit_account_id.get()),
+            "credit_account": format_id(instruction.credit_account_id.get()),
+            "loan_id": format_id(instruction.loan_id),
             "amount": amount,
             "currency": currency_code(ledger),
         });

@@ -23,11 +23,11 @@ pub struct Submission<'a> {
 
 /// What was found of a file, whether it is taken or not.
 #[derive(Clone, Debug)]
-pub struct Looked {
+pub struct FileInspection {
     /// What it holds.
     pub checked: CheckedFile,
     /// How the registry is to know it.
     pub file: BatchFile,
     /// The day on which books that know none yet begin with it.
-    pub begins_on: Option<Day>,
+    pub starts_on: Option<Day>,
 }

@@ -11,33 +11,33 @@
 //!
 //! On a cluster every node keeps the same bytes, so that a statement is told alike from anywhere: see `texts/nodes.rs`.
 
-mod given;
+mod instructions;
 mod nodes;
 mod search;
 mod store;
-mod writings;
+mod lookup;
 
-pub use fen_connection::{TextNodes, TextsPiece};
-pub use given::Given;
-pub(crate) use given::{Giving, INITIATOR, is_given};
-pub(crate) use nodes::{erase_on_nodes, share};
-pub use search::{FoundTexts, Further, Words};
+pub use fen_connection::{TextNodes, TextsChunk};
+pub use instructions::RegistrationSummary;
+pub(crate) use instructions::{InstructionTextWriter, INITIATOR, is_instruction_key};
+pub(crate) use nodes::{erase_on_nodes, replicate};
+pub use search::{TextSearchPage, SearchCursor, SearchTerms};
 pub(crate) use store::erase;
-pub use writings::Writings;
+pub use lookup::RemittanceStore;
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format;
-use crate::frame::{Frame, Rest};
+use crate::frame::{FrameWriter, FrameReader};
 use crate::ids::FileIds;
-use crate::item::{Act, FilePiece, Format, Item, Party, Texts};
+use crate::item::{Operation, FileElement, Format, Item, Party, Texts};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
 /// Entries of a run of the index.
-const RUN: usize = 1 << 16;
+const RUN_ENTRIES: usize = 1 << 16;
 
 /// An entry's bytes.
-const ENTRY: usize = 16;
+const ENTRY_BYTES: usize = 16;
 
 /// No record is longer: the longest texts of a payment have some thousand characters.
 const RECORD_BYTES_MAX: usize = 1 << 20;
@@ -46,14 +46,14 @@ const BLOCK: u8 = 1;
 const ITEM: u8 = 2;
 
 /// The names of the store's two files in the folder of a payment file.
-pub(crate) const NAMES: [&str; 2] = ["texts", "texts.index"];
+pub(crate) const FILE_NAMES: [&str; 2] = ["texts", "texts.index"];
 
 /// Stands in the folder of a file that pays loans out or repays them. Their postings don't tell the file that they came from.
 pub(crate) const HAS_LOANS: &str = "loans";
 
 /// What was written about one payment.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Written {
+pub struct RemittanceInfo {
     /// The message and its block, by their ids, as the party that made the file knows them.
     pub block_id: String,
     /// The payment's id from end to end.
@@ -67,45 +67,45 @@ pub struct Written {
 }
 
 /// Writes the records down while a file is read.
-pub(crate) struct Recording<W: Write> {
+pub(crate) struct RecordWriter<W: Write> {
     out: BufWriter<W>,
-    at: u64,
-    block_at: u64,
+    offset: u64,
+    block_offset: u64,
     position: u64,
     bytes: Vec<u8>,
 }
 
-impl<W: Write> Recording<W> {
+impl<W: Write> RecordWriter<W> {
     pub(crate) fn new(out: W) -> Self {
         let out = BufWriter::with_capacity(64 << 10, out);
-        Self { out, at: 0, block_at: 0, position: 0, bytes: Vec::new() }
+        Self { out, offset: 0, block_offset: 0, position: 0, bytes: Vec::new() }
     }
 
-    pub(crate) fn piece(&mut self, piece: &FilePiece, format: Format) -> io::Result<()> {
+    pub(crate) fn append(&mut self, append: &FileElement, format: Format) -> io::Result<()> {
         self.bytes.clear();
-        if self.at == 0 {
-            self.out.write_all(&format::TEXTS.head())?;
-            self.at = format::HEAD_BYTES as u64;
+        if self.offset == 0 {
+            self.out.write_all(&format::TEXTS.header())?;
+            self.offset = format::HEADER_BYTES as u64;
         }
-        let mut frame = Frame(&mut self.bytes);
-        match piece {
-            FilePiece::Head(_) => return Ok(()),
-            FilePiece::Block(block) => {
+        let mut frame = FrameWriter(&mut self.bytes);
+        match append {
+            FileElement::Header(_) => return Ok(()),
+            FileElement::Block(block) => {
                 frame.0.push(BLOCK);
                 frame.0.push(u8::from(matches!(format, Format::DirectDebit(_))));
                 for text in [&block.id, &block.party.name, &block.party.account] {
                     frame.text(text);
                 }
-                self.block_at = self.at;
+                self.block_offset = self.offset;
             }
-            FilePiece::Item(item) => {
+            FileElement::Item(item) => {
                 frame.0.push(ITEM);
                 frame.number(self.position.into());
-                frame.number(self.block_at.into());
+                frame.number(self.block_offset.into());
                 frame.text(&item.end_to_end_id);
                 frame.text(&item.instruction_id);
-                let nothing = Texts::default();
-                let texts = item.texts.as_deref().unwrap_or(&nothing);
+                let empty = Texts::default();
+                let texts = item.texts.as_deref().unwrap_or(&empty);
                 let Texts { debtor, creditor, remittance, reference } = texts;
                 for text in [&debtor.name, &debtor.account, &creditor.name, &creditor.account, reference] {
                     frame.text(text);
@@ -114,9 +114,9 @@ impl<W: Write> Recording<W> {
                 for line in remittance {
                     frame.text(line);
                 }
-                frame.number(if item.act == Act::Repay { item.loan_id } else { 0 });
-                if let Some(beside) = &item.told_apart {
-                    frame.text(beside);
+                frame.number(if item.operation == Operation::Repay { item.loan_id } else { 0 });
+                if let Some(qualifier) = &item.disambiguator {
+                    frame.text(qualifier);
                 }
                 self.position += 1;
             }
@@ -125,7 +125,7 @@ impl<W: Write> Recording<W> {
         self.out.write_all(&length.to_le_bytes())?;
         self.out.write_all(&crc32c::crc32c(&self.bytes).to_le_bytes())?;
         self.out.write_all(&self.bytes)?;
-        self.at += 8 + u64::from(length);
+        self.offset += 8 + u64::from(length);
         Ok(())
     }
 
@@ -136,7 +136,7 @@ impl<W: Write> Recording<W> {
 
 /// A record as it lies there.
 enum TextRecord {
-    Block(Written),
+    Block(RemittanceInfo),
     Item(ItemRecord),
 }
 
@@ -145,16 +145,16 @@ struct ItemRecord {
     /// Its place in the file.
     position: u64,
     /// Where the record of its block begins.
-    block_at: u64,
+    block_offset: u64,
     /// The loan that it repays; zero for any other item.
     loan: u128,
     /// What names it beside its id, if an earlier item has that.
-    told_apart: Option<String>,
-    written: Written,
+    qualifier: Option<String>,
+    info: RemittanceInfo,
 }
 
-fn record(bytes: &[u8]) -> Option<TextRecord> {
-    let mut rest = Rest(bytes);
+fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
+    let mut rest = FrameReader(bytes);
     match rest.byte()? {
         BLOCK => {
             let is_collection = rest.flag()?;
@@ -162,23 +162,23 @@ fn record(bytes: &[u8]) -> Option<TextRecord> {
             let party = Party { name: rest.text()?, account: rest.text()? };
             let mut texts = Texts::default();
             *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
-            Some(TextRecord::Block(Written { block_id, texts, is_collection, ..Written::default() }))
+            Some(TextRecord::Block(RemittanceInfo { block_id, texts, is_collection, ..RemittanceInfo::default() }))
         }
         ITEM => {
-            let (position, block_at) = (rest.number()?.try_into().ok()?, rest.number()?.try_into().ok()?);
+            let (position, block_offset) = (rest.number()?.try_into().ok()?, rest.number()?.try_into().ok()?);
             let (end_to_end_id, instruction_id) = (rest.text()?, rest.text()?);
             let debtor = Party { name: rest.text()?, account: rest.text()? };
             let creditor = Party { name: rest.text()?, account: rest.text()? };
             let reference = rest.text()?;
             let remittance = (0..rest.size()?).map(|_| rest.text()).collect::<Option<_>>()?;
             let texts = Texts { debtor, creditor, remittance, reference };
-            let written = Written { end_to_end_id, instruction_id, texts, ..Written::default() };
+            let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
             Some(TextRecord::Item(ItemRecord {
                 position,
-                block_at,
+                block_offset,
                 loan: rest.number().unwrap_or_default(),
-                told_apart: rest.text(),
-                written,
+                qualifier: rest.text(),
+                info,
             }))
         }
         _ => None,
@@ -187,87 +187,87 @@ fn record(bytes: &[u8]) -> Option<TextRecord> {
 
 impl ItemRecord {
     /// The id under which the books know its payment.
-    fn id(&self, names: FileIds) -> u128 {
-        self.id_with(names, self.told_apart.as_deref())
+    fn id(&self, file_ids: FileIds) -> u128 {
+        self.id_with(file_ids, self.qualifier.as_deref())
     }
 
     /// The id of the first payment of its file that has its end-to-end id: whoever names that means all of them.
-    fn first_id(&self, names: FileIds) -> u128 {
-        self.id_with(names, None)
+    fn first_id(&self, file_ids: FileIds) -> u128 {
+        self.id_with(file_ids, None)
     }
 
-    fn id_with(&self, names: FileIds, told_apart: Option<&str>) -> u128 {
+    fn id_with(&self, file_ids: FileIds, qualifier: Option<&str>) -> u128 {
         let item = Item {
-            end_to_end_id: self.written.end_to_end_id.clone(),
-            instruction_id: self.written.instruction_id.clone(),
-            told_apart: told_apart.map(Box::from),
+            end_to_end_id: self.info.end_to_end_id.clone(),
+            instruction_id: self.info.instruction_id.clone(),
+            disambiguator: qualifier.map(Box::from),
             ..Item::default()
         };
-        names.item(&item, self.position)
+        file_ids.item(&item, self.position)
     }
 }
 
 /// By what the repayments of a loan are found in a file: what is collected in parts or later has other ids than its item.
-fn of_loan(names: FileIds, loan: u128) -> u128 {
-    FileIds::further(names.key(), &format!("loan {loan}"))
+fn loan_index_key(file_ids: FileIds, loan: u128) -> u128 {
+    FileIds::derived(file_ids.key(), &format!("loan {loan}"))
 }
 
-fn upper(id: u128) -> u64 {
+fn upper_half(id: u128) -> u64 {
     u64::try_from(id >> 64).unwrap_or_default()
 }
 
 /// Makes the index of a store that was written, once the file's key is known.
-pub(crate) fn index(folder: &Path, names: FileIds) -> io::Result<()> {
-    let [texts, index] = NAMES.map(|name| folder.join(name));
+pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
+    let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
     let index = PaymentFilePart::create(&index)?;
     let mut out = BufWriter::with_capacity(256 << 10, index.clone());
     let mut run: Vec<(u64, u64)> = Vec::new();
-    let (mut at, mut bytes) = (first_record(&mut texts.from(0))?, Vec::new());
-    let mut texts = BufReader::with_capacity(256 << 10, texts.from(at));
+    let (mut offset, mut bytes) = (first_record_offset(&mut texts.reader_at(0))?, Vec::new());
+    let mut texts = BufReader::with_capacity(256 << 10, texts.reader_at(offset));
     loop {
-        let mut head = [0; 8];
-        let is_end = !read_whole(&mut texts, &mut head)?;
-        while run.len() >= RUN || (is_end && !run.is_empty()) {
+        let mut header = [0; 8];
+        let is_end = !try_read_exact(&mut texts, &mut header)?;
+        while run.len() >= RUN_ENTRIES || (is_end && !run.is_empty()) {
             run.sort_unstable();
             // An item has three entries at most: what is too many begins the next run.
-            let further = run.split_off(run.len().min(RUN));
-            for (upper, at) in std::mem::replace(&mut run, further) {
-                out.write_all(&upper.to_le_bytes())?;
-                out.write_all(&at.to_le_bytes())?;
+            let overflow = run.split_off(run.len().min(RUN_ENTRIES));
+            for (key, offset) in std::mem::replace(&mut run, overflow) {
+                out.write_all(&key.to_le_bytes())?;
+                out.write_all(&offset.to_le_bytes())?;
             }
         }
         if is_end {
             break;
         }
-        bytes.resize(length(head)?, 0);
+        bytes.resize(length(header)?, 0);
         texts.read_exact(&mut bytes)?;
-        if let Some(TextRecord::Item(item)) = record(&bytes) {
-            run.push((upper(item.id(names)), at));
-            run.extend(item.told_apart.is_some().then(|| (upper(item.first_id(names)), at)));
-            run.extend((item.loan != 0).then(|| (upper(of_loan(names, item.loan)), at)));
+        if let Some(TextRecord::Item(item)) = decode_record(&bytes) {
+            run.push((upper_half(item.id(file_ids)), offset));
+            run.extend(item.qualifier.is_some().then(|| (upper_half(item.first_id(file_ids)), offset)));
+            run.extend((item.loan != 0).then(|| (upper_half(loan_index_key(file_ids, item.loan)), offset)));
         }
-        at += 8 + u64::try_from(bytes.len()).unwrap_or_default();
+        offset += 8 + u64::try_from(bytes.len()).unwrap_or_default();
     }
     out.flush()?;
     index.finish()
 }
 
 /// Where the first record begins.
-fn first_record(from: &mut impl Read) -> io::Result<u64> {
+fn first_record_offset(from: &mut impl Read) -> io::Result<u64> {
     let (mut first, mut rest) = ([0; 8], [0; 8]);
-    if !read_whole(from, &mut first)? || !format::TEXTS.begins(first) {
+    if !try_read_exact(from, &mut first)? || !format::TEXTS.has_header(first) {
         return Ok(0);
     }
     from.read_exact(&mut rest)?;
-    if format::TEXTS.is_known(rest) {
-        return Ok(format::HEAD_BYTES as u64);
+    if format::TEXTS.is_current(rest) {
+        return Ok(format::HEADER_BYTES as u64);
     }
     Err(io::Error::other("what payers wrote was written by a newer release: install that"))
 }
 
 /// Fills the buffer; false where the file ends before it.
-fn read_whole(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
+fn try_read_exact(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
     match file.read_exact(buffer) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(false),
@@ -275,8 +275,8 @@ fn read_whole(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
     }
 }
 
-fn length(head: [u8; 8]) -> io::Result<usize> {
-    let [a, b, c, d, ..] = head;
+fn length(header: [u8; 8]) -> io::Result<usize> {
+    let [a, b, c, d, ..] = header;
     let length = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
     if length > RECORD_BYTES_MAX { Err(io::Error::other("a record of texts is damaged")) } else { Ok(length) }
 }
@@ -289,13 +289,13 @@ mod tests {
     use std::fs::File;
 
     #[test]
-    fn what_was_written_is_found_by_id_until_it_is_erased() {
-        let (folder, names) = (tempfile::tempdir().unwrap(), FileIds::new("party", "M"));
+    fn texts_are_found_by_id_until_erased() {
+        let (directory, file_ids) = (tempfile::tempdir().unwrap(), FileIds::new("party", "M"));
         let party = |name: &str| Party { name: name.to_owned(), account: format!("IBAN of {name}") };
-        let mut recording = Recording::new(File::create(folder.path().join(NAMES[0])).unwrap());
+        let mut writer = RecordWriter::new(File::create(directory.path().join(FILE_NAMES[0])).unwrap());
         let block = Block { id: "B".to_owned(), party: party("Payer"), ..Block::default() };
-        recording.piece(&FilePiece::Block(Box::new(block)), Format::CreditTransfer(9)).unwrap();
-        let count = RUN + 7;
+        writer.append(&FileElement::Block(Box::new(block)), Format::CreditTransfer(9)).unwrap();
+        let count = RUN_ENTRIES + 7;
         let item = |number: usize| {
             let remittance = vec![format!("rent {number}."), "more".to_owned()];
             let texts = Texts { creditor: party(&number.to_string()), remittance, ..Texts::default() };
@@ -303,43 +303,43 @@ mod tests {
             Item { end_to_end_id, texts: Some(Box::new(texts)), ..Item::default() }
         };
         for number in 0..count {
-            recording.piece(&FilePiece::Item(item(number)), Format::CreditTransfer(9)).unwrap();
+            writer.append(&FileElement::Item(item(number)), Format::CreditTransfer(9)).unwrap();
         }
-        let repayment = Item { act: Act::Repay, loan_id: 77, ..item(count) };
-        recording.piece(&FilePiece::Item(repayment.clone()), Format::CreditTransfer(9)).unwrap();
-        recording.finish().unwrap();
-        index(folder.path(), names).unwrap();
-        let mut store = Store::open(folder.path(), names).unwrap();
+        let repayment = Item { operation: Operation::Repay, loan_id: 77, ..item(count) };
+        writer.append(&FileElement::Item(repayment.clone()), Format::CreditTransfer(9)).unwrap();
+        writer.finish().unwrap();
+        index(directory.path(), file_ids).unwrap();
+        let mut store = Store::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
-            let found = store.find(names.item(&item(number), 0)).unwrap().unwrap();
+            let found = store.find(file_ids.item(&item(number), 0)).unwrap().unwrap();
             assert_eq!(found.texts.remittance[0], format!("rent {number}."));
             assert_eq!((found.block_id.as_str(), found.texts.debtor), ("B", party("Payer")));
             assert_eq!(found.texts.creditor, party(&number.to_string()));
         }
         assert_eq!(store.find(7).unwrap(), None);
-        let mut writings = Writings::new([(names.key(), folder.path().to_owned())].into());
-        let mut search = |text: &str, from| writings.search(&Words::of(text).unwrap(), &[names.key()], from);
+        let mut remittance_store = RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
+        let mut search = |text: &str, from| remittance_store.search(&SearchTerms::parse(text).unwrap(), &[file_ids.key()], from);
         let found = search("RENT 70. payer", None);
-        assert_eq!(found.payments[0].0, names.item(&item(70), 0), "{found:?}");
+        assert_eq!(found.payments[0].0, file_ids.item(&item(70), 0), "{found:?}");
         let first = search("rent", None);
         let second = search("rent", first.next);
         assert_eq!(first.payments.len(), second.payments.len());
-        assert_eq!(second.payments[0].0, names.item(&item(50), 0), "it goes on where the first page ended");
+        assert_eq!(second.payments[0].0, file_ids.item(&item(50), 0), "it goes on where the first page ended");
         // A part that was collected on a later day leads to the item by loan and day.
-        let part = FileIds::further(names.item(&repayment, 0), "2026-03-04 1");
+        let part = FileIds::derived(file_ids.item(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
         let collected = |store: &mut Store, loan, on| store.find_collected(part, loan, day(on)).unwrap();
         let found = collected(&mut store, 77, "2026-03-04").unwrap();
         assert_eq!(found.texts.remittance[0], format!("rent {count}."));
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
-        let gone = names.item(&item(70), 0);
-        assert!(erase(folder.path(), names, gone).unwrap());
-        assert!(erase(folder.path(), names, gone).unwrap(), "again, for a node that was away");
-        assert!(!erase(folder.path(), names, 7).unwrap());
-        assert_eq!(store.find(gone).unwrap(), None);
-        assert!(store.find(names.item(&item(71), 0)).unwrap().is_some(), "its neighbour stays");
-        let bytes = std::fs::read(folder.path().join(NAMES[0])).unwrap();
+        let erased_id = file_ids.item(&item(70), 0);
+        assert!(erase(directory.path(), file_ids, erased_id).unwrap());
+        assert!(erase(directory.path(), file_ids, erased_id).unwrap(), "again, for a node that was away");
+        assert!(!erase(directory.path(), file_ids, 7).unwrap());
+        assert_eq!(store.find(erased_id).unwrap(), None);
+        assert!(store.find(file_ids.item(&item(71), 0)).unwrap().is_some(), "its neighbour stays");
+        let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
         assert!(!bytes.windows(8).any(|window| window == b"rent 70."), "nothing of it is left");
     }
 }

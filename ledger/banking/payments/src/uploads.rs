@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 /// What nobody submits in this time is removed: it can be sent again.
-pub const KEPT_FOR: Duration = Duration::from_mins(30);
+pub const RETENTION: Duration = Duration::from_mins(30);
 
 /// See the module.
 #[derive(Clone, Debug)]
@@ -18,7 +18,7 @@ pub struct Uploads(PathBuf);
 
 impl Uploads {
     /// Those beside the payment files of a folder.
-    pub fn beside(files: &Path) -> Self {
+    pub fn in_dir(files: &Path) -> Self {
         Self(files.join(UPLOADS))
     }
 
@@ -31,7 +31,7 @@ impl Uploads {
     ///
     /// # Errors
     /// It cannot be written, or the key cannot be read.
-    pub fn keep(&self, name: u128, bytes: &[u8]) -> io::Result<PathBuf> {
+    pub fn store(&self, name: u128, bytes: &[u8]) -> io::Result<PathBuf> {
         fs::create_dir_all(&self.0)?;
         let path = self.path(name);
         let mut part = PaymentFilePart::create(&path)?;
@@ -49,13 +49,13 @@ impl Uploads {
     }
 
     /// Removes those about which nobody decided in time. What cannot be removed is tried again by the next call.
-    pub fn tidy(&self) {
-        let is_old = |path: &Path| {
-            let at = path.metadata().and_then(|metadata| metadata.modified());
-            at.is_ok_and(|at| SystemTime::now().duration_since(at).is_ok_and(|age| age > KEPT_FOR))
+    pub fn remove_expired(&self) {
+        let is_expired = |path: &Path| {
+            let modified = path.metadata().and_then(|metadata| metadata.modified());
+            modified.is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|age| age > RETENTION))
         };
-        let all = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path());
-        for path in all.filter(|path| is_old(path)) {
+        let paths = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path());
+        for path in paths.filter(|path| is_expired(path)) {
             drop(fs::remove_file(path));
         }
     }
@@ -68,7 +68,7 @@ impl Uploads {
 pub fn open(path: &Path) -> io::Result<Box<dyn Read>> {
     let file = File::open(path)?;
     // A pipe cannot be looked into: it is read as it is.
-    let is_encrypted = fen_encryption::pieces::is_encrypted(&file).unwrap_or(false);
+    let is_encrypted = fen_encryption::chunked::is_encrypted(&file).unwrap_or(false);
     if is_encrypted { Ok(Box::new(encrypted::read(path)?)) } else { Ok(Box::new(file)) }
 }
 
@@ -84,26 +84,26 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_is_encrypted_where_payment_files_are_and_reads_as_it_was_sent() {
-        let folder = tempfile::tempdir().unwrap();
-        let (files, sent) = (folder.path().join("files"), b"1001,1002,12.50\n");
-        let uploads = Uploads::beside(&files);
-        let plain = uploads.keep(7, sent).unwrap();
+    fn uploads_are_encrypted_like_payment_files_and_round_trip() {
+        let directory = tempfile::tempdir().unwrap();
+        let (files, sent) = (directory.path().join("files"), b"1001,1002,12.50\n");
+        let uploads = Uploads::in_dir(&files);
+        let plain = uploads.store(7, sent).unwrap();
         assert_eq!((fs::read(&plain).unwrap(), read(&plain)), (sent.to_vec(), sent.to_vec()));
 
-        let key = folder.path().join("key");
+        let key = directory.path().join("key");
         fs::write(&key, "11".repeat(32)).unwrap();
         encrypt_all(&files, &KeySource::Key(key)).unwrap();
         assert!(!plain.exists(), "nothing stays in the clear");
-        let sealed = uploads.keep(8, sent).unwrap();
+        let sealed = uploads.store(8, sent).unwrap();
         assert!(fs::read(&sealed).unwrap().starts_with(b"FENPARTS"));
         assert_eq!(read(&sealed), sent);
 
-        uploads.tidy();
+        uploads.remove_expired();
         assert!(sealed.exists(), "somebody may still submit it");
-        let long_ago = SystemTime::now() - 2 * KEPT_FOR;
+        let long_ago = SystemTime::now() - 2 * RETENTION;
         File::options().write(true).open(&sealed).unwrap().set_modified(long_ago).unwrap();
-        uploads.tidy();
+        uploads.remove_expired();
         assert!(!sealed.exists());
         uploads.remove(8).unwrap();
     }

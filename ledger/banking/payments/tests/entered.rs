@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
 use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchState};
-use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Stamp};
+use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Timestamp};
 use fen_connection::Connection;
 use fen_ledger::Ledger;
-use fen_payments::books::{Connected, PaymentBooks as _};
-use fen_payments::file_folder::{FileFolder, Filed, Submission};
+use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
+use fen_payments::file_store::{FileStore, StoredFile, Submission};
 use fen_payments::rules::Rules;
 use fen_terms::Day;
 use std::fs;
@@ -19,27 +19,27 @@ const WAGES: &str = r#"{"message_id": "WAGES"}
 
 /// Books with two accounts, and the file in a folder.
 struct Bank {
-    books: Ledger,
-    folder: tempfile::TempDir,
+    ledger: Ledger,
+    directory: tempfile::TempDir,
     today: Day,
 }
 
 impl Bank {
     fn new() -> Self {
-        let books = Ledger::in_memory(Stamp::new(1_797_000_000_000_000_000));
+        let ledger = Ledger::in_memory(Timestamp::new(1_797_000_000_000_000_000));
         let accounts = r#"{"op":"create_accounts","events":[{"id":"1","ledger":156,"code":1},{"id":"2","ledger":156,"code":1}]}"#;
-        let reply = Connection::execute_line(&books, accounts).unwrap();
+        let reply = Connection::execute_line(&ledger, accounts).unwrap();
         assert!(reply.contains("created"), "{reply}");
-        Self { books, folder: tempfile::tempdir().unwrap(), today: Day::parse("2026-12-11").unwrap() }
+        Self { ledger, directory: tempfile::tempdir().unwrap(), today: Day::parse("2026-12-11").unwrap() }
     }
 
-    fn connected(&self) -> Connected<&dyn Connection> {
-        Connected(&self.books)
+    fn connected(&self) -> ConnectedLedger<&dyn Connection> {
+        ConnectedLedger(&self.ledger)
     }
 
     /// Lays the file down and enters it as somebody states it.
-    fn enter(&self, state: impl Fn(&mut BatchFile)) -> (Filed, BatchEntry) {
-        let path = self.folder.path().join("wages.ndjson");
+    fn enter(&self, declare: impl Fn(&mut BatchFile)) -> (StoredFile, BatchEntry) {
+        let path = self.directory.path().join("wages.ndjson");
         fs::write(&path, WAGES).unwrap();
         let submission = Submission {
             by: "anna",
@@ -49,33 +49,33 @@ impl Bank {
             chain_max: EVENTS_MAX,
             only_new: false,
         };
-        let (desk, rules) = (FileFolder::new(self.folder.path().join("files")), Rules::default());
-        let looked = desk.lay_down(&self.connected(), &path, (&rules, ""), &submission, &mut |_| {});
-        let mut file = looked.unwrap().file;
-        state(&mut file);
+        let (file_store, rules) = (FileStore::new(self.directory.path().join("files")), Rules::default());
+        let inspection = file_store.store(&self.connected(), &path, (&rules, ""), &submission, &mut |_| {});
+        let mut file = inspection.unwrap().file;
+        declare(&mut file);
         let entry = self.connected().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();
-        (desk.find(&entry).unwrap(), *entry)
+        (file_store.find(&entry).unwrap(), *entry)
     }
 
     /// What was paid once the file was carried out, and how that ended.
-    fn pay(&self, (filed, entry): &(Filed, BatchEntry)) -> (u128, Result<BatchState, String>) {
-        let ended = filed.carry_out(&self.connected(), entry, self.today, &mut |_| {});
-        let books: &dyn Connection = &self.books;
-        let payee = books.accounts(vec![AccountId::new(2)]).unwrap()[0].unwrap();
-        (payee.credits_posted.get(), ended.map(|ended| ended.state).map_err(|fault| fault.to_string()))
+    fn pay(&self, (stored, entry): &(StoredFile, BatchEntry)) -> (u128, Result<BatchState, String>) {
+        let result = stored.execute(&self.connected(), entry, self.today, &mut |_| {});
+        let connection: &dyn Connection = &self.ledger;
+        let payee = connection.accounts(vec![AccountId::new(2)]).unwrap()[0].unwrap();
+        (payee.credits_posted.get(), result.map(|result| result.state).map_err(|error| error.to_string()))
     }
 }
 
 #[test]
-fn a_file_that_was_entered_with_other_figures_pays_nothing() {
-    let false_statements: [fn(&mut BatchFile); 3] =
+fn file_entered_with_wrong_totals_pays_nothing() {
+    let false_declarations: [fn(&mut BatchFile); 3] =
         [|file| file.sum = Amount::new(1), |file| file.items = 1, |file| file.ledger = LedgerCode::new(978)];
-    for state in false_statements {
+    for declare in false_declarations {
         let bank = Bank::new();
-        let entered = bank.enter(state);
-        let (paid, ended) = bank.pay(&entered);
+        let entered = bank.enter(declare);
+        let (paid, result) = bank.pay(&entered);
         assert_eq!(paid, 0);
-        assert!(ended.unwrap_err().contains("nothing is paid"));
+        assert!(result.unwrap_err().contains("nothing is paid"));
     }
     let bank = Bank::new();
     let entered = bank.enter(|_| {});
@@ -83,11 +83,11 @@ fn a_file_that_was_entered_with_other_figures_pays_nothing() {
 }
 
 #[test]
-fn a_file_that_an_earlier_release_laid_down_is_read_for_what_it_comes_to() {
+fn totals_are_recomputed_for_files_stored_by_older_releases() {
     for (sum, paid) in [(1, 0), (150_000, 150_000)] {
         let bank = Bank::new();
         let entered = bank.enter(|file| file.sum = Amount::new(sum));
-        for folder in fs::read_dir(bank.folder.path().join("files")).unwrap() {
+        for folder in fs::read_dir(bank.directory.path().join("files")).unwrap() {
             fs::remove_file(folder.unwrap().path().join("totals")).unwrap();
         }
         assert_eq!(bank.pay(&entered).0, paid);

@@ -6,38 +6,38 @@ mod golden;
 
 use fen_book::batches::Acceptance;
 use fen_payments::check::{CheckedFile, check};
-use fen_payments::item::{Act, FilePiece, Item};
+use fen_payments::item::{Operation, FileElement, Item};
 use fen_payments::open::open;
-use fen_payments::reason::{FileFault, Reason};
+use fen_payments::reason::{FileError, Reason};
 use fen_payments::rules::Rules;
 use fen_terms::Day;
 use proptest::prelude::*;
 
-fn pieces(bytes: &[u8], rules: &Rules) -> Result<Vec<FilePiece>, FileFault> {
+fn records(bytes: &[u8], rules: &Rules) -> Result<Vec<FileElement>, FileError> {
     let mut source = open(bytes, rules)?;
-    let mut pieces = Vec::new();
-    while let Some(piece) = source.next_piece()? {
-        pieces.push(piece);
+    let mut records = Vec::new();
+    while let Some(record) = source.next_element()? {
+        records.push(record);
     }
-    Ok(pieces)
+    Ok(records)
 }
 
 fn items(text: &str, rules: &Rules) -> Vec<Item> {
-    let pieces = pieces(text.as_bytes(), rules).unwrap();
-    pieces
+    let records = records(text.as_bytes(), rules).unwrap();
+    records
         .into_iter()
-        .filter_map(|piece| if let FilePiece::Item(item) = piece { Some(item) } else { None })
+        .filter_map(|record| if let FileElement::Item(item) = record { Some(item) } else { None })
         .collect()
 }
 
-fn checked(text: &str) -> Result<CheckedFile, FileFault> {
+fn validate(text: &str) -> Result<CheckedFile, FileError> {
     let rules = Rules::default();
     let mut source = open(text.as_bytes(), &rules)?;
     check(source.as_mut(), &mut |_| {})
 }
 
-fn refused(text: &str) -> FileFault {
-    checked(text).unwrap_err()
+fn rejection(text: &str) -> FileError {
+    validate(text).unwrap_err()
 }
 
 /// A transfer with a loan, its amount and the rest of its block as they are given.
@@ -73,29 +73,29 @@ fn plain() -> String {
 }
 
 #[test]
-fn a_credit_transfer_is_read_with_its_loan() {
-    let found = checked(&plain()).unwrap();
-    assert_eq!((found.items, found.minor, found.ledger), (2, 3_050, 156));
-    assert_eq!((found.head.message_id.as_str(), found.head.initiator.as_str()), ("M-1", "Bank & Sons"));
-    assert_eq!((found.head.acceptance, found.first_on), (Acceptance::Whole, Day::parse("2026-03-03")));
+fn credit_transfer_is_parsed_with_loan_details() {
+    let summary = validate(&plain()).unwrap();
+    assert_eq!((summary.items, summary.minor, summary.ledger), (2, 3_050, 156));
+    assert_eq!((summary.head.message_id.as_str(), summary.head.initiator.as_str()), ("M-1", "Bank & Sons"));
+    assert_eq!((summary.head.acceptance, summary.first_on), (Acceptance::Whole, Day::parse("2026-03-03")));
     let item = &items(&plain(), &Rules::default())[0];
-    assert_eq!((item.act, item.debit, item.credit, item.loan_id), (Act::Disburse, 16, 77, 501));
-    assert_eq!((item.product_id, item.amount, item.fault.as_ref()), (101, 1_050, None));
+    assert_eq!((item.operation, item.debit, item.credit, item.loan_id), (Operation::Disburse, 16, 77, 501));
+    assert_eq!((item.product_id, item.amount, item.error.as_ref()), (101, 1_050, None));
     assert_eq!(item.terms.as_ref().unwrap().periods, Some(12));
     assert_eq!((item.end_to_end_id.as_str(), item.instruction_id.as_str()), ("a", "I-a"));
 }
 
 /// What most banks still send: the versions of 2009.
 #[test]
-fn the_first_versions_say_the_same() {
+fn oldest_message_versions_parse_identically() {
     let first = plain()
         .replace("pain.001.001.09", "pain.001.001.03")
         .replace("<ReqdExctnDt><Dt>2026-03-03</Dt></ReqdExctnDt>", "<ReqdExctnDt>2026-03-03</ReqdExctnDt>");
     let rules = Rules::default();
     assert_eq!(items(&first, &rules), items(&plain(), &rules));
-    assert_eq!(checked(&first).unwrap().format.name(), "pain.001.001.03");
-    let late = first.replacen("</EndToEndId>", "</EndToEndId><UETR>x</UETR>", 1);
-    assert!(refused(&late).what.contains("<UETR> must not stand here"), "{}", refused(&late));
+    assert_eq!(validate(&first).unwrap().format.name(), "pain.001.001.03");
+    let with_newer_element = first.replacen("</EndToEndId>", "</EndToEndId><UETR>x</UETR>", 1);
+    assert!(rejection(&with_newer_element).message.contains("<UETR> must not stand here"), "{}", rejection(&with_newer_element));
 
     let debit = "<?xml version=\"1.0\"?><Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:pain.008.001.02\">\
         <CstmrDrctDbtInitn><GrpHdr><MsgId>D-1</MsgId><CreDtTm>2026-03-02T10:00:00</CreDtTm><NbOfTxs>1</NbOfTxs>\
@@ -108,11 +108,11 @@ fn the_first_versions_say_the_same() {
         <DbtrAcct><Id><Othr><Id>8</Id></Othr></Id></DbtrAcct></DrctDbtTxInf></PmtInf></CstmrDrctDbtInitn></Document>";
     let item = &items(debit, &rules)[0];
     assert_eq!((item.debit, item.credit, item.amount, item.on), (8, 7, 1_250, Day::parse("2026-03-03")));
-    assert_eq!(checked(debit).unwrap().head.initiator, "DEUTDEFF");
+    assert_eq!(validate(debit).unwrap().head.initiator, "DEUTDEFF");
 }
 
 #[test]
-fn a_day_may_have_a_zone() {
+fn dates_accept_a_time_zone() {
     let day = |text: &str, rules: &str| {
         let file = plain().replace("<Dt>2026-03-03</Dt>", text);
         items(&file, &Rules::parse(rules).unwrap())[0].on.unwrap().to_string()
@@ -127,7 +127,7 @@ fn a_day_may_have_a_zone() {
 }
 
 #[test]
-fn every_form_says_the_same() {
+fn all_formats_parse_identically() {
     let rules =
         Rules::parse("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"101\"\n").unwrap();
     let csv = "id,instruction_id,debit_account,credit_account,amount,loan_id,periods,annual_rate,on\n\
@@ -141,50 +141,50 @@ fn every_form_says_the_same() {
 }
 
 #[test]
-fn a_file_must_come_to_what_it_says() {
+fn count_and_control_sum_must_match() {
     let one = [transfer("a", "10.50")];
-    assert_eq!(refused(&credit_transfers("2", "10.50", &one)).reason, Reason::CountWrong);
-    assert_eq!(refused(&credit_transfers("1", "10.51", &one)).reason, Reason::ControlSumWrong);
-    assert!(checked(&credit_transfers("1", "10.5", &one)).is_ok(), "10.5 is 10.50");
-    assert_eq!(refused("id,act,amount,currency\n").reason, Reason::FormatInvalid);
-    assert_eq!(refused("").reason, Reason::FormatInvalid);
+    assert_eq!(rejection(&credit_transfers("2", "10.50", &one)).reason, Reason::CountWrong);
+    assert_eq!(rejection(&credit_transfers("1", "10.51", &one)).reason, Reason::ControlSumWrong);
+    assert!(validate(&credit_transfers("1", "10.5", &one)).is_ok(), "10.5 is 10.50");
+    assert_eq!(rejection("id,act,amount,currency\n").reason, Reason::FormatInvalid);
+    assert_eq!(rejection("").reason, Reason::FormatInvalid);
 }
 
 /// An amount to be exchanged, which the control sum counts as it stands there.
 const EQUIVALENT: &str = "<EqvtAmt><Amt Ccy=\"KWD\">1.001</Amt><CcyOfTrf>CNY</CcyOfTrf></EqvtAmt>";
 
 #[test]
-fn what_is_wrong_with_an_item_refuses_that_item() {
+fn item_error_rejects_only_that_item() {
     let both = credit_transfers("2", "22.001", &[transfer("a", "1.001"), transfer("b", "21")]);
-    let of_no_currency = both.replacen("CNY", "CNX", 1);
+    let unknown_currency = both.replacen("CNY", "CNX", 1);
     let equivalent = both.replacen("<InstdAmt Ccy=\"CNY\">1.001</InstdAmt>", EQUIVALENT, 1);
     let cases = [
         (both, Reason::AmountInvalid),
-        (of_no_currency, Reason::CurrencyNotAllowed),
+        (unknown_currency, Reason::CurrencyNotAllowed),
         (equivalent, Reason::CurrencyNotAllowed),
     ];
     for (file, reason) in cases {
-        let found = checked(&file).unwrap();
-        assert_eq!((found.faults, found.minor), (1, 2_100));
-        assert_eq!((found.named[0].0, found.named[0].2.reason), (1, reason));
+        let summary = validate(&file).unwrap();
+        assert_eq!((summary.errors, summary.minor), (1, 2_100));
+        assert_eq!((summary.listed_errors[0].0, summary.listed_errors[0].2.reason), (1, reason));
     }
-    let twice = credit_transfers("2", "2", &[transfer("a", "1"), transfer("a", "1")]);
-    assert_eq!(checked(&twice).unwrap().twice.len(), 1);
+    let duplicated = credit_transfers("2", "2", &[transfer("a", "1"), transfer("a", "1")]);
+    assert_eq!(validate(&duplicated).unwrap().duplicates.len(), 1);
     let unnamed = credit_transfers("2", "2", &[transfer("NOTPROVIDED", "1"), transfer("NOTPROVIDED", "1")]);
-    assert_eq!(checked(&unnamed.replacen("I-NOT", "J-NOT", 1)).unwrap().twice.len(), 0);
+    assert_eq!(validate(&unnamed.replacen("I-NOT", "J-NOT", 1)).unwrap().duplicates.len(), 0);
 }
 
 #[test]
-fn ids_are_counted_in_characters() {
-    for (letters, is_taken) in [(35, true), (36, false)] {
-        let id = "薪".repeat(letters);
+fn id_length_is_measured_in_characters() {
+    for (length, is_accepted) in [(35, true), (36, false)] {
+        let id = "薪".repeat(length);
         let csv = format!("id,act,amount,currency\n{id},transfer,1.00,CNY\n");
-        assert_eq!(items(&csv, &Rules::default())[0].fault.is_none(), is_taken, "{letters}");
+        assert_eq!(items(&csv, &Rules::default())[0].error.is_none(), is_accepted, "{length}");
     }
 }
 
 #[test]
-fn what_breaks_the_schema_is_refused_with_its_place() {
+fn schema_violations_are_rejected_with_location() {
     let cases = [
         ("<MsgId>M-1</MsgId>", "", "<CreDtTm> stands where <MsgId> must be"),
         ("<MsgId>M-1</MsgId>", "<MsgId></MsgId>", "<MsgId> has 0 characters, it must have 1 to 35"),
@@ -208,24 +208,24 @@ fn what_breaks_the_schema_is_refused_with_its_place() {
         ("<Document", "<!DOCTYPE d [<!ENTITY a \"b\">]><Document", "DOCTYPE"),
         ("<GrpHdr>", "<?php run() ?><GrpHdr>", "processing instruction"),
     ];
-    for (from, to, words) in cases {
-        let fault = refused(&plain().replacen(from, to, 1));
-        assert!(fault.to_string().contains(words), "{to}: {fault}");
+    for (from, to, expected) in cases {
+        let error = rejection(&plain().replacen(from, to, 1));
+        assert!(error.to_string().contains(expected), "{to}: {error}");
     }
 }
 
 #[test]
-fn hazards_are_refused_within_limits() {
+fn hostile_input_is_rejected_within_limits() {
     let bomb =
         "<!DOCTYPE lolz [<!ENTITY a \"aaaaaaaaaa\"><!ENTITY b \"&a;&a;&a;&a;\">]>".to_owned() + &plain();
     assert!(
-        refused(&bomb.replacen("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n", "", 1))
-            .what
+        rejection(&bomb.replacen("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n", "", 1))
+            .message
             .contains("DOCTYPE")
     );
     let deep = format!("<SplmtryData>{}", "<a>".repeat(100_000));
-    let fault = refused(&plain().replacen("</PmtInf>", &format!("</PmtInf>{deep}"), 1));
-    assert!(fault.what.contains("deeper"), "{fault}");
+    let error = rejection(&plain().replacen("</PmtInf>", &format!("</PmtInf>{deep}"), 1));
+    assert!(error.message.contains("deeper"), "{error}");
     for long in [
         format!("<GrpHdr a=\"{}\">", "x".repeat(10 << 20)),
         format!("<{}>", "g".repeat(10 << 20)),
@@ -235,75 +235,75 @@ fn hazards_are_refused_within_limits() {
             (0..40).map(|number| format!("a{number}=\"\" ")).fold(String::new(), |all, one| all + &one)
         ),
     ] {
-        let fault = refused(&plain().replacen("<GrpHdr>", &long, 1));
-        assert_eq!(fault.reason, Reason::FormatInvalid);
+        let error = rejection(&plain().replacen("<GrpHdr>", &long, 1));
+        assert_eq!(error.reason, Reason::FormatInvalid);
     }
     let text = plain().replacen("M-1", &"x".repeat(10 << 20), 1);
-    assert_eq!(refused(&text).reason, Reason::FormatInvalid);
+    assert_eq!(rejection(&text).reason, Reason::FormatInvalid);
     let utf16: Vec<u8> =
         std::iter::once(0xfeff).chain(plain().encode_utf16()).flat_map(u16::to_le_bytes).collect();
     let rules = Rules::default();
-    assert_eq!(pieces(&utf16, &rules).unwrap(), pieces(plain().as_bytes(), &rules).unwrap());
+    assert_eq!(records(&utf16, &rules).unwrap(), records(plain().as_bytes(), &rules).unwrap());
     let latin = plain().replace("Bank &amp; Sons", "B\u{1}nk");
-    assert_eq!(refused(&latin).reason, Reason::FormatInvalid);
+    assert_eq!(rejection(&latin).reason, Reason::FormatInvalid);
     let mut broken = plain().into_bytes();
-    let at = broken.windows(4).position(|window| window == b"Sons").unwrap();
-    broken[at] = 0xfc;
-    assert!(pieces(&broken, &rules).is_err());
+    let offset = broken.windows(4).position(|window| window == b"Sons").unwrap();
+    broken[offset] = 0xfc;
+    assert!(records(&broken, &rules).is_err());
     let row = format!("id,act,amount,currency\n\"{}", "x".repeat(10 << 20));
-    assert_eq!(refused(&row).reason, Reason::FormatInvalid);
+    assert_eq!(rejection(&row).reason, Reason::FormatInvalid);
     let line = format!("{{\"id\": \"{}\"}}", "x".repeat(10 << 20));
-    assert!(refused(&line).what.contains("longer"));
+    assert!(rejection(&line).message.contains("longer"));
 }
 
 #[test]
-fn a_column_without_meaning_refuses_the_file() {
-    let fault = refused("id,act,amount,currency,colour\n");
-    assert!(fault.what.contains("colour") && fault.help.unwrap().contains("ignore = [\"colour\"]"));
-    assert!(refused("id,amount,currency\n").what.contains("no column is 'act'"));
-    assert!(refused("id,act,amount,currency,id\n").what.contains("twice"));
-    let uneven = refused("id,act,amount,currency\na,transfer,1.00,CNY\nb,transfer\n");
-    assert_eq!(uneven.place, "line 3");
+fn unknown_column_rejects_the_file() {
+    let error = rejection("id,act,amount,currency,colour\n");
+    assert!(error.message.contains("colour") && error.help.unwrap().contains("ignore = [\"colour\"]"));
+    assert!(rejection("id,amount,currency\n").message.contains("no column is 'act'"));
+    assert!(rejection("id,act,amount,currency,id\n").message.contains("twice"));
+    let uneven = rejection("id,act,amount,currency\na,transfer,1.00,CNY\nb,transfer\n");
+    assert_eq!(uneven.location, "line 3");
     let long = "x".repeat(200 << 10);
-    let long = refused(&format!("id,act,amount,currency\na,transfer,1.00,CNY\n{long},transfer,1.00,CNY\n"));
-    assert_eq!(long.place, "line 3");
+    let long = rejection(&format!("id,act,amount,currency\na,transfer,1.00,CNY\n{long},transfer,1.00,CNY\n"));
+    assert_eq!(long.location, "line 3");
 }
 
 #[test]
-fn a_line_of_json_is_refused_with_its_place() {
+fn invalid_json_line_is_rejected_with_location() {
     let item = r#"{"id": "a", "act": "transfer", "amount": "1.50", "currency": "CNY"}"#;
-    let twice = refused(&format!("{item}\n{}\n", item.replace("\"id\"", "\"amount\": \"9.50\", \"id\"")));
-    assert_eq!((twice.place.as_str(), twice.what.as_str()), ("line 2", "'amount' stands there twice"));
-    let broken = refused(&format!("{item}\n\n{{\"id\": \"b\", 7}}\n"));
-    assert_eq!((broken.place.as_str(), broken.what.as_str()), ("line 3, column 13", "key must be a string"));
-    let cut_off = refused(&format!("{item}\n{{\"id\"\n"));
-    assert_eq!(cut_off.place, "line 2, column 5");
+    let duplicated = rejection(&format!("{item}\n{}\n", item.replace("\"id\"", "\"amount\": \"9.50\", \"id\"")));
+    assert_eq!((duplicated.location.as_str(), duplicated.message.as_str()), ("line 2", "'amount' stands there twice"));
+    let broken = rejection(&format!("{item}\n\n{{\"id\": \"b\", 7}}\n"));
+    assert_eq!((broken.location.as_str(), broken.message.as_str()), ("line 3, column 13", "key must be a string"));
+    let truncated = rejection(&format!("{item}\n{{\"id\"\n"));
+    assert_eq!(truncated.location, "line 2, column 5");
 }
 
 proptest! {
     #[test]
-    fn no_bytes_bring_a_reader_down(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
-        let _either = pieces(&bytes, &Rules::default());
+    fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+        let _result = records(&bytes, &Rules::default());
     }
 
     #[test]
-    fn no_change_of_a_message_brings_the_reader_down(
-        at in 0_usize..1_500, with in proptest::collection::vec(any::<u8>(), 0..12), drop in 0_usize..40
+    fn mutated_messages_never_panic(
+        offset in 0_usize..1_500, replacement in proptest::collection::vec(any::<u8>(), 0..12), removed_bytes in 0_usize..40
     ) {
         let mut bytes = plain().into_bytes();
-        let at = at.min(bytes.len());
-        let end = (at + drop).min(bytes.len());
-        bytes.splice(at..end, with);
+        let offset = offset.min(bytes.len());
+        let end = (offset + removed_bytes).min(bytes.len());
+        bytes.splice(offset..end, replacement);
         let rules = Rules::default();
         if let Ok(mut source) = open(bytes.as_slice(), &rules) {
-            let _either = check(source.as_mut(), &mut |_| {});
+            let _result = check(source.as_mut(), &mut |_| {});
         }
     }
 
     #[test]
-    fn no_line_brings_a_reader_down(line in "\\{.{0,80}\\}", row in ".{0,80}") {
+    fn arbitrary_lines_never_panic(line in "\\{.{0,80}\\}", row in ".{0,80}") {
         let rules = Rules::default();
-        let _either = pieces(line.as_bytes(), &rules);
-        let _either = pieces(format!("id,act,amount,currency\n{row}\n").as_bytes(), &rules);
+        let _result = records(line.as_bytes(), &rules);
+        let _result = records(format!("id,act,amount,currency\n{row}\n").as_bytes(), &rules);
     }
 }

@@ -3,9 +3,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
-use fen_payments::item::{FilePiece, Item};
+use fen_payments::item::{FileElement, Item};
 use fen_payments::open::open;
-use fen_payments::reason::FileFault;
+use fen_payments::reason::FileError;
 use fen_payments::rules::Rules;
 
 const CSV: &str = "id,act,debit_account,credit_account,amount,currency,on,remittance\n\
@@ -17,12 +17,12 @@ const NDJSON: &str = r#"{"message_id": "N-1", "items": 2, "sum": "3234.50"}
 {"id": "P-2", "act": "transfer", "debit_account": 1, "credit_account": "1002", "amount": "2000.00", "currency": "CNY", "on": "2026-12-22", "remittance": "Invoice 7, part"}
 "#;
 
-fn items(bytes: &[u8], rules: &str) -> Result<Vec<Item>, FileFault> {
+fn items(bytes: &[u8], rules: &str) -> Result<Vec<Item>, FileError> {
     let rules = Rules::parse(rules).unwrap();
     let mut source = open(bytes, &rules)?;
     let mut items = Vec::new();
-    while let Some(piece) = source.next_piece()? {
-        if let FilePiece::Item(item) = piece {
+    while let Some(record) = source.next_element()? {
+        if let FileElement::Item(item) = record {
             items.push(item);
         }
     }
@@ -35,7 +35,7 @@ fn utf_16(text: &str) -> Vec<u8> {
 
 /// Western Europe on Windows, as far as these texts go.
 fn windows_1252(text: &str) -> Vec<u8> {
-    text.chars().map(|letter| u8::try_from(letter).unwrap()).collect()
+    text.chars().map(|character| u8::try_from(character).unwrap()).collect()
 }
 
 /// Decimal commas and points between thousands, in cells behind semicolons.
@@ -47,12 +47,12 @@ fn european() -> String {
 }
 
 #[test]
-fn a_csv_saved_again_says_the_same() {
+fn resaved_csv_parses_identically() {
     let clean = items(CSV.as_bytes(), "").unwrap();
     assert_eq!(clean.iter().map(|item| item.amount).collect::<Vec<_>>(), [123_450, 200_000]);
     let upper: String = CSV.lines().take(1).map(str::to_uppercase).collect();
     let rows: String = CSV.split_inclusive('\n').skip(1).collect();
-    let forms: [(&str, Vec<u8>, &str); 18] = [
+    let variants: [(&str, Vec<u8>, &str); 18] = [
         ("mark", [b"\xef\xbb\xbf", CSV.as_bytes()].concat(), ""),
         ("utf-16", utf_16(CSV), ""),
         (
@@ -91,44 +91,44 @@ fn a_csv_saved_again_says_the_same() {
             "",
         ),
     ];
-    for (name, bytes, rules) in forms {
+    for (name, bytes, rules) in variants {
         assert_eq!(items(&bytes, rules).as_ref(), Ok(&clean), "{name}");
     }
 }
 
 #[test]
-fn what_has_two_readings_is_refused_by_name() {
-    let faults = |text: &str| -> Vec<String> {
+fn ambiguous_values_are_rejected_with_a_reason() {
+    let errors = |text: &str| -> Vec<String> {
         let items = items(text.as_bytes(), "").unwrap();
-        items.into_iter().filter_map(|item| item.fault).map(|fault| fault.what).collect()
+        items.into_iter().filter_map(|item| item.error).map(|error| error.message).collect()
     };
-    let doubtful = "id,act,debit_account,credit_account,amount,currency\nP-1,transfer,1,2,2.000,EUR\n";
+    let ambiguous = "id,act,debit_account,credit_account,amount,currency\nP-1,transfer,1,2,2.000,EUR\n";
     assert!(
-        faults(doubtful)[0].contains("may stand before thousands or before decimals"),
+        errors(ambiguous)[0].contains("may stand before thousands or before decimals"),
         "{:?}",
-        faults(doubtful)
+        errors(ambiguous)
     );
     let shortened = CSV.replace(",1001,", ",1.001E+15,");
-    assert!(faults(&shortened)[0].contains("was shortened by a spreadsheet"), "{:?}", faults(&shortened));
+    assert!(errors(&shortened)[0].contains("was shortened by a spreadsheet"), "{:?}", errors(&shortened));
     let day = CSV.replace("2026-12-21", "02/03/2026");
-    let fault = items(day.as_bytes(), "").unwrap_err();
+    let error = items(day.as_bytes(), "").unwrap_err();
     assert!(
-        fault.what.contains("'02/03/2026' may begin with the day") && fault.help.unwrap().contains("dates =")
+        error.message.contains("'02/03/2026' may begin with the day") && error.help.unwrap().contains("dates =")
     );
     // A spreadsheet adds up account numbers, too.
     let total = format!("{CSV}Total,transfer,2,2003,3234.50,CNY,,\n");
-    assert!(faults(&total)[0].contains("calls itself a total"), "{:?}", faults(&total));
-    let wrong = items(format!("{CSV}Total,,,,3234.60,,,\n").as_bytes(), "").unwrap_err();
-    assert_eq!(wrong.to_string(), "line 4: the total says 3234.60, the rows above come to 3234.50 (AM10)");
-    let letters = items(&windows_1252(CSV), "").unwrap_err();
-    assert!(letters.help.unwrap().contains("encoding = \"windows-1252\""));
+    assert!(errors(&total)[0].contains("calls itself a total"), "{:?}", errors(&total));
+    let total_error = items(format!("{CSV}Total,,,,3234.60,,,\n").as_bytes(), "").unwrap_err();
+    assert_eq!(total_error.to_string(), "line 4: the total says 3234.60, the rows above come to 3234.50 (AM10)");
+    let encoding_error = items(&windows_1252(CSV), "").unwrap_err();
+    assert!(encoding_error.help.unwrap().contains("encoding = \"windows-1252\""));
 }
 
 #[test]
-fn an_ndjson_saved_again_says_the_same() {
+fn resaved_ndjson_parses_identically() {
     let clean = items(NDJSON.as_bytes(), "").unwrap();
     assert_eq!(clean, items(CSV.as_bytes(), "").unwrap());
-    let forms: [(&str, Vec<u8>); 8] = [
+    let variants: [(&str, Vec<u8>); 8] = [
         ("mark", [b"\xef\xbb\xbf", NDJSON.as_bytes()].concat()),
         ("utf-16", utf_16(NDJSON)),
         ("line ends", NDJSON.replace('\n', "\r\n").into_bytes()),
@@ -138,20 +138,20 @@ fn an_ndjson_saved_again_says_the_same() {
         ("spaces and case", NDJSON.replace("\"transfer\"", "\" Transfer \"").into_bytes()),
         ("escapes", NDJSON.replace('ü', "\\u00fc").into_bytes()),
     ];
-    for (name, bytes) in forms {
+    for (name, bytes) in variants {
         assert_eq!(items(&bytes, "").as_ref(), Ok(&clean), "{name}");
     }
     let array = format!("[{}]", NDJSON.lines().skip(1).collect::<Vec<_>>().join(",\n"));
-    assert!(items(array.as_bytes(), "").unwrap_err().what.contains("one JSON array"));
+    assert!(items(array.as_bytes(), "").unwrap_err().message.contains("one JSON array"));
 }
 
 #[test]
-fn rules_saved_again_say_the_same() {
+fn resaved_rules_parse_identically() {
     let text = "[every]\nact = \"transfer\"\n# für alle\n[transfer]\ncode = 7\n";
     for bytes in
         [[b"\xef\xbb\xbf", text.as_bytes()].concat(), utf_16(text), text.replace('\n', "\r\n").into_bytes()]
     {
-        assert_eq!(Rules::parse(&Rules::text(&bytes).unwrap()).unwrap().transfer.code, 7);
+        assert_eq!(Rules::parse(&Rules::decode(&bytes).unwrap()).unwrap().transfer.code, 7);
     }
-    assert!(Rules::text(&windows_1252(text)).unwrap_err().contains("save the file as UTF-8"));
+    assert!(Rules::decode(&windows_1252(text)).unwrap_err().contains("save the file as UTF-8"));
 }

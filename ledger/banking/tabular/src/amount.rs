@@ -5,13 +5,13 @@
 //! and a quarter to some and a thousand and a quarter of one to others.
 
 mod affix;
-mod figure;
-mod signs;
+mod number;
+mod separators;
 
-pub use signs::{Signs, SignsSeen};
+pub use separators::{Separators, SeparatorDetector};
 
 use affix::Affixes;
-use figure::WrittenFigure;
+use number::ParsedNumber;
 
 /// No amount is larger, so that the sum of as many rows as a file can have stays within an `i128`.
 const MINOR_MAX: i128 = 10_i128.pow(27);
@@ -28,7 +28,7 @@ const MINOR_MAX: i128 = 10_i128.pow(27);
 /// | `12.345` | nothing | refused |
 /// | `7.25 DR` | `marks: true` | -725 |
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct AmountForm {
+pub struct AmountFormat {
     /// How many digits the minor unit of the currency has.
     pub decimals: u8,
     /// What stands before them, `.` or `,`; `None` where each text is to tell it.
@@ -42,7 +42,7 @@ pub struct AmountForm {
     pub currency: Option<&'static str>,
 }
 
-impl AmountForm {
+impl AmountFormat {
     /// A currency with so many decimals, and nothing else stated.
     pub const fn of(decimals: u8) -> Self {
         Self { decimals, decimal: None, thousands: None, marks: false, currency: None }
@@ -53,20 +53,20 @@ impl AmountForm {
     ///
     /// # Errors
     /// Where the text is no amount, has more than one reading, or cannot be told exactly.
-    pub fn read(&self, text: &str) -> Result<i128, AmountFault> {
-        self.read_parts(text).map_err(|wrong| AmountFault { text: shown(text), wrong })
+    pub fn read(&self, text: &str) -> Result<i128, AmountError> {
+        self.read_parts(text).map_err(|kind| AmountError { text: excerpt(text), kind })
     }
 
-    fn read_parts(&self, text: &str) -> Result<i128, AmountWrong> {
-        let narrow = affix::narrow(text);
+    fn read_parts(&self, text: &str) -> Result<i128, AmountErrorKind> {
+        let narrow = affix::converted(text);
         let affixes = Affixes::of(&narrow)?;
         if affixes.mark.is_some() && !self.marks {
-            return Err(AmountWrong::Marked);
+            return Err(AmountErrorKind::UnexpectedMarker);
         }
-        if self.currency.is_some_and(|currency| !affixes.may_be(currency)) {
-            return Err(AmountWrong::OtherCurrency);
+        if self.currency.is_some_and(|currency| !affixes.matches_currency(currency)) {
+            return Err(AmountErrorKind::OtherCurrency);
         }
-        let minor = WrittenFigure::of(affixes.figure)?.minor(self)?;
+        let minor = ParsedNumber::of(affixes.number)?.to_minor_units(self)?;
         Ok(if affixes.is_negative()? { -minor } else { minor })
     }
 
@@ -75,17 +75,17 @@ impl AmountForm {
         let plain = self.write(minor);
         let Some(thousands) = self.thousands else { return plain };
         let decimals = if self.decimals > 0 { usize::from(self.decimals) + 1 } else { 0 };
-        let (whole, part) = plain.split_at(plain.len() - decimals);
-        let digits = whole.trim_start_matches('-').len();
+        let (integer_part, fraction) = plain.split_at(plain.len() - decimals);
+        let digits = integer_part.trim_start_matches('-').len();
         let mut out = String::with_capacity(plain.len() + digits / 3);
-        for (place, letter) in whole.chars().enumerate() {
-            let left = whole.len() - place;
-            if letter != '-' && left < digits && left.is_multiple_of(3) {
+        for (index, character) in integer_part.chars().enumerate() {
+            let remaining = integer_part.len() - index;
+            if character != '-' && remaining < digits && remaining.is_multiple_of(3) {
                 out.push(thousands);
             }
-            out.push(letter);
+            out.push(character);
         }
-        out + part
+        out + fraction
     }
 
     /// Minor units as this form writes them without thousands signs; with a point where no decimal sign is stated.
@@ -93,32 +93,32 @@ impl AmountForm {
         let sign = if minor < 0 { "-" } else { "" };
         let decimals = usize::from(self.decimals);
         let digits = format!("{:0>width$}", minor.unsigned_abs(), width = decimals + 1);
-        let (whole, part) = digits.split_at(digits.len() - decimals);
+        let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
         let decimal = if decimals > 0 { self.decimal.unwrap_or('.').to_string() } else { String::new() };
-        format!("{sign}{whole}{decimal}{part}")
+        format!("{sign}{integer_part}{decimal}{fraction}")
     }
 }
 
 /// A text that is no amount, or not surely one.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("invalid amount '{text}': {wrong}")]
-pub struct AmountFault {
+#[error("invalid amount '{text}': {kind}")]
+pub struct AmountError {
     /// What was read, cut where it is long.
     pub text: String,
     /// What is wrong with it.
-    pub wrong: AmountWrong,
+    pub kind: AmountErrorKind,
 }
 
-impl AmountFault {
+impl AmountError {
     /// What to do about it, as a sentence without a full stop.
     pub fn help(&self) -> &'static str {
-        self.wrong.help()
+        self.kind.help()
     }
 }
 
 /// Why a text is no amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum AmountWrong {
+pub enum AmountErrorKind {
     /// Nothing but spaces.
     #[error("it is empty")]
     Empty,
@@ -130,46 +130,46 @@ pub enum AmountWrong {
     Scientific,
     /// More than one sign, or a sign in the middle.
     #[error("it has more than one sign")]
-    Signs,
+    MultipleSigns,
     /// `CR` or `DR` where nobody said that they count.
     #[error("CR or DR stands beside it, and whether they tell the direction is not stated")]
-    Marked,
+    UnexpectedMarker,
     /// Another currency stands beside it.
     #[error("it is in another currency")]
     OtherCurrency,
     /// A grouping sign that does not stand before three digits.
     #[error("a thousands {0} must stand before three digits")]
-    Grouping(SignName),
+    Grouping(SeparatorName),
     /// The decimal sign comes twice, or before a thousands sign.
     #[error("it has a decimal {0} in a place where none can be")]
-    DecimalSign(SignName),
+    MisplacedDecimalSeparator(SeparatorName),
     /// Thousands to one reader, decimals to another.
     #[error("the {0} may stand before thousands or before decimals")]
-    Doubtful(SignName),
+    Ambiguous(SeparatorName),
     /// Decimals that the currency does not have, and not only zeros.
     #[error("it has more decimals than its currency, and nothing is rounded")]
-    MoreDecimals,
+    TooManyDecimals,
     /// Beyond 10^27 minor units.
     #[error("it is too large")]
     TooLarge,
 }
 
-impl AmountWrong {
+impl AmountErrorKind {
     /// What to do about it, as a sentence without a full stop.
     pub fn help(self) -> &'static str {
         match self {
             Self::Empty | Self::NotANumber => "write a number such as 1234.50",
             Self::Scientific => "format the column as a number in the spreadsheet and save the file again",
-            Self::Signs => "write one minus, before the number",
-            Self::Marked => "state that CR and DR count, or take them away",
+            Self::MultipleSigns => "write one minus, before the number",
+            Self::UnexpectedMarker => "state that CR and DR count, or take them away",
             Self::OtherCurrency => "give each currency's rows their own ledger",
-            Self::Grouping(_) | Self::DecimalSign(_) => {
+            Self::Grouping(_) | Self::MisplacedDecimalSeparator(_) => {
                 "state the decimal and the thousands sign that the file really has"
             }
-            Self::Doubtful(_) => {
+            Self::Ambiguous(_) => {
                 "state both the decimal and the thousands sign, or write the amount with as many decimals as the currency has"
             }
-            Self::MoreDecimals => "write the amount with as many decimals as the currency has",
+            Self::TooManyDecimals => "write the amount with as many decimals as the currency has",
             Self::TooLarge => "check the column",
         }
     }
@@ -177,9 +177,9 @@ impl AmountWrong {
 
 /// A decimal or thousands sign, by its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct SignName(char);
+pub struct SeparatorName(char);
 
-impl std::fmt::Display for SignName {
+impl std::fmt::Display for SeparatorName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self.0 {
             '.' => "point",
@@ -192,12 +192,12 @@ impl std::fmt::Display for SignName {
 }
 
 /// What stands in the file, short enough for a sentence.
-fn shown(text: &str) -> String {
-    let mut shown: String = text.trim().chars().take(40).collect();
+fn excerpt(text: &str) -> String {
+    let mut excerpt: String = text.trim().chars().take(40).collect();
     if text.trim().chars().nth(40).is_some() {
-        shown.push_str("...");
+        excerpt.push_str("...");
     }
-    shown
+    excerpt
 }
 
 #[cfg(test)]
@@ -205,15 +205,15 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const TOLD: AmountForm = AmountForm::of(2);
-    const POINT: AmountForm = AmountForm { decimal: Some('.'), ..TOLD };
-    const COMMA: AmountForm = AmountForm { decimal: Some(','), thousands: Some('.'), ..TOLD };
-    const THREE: AmountForm = AmountForm { decimals: 3, decimal: Some(','), thousands: Some(' '), ..TOLD };
-    const NONE: AmountForm = AmountForm::of(0);
+    const INFERRED: AmountFormat = AmountFormat::of(2);
+    const POINT: AmountFormat = AmountFormat { decimal: Some('.'), ..INFERRED };
+    const COMMA: AmountFormat = AmountFormat { decimal: Some(','), thousands: Some('.'), ..INFERRED };
+    const THREE_DECIMALS: AmountFormat = AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED };
+    const NO_DECIMALS: AmountFormat = AmountFormat::of(0);
 
     #[test]
     fn amounts_are_read_exactly() {
-        for (form, text, minor) in [
+        for (format, text, minor) in [
             (POINT, "700.00", 70_000),
             (POINT, " 0.1 ", 10),
             (POINT, "-0.10", -10),
@@ -232,40 +232,40 @@ mod tests {
             (COMMA, "12,5-", -1_250),
             (COMMA, "(7,25)", -725),
             (COMMA, "1 234,56", 123_456),
-            (THREE, "1 234\u{a0}567,8", 1_234_567_800),
-            (THREE, "1\u{202f}234,5", 1_234_500),
-            (THREE, "\u{2212}1", -1_000),
-            (THREE, "1,250", 1_250),
-            (TOLD, "1.234,56", 123_456),
-            (TOLD, "1,234.56", 123_456),
-            (TOLD, "12,5", 1_250),
-            (TOLD, "12.5", 1_250),
-            (TOLD, "1.234.567", 123_456_700),
-            (TOLD, "1'234.50", 123_450),
-            (TOLD, "1\u{2019}234.50", 123_450),
-            (TOLD, "1 234.500", 123_450),
-            (NONE, "1,234", 1_234),
-            (NONE, "1234.00", 1_234),
+            (THREE_DECIMALS, "1 234\u{a0}567,8", 1_234_567_800),
+            (THREE_DECIMALS, "1\u{202f}234,5", 1_234_500),
+            (THREE_DECIMALS, "\u{2212}1", -1_000),
+            (THREE_DECIMALS, "1,250", 1_250),
+            (INFERRED, "1.234,56", 123_456),
+            (INFERRED, "1,234.56", 123_456),
+            (INFERRED, "12,5", 1_250),
+            (INFERRED, "12.5", 1_250),
+            (INFERRED, "1.234.567", 123_456_700),
+            (INFERRED, "1'234.50", 123_450),
+            (INFERRED, "1\u{2019}234.50", 123_450),
+            (INFERRED, "1 234.500", 123_450),
+            (NO_DECIMALS, "1,234", 1_234),
+            (NO_DECIMALS, "1234.00", 1_234),
         ] {
-            assert_eq!(form.read(text), Ok(minor), "{text}");
+            assert_eq!(format.read(text), Ok(minor), "{text}");
         }
     }
 
     #[test]
-    fn thousands_are_written_as_stated() {
+    fn formatting_uses_the_configured_thousands_separator() {
         for (minor, text) in
             [(-123_450, "-1.234,50"), (99_999, "999,99"), (-99_999, "-999,99"), (123_456_789, "1.234.567,89")]
         {
             assert_eq!(COMMA.write_grouped(minor), text);
         }
         assert_eq!(
-            (POINT.write_grouped(123_450), NONE.write_grouped(-1_234)),
+            (POINT.write_grouped(123_450), NO_DECIMALS.write_grouped(-1_234)),
             ("1234.50".into(), "-1234".into())
         );
     }
 
     #[test]
-    fn signs_and_currencies_stand_where_people_put_them() {
+    fn signs_and_currencies_parse_in_common_positions() {
         for text in [
             "-$1,234.50",
             "$-1,234.50",
@@ -280,22 +280,22 @@ mod tests {
             "－１，２３４．５０",
             "1234.50-",
         ] {
-            let dollars = AmountForm { currency: Some("USD"), ..TOLD };
+            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED };
             assert_eq!(dollars.read(text), Ok(-123_450), "{text}");
         }
         for text in ["12.50元", "￥12.50", "¥ 12.50", "CNY12.50", "12.50 cny", "RMB 12.50", "+12.50"] {
-            let yuan = AmountForm { currency: Some("CNY"), ..TOLD };
+            let yuan = AmountFormat { currency: Some("CNY"), ..INFERRED };
             assert_eq!(yuan.read(text), Ok(1_250), "{text}");
         }
         for text in ["€ 5", "5 EUR", "5 kr", "5 £"] {
-            let dollars = AmountForm { currency: Some("USD"), ..TOLD };
+            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED };
             assert_eq!(
-                dollars.read(text).map_err(|fault| fault.wrong),
-                Err(AmountWrong::OtherCurrency),
+                dollars.read(text).map_err(|error| error.kind),
+                Err(AmountErrorKind::OtherCurrency),
                 "{text}"
             );
         }
-        let marked = AmountForm { marks: true, ..TOLD };
+        let marked = AmountFormat { marks: true, ..INFERRED };
         for (text, minor) in [
             ("7.25 DR", -725),
             ("7.25Cr", 725),
@@ -306,57 +306,57 @@ mod tests {
             ("7,25 H", 725),
         ] {
             assert_eq!(marked.read(text), Ok(minor), "{text}");
-            assert_eq!(TOLD.read(text).map_err(|fault| fault.wrong), Err(AmountWrong::Marked));
+            assert_eq!(INFERRED.read(text).map_err(|error| error.kind), Err(AmountErrorKind::UnexpectedMarker));
         }
-        assert_eq!(marked.read("-7.25 CR").map_err(|fault| fault.wrong), Err(AmountWrong::Signs));
+        assert_eq!(marked.read("-7.25 CR").map_err(|error| error.kind), Err(AmountErrorKind::MultipleSigns));
     }
 
     #[test]
-    fn what_is_doubtful_or_no_amount_is_refused() {
-        use AmountWrong::{
-            DecimalSign, Doubtful, Empty, Grouping, MoreDecimals, NotANumber, Scientific, Signs,
+    fn ambiguous_and_invalid_amounts_are_rejected() {
+        use AmountErrorKind::{
+            MisplacedDecimalSeparator, Ambiguous, Empty, Grouping, TooManyDecimals, NotANumber, Scientific, MultipleSigns,
         };
-        let (point, comma) = (SignName('.'), SignName(','));
-        for (form, text, wrong) in [
+        let (point, comma) = (SeparatorName('.'), SeparatorName(','));
+        for (format, text, kind) in [
             (COMMA, "1234.56", Grouping(point)),
             (COMMA, "1.23", Grouping(point)),
             (COMMA, "0.123", Grouping(point)),
-            (COMMA, "1,234.56", DecimalSign(comma)),
-            (COMMA, "1,250", Doubtful(comma)),
-            (POINT, "2.000", Doubtful(point)),
-            (POINT, "1.250", Doubtful(point)),
-            (POINT, "1,250", Doubtful(comma)),
+            (COMMA, "1,234.56", MisplacedDecimalSeparator(comma)),
+            (COMMA, "1,250", Ambiguous(comma)),
+            (POINT, "2.000", Ambiguous(point)),
+            (POINT, "1.250", Ambiguous(point)),
+            (POINT, "1,250", Ambiguous(comma)),
             (POINT, "1,5", Grouping(comma)),
-            (POINT, "1.2.3", DecimalSign(point)),
-            (POINT, "1234.501", MoreDecimals),
+            (POINT, "1.2.3", MisplacedDecimalSeparator(point)),
+            (POINT, "1234.501", TooManyDecimals),
             (POINT, "1,2345.00", Grouping(comma)),
-            (POINT, "1 00", Grouping(SignName(' '))),
-            (TOLD, "1.250", Doubtful(point)),
-            (TOLD, "1,234", Doubtful(comma)),
-            (TOLD, "1,234.567.8", DecimalSign(comma)),
-            (AmountForm::of(3), "1.250", Doubtful(point)),
-            (TOLD, "", Empty),
-            (TOLD, "-", NotANumber),
-            (TOLD, ".", NotANumber),
-            (TOLD, "12a", NotANumber),
-            (TOLD, "1.5万", NotANumber),
-            (TOLD, "50¢", NotANumber),
-            (TOLD, "10²", NotANumber),
-            (TOLD, "12%", NotANumber),
-            (TOLD, "0x1", NotANumber),
-            (TOLD, "NaN", NotANumber),
-            (TOLD, "1..5", NotANumber),
-            (TOLD, "1-2", NotANumber),
-            (TOLD, "1.23E+05", Scientific),
-            (TOLD, "1e3", Scientific),
-            (TOLD, "--1", Signs),
-            (TOLD, "-(1)", Signs),
-            (TOLD, "-1-", Signs),
+            (POINT, "1 00", Grouping(SeparatorName(' '))),
+            (INFERRED, "1.250", Ambiguous(point)),
+            (INFERRED, "1,234", Ambiguous(comma)),
+            (INFERRED, "1,234.567.8", MisplacedDecimalSeparator(comma)),
+            (AmountFormat::of(3), "1.250", Ambiguous(point)),
+            (INFERRED, "", Empty),
+            (INFERRED, "-", NotANumber),
+            (INFERRED, ".", NotANumber),
+            (INFERRED, "12a", NotANumber),
+            (INFERRED, "1.5万", NotANumber),
+            (INFERRED, "50¢", NotANumber),
+            (INFERRED, "10²", NotANumber),
+            (INFERRED, "12%", NotANumber),
+            (INFERRED, "0x1", NotANumber),
+            (INFERRED, "NaN", NotANumber),
+            (INFERRED, "1..5", NotANumber),
+            (INFERRED, "1-2", NotANumber),
+            (INFERRED, "1.23E+05", Scientific),
+            (INFERRED, "1e3", Scientific),
+            (INFERRED, "--1", MultipleSigns),
+            (INFERRED, "-(1)", MultipleSigns),
+            (INFERRED, "-1-", MultipleSigns),
         ] {
-            assert_eq!(form.read(text).map_err(|fault| fault.wrong), Err(wrong), "{text}");
+            assert_eq!(format.read(text).map_err(|error| error.kind), Err(kind), "{text}");
         }
         let digits = "9".repeat(30);
-        assert_eq!(TOLD.read(&digits).unwrap_err().wrong, AmountWrong::TooLarge);
+        assert_eq!(INFERRED.read(&digits).unwrap_err().kind, AmountErrorKind::TooLarge);
         assert_eq!(
             COMMA.read("1234.56").unwrap_err().to_string(),
             "invalid amount '1234.56': a thousands point must stand before three digits"
@@ -365,16 +365,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in ".{0,40}", decimals in 0_u8..6) {
-            let _either = AmountForm::of(decimals).read(&text);
+        fn arbitrary_text_never_panics(text in ".{0,40}", decimals in 0_u8..6) {
+            let _result = AmountFormat::of(decimals).read(&text);
         }
 
         #[test]
-        fn what_looks_like_an_amount_has_one_reading_at_most(text in "[-(]?[0-9]{1,4}([.,' ][0-9]{1,4}){0,3}[-)]?") {
+        fn amounts_have_at_most_one_interpretation(text in "[-(]?[0-9]{1,4}([.,' ][0-9]{1,4}){0,3}[-)]?") {
             // Whatever is read with nothing stated is read alike, or refused, with the right signs stated.
-            if let Ok(minor) = TOLD.read(&text) {
-                for form in [POINT, COMMA, AmountForm { thousands: Some(','), ..POINT }] {
-                    if let Ok(other) = form.read(&text) {
+            if let Ok(minor) = INFERRED.read(&text) {
+                for format in [POINT, COMMA, AmountFormat { thousands: Some(','), ..POINT }] {
+                    if let Ok(other) = format.read(&text) {
                         prop_assert_eq!(other, minor);
                     }
                 }
@@ -382,11 +382,11 @@ mod tests {
         }
 
         #[test]
-        fn what_is_written_is_read(minor in -10_i128.pow(20)..10_i128.pow(20), decimals in 0_u8..5) {
+        fn formatted_amounts_round_trip(minor in -10_i128.pow(20)..10_i128.pow(20), decimals in 0_u8..5) {
             for decimal in ['.', ','] {
-                let form = AmountForm { decimal: Some(decimal), ..AmountForm::of(decimals) };
-                prop_assert_eq!(form.read(&form.write(minor)), Ok(minor));
-                let grouped = AmountForm { thousands: Some(if decimal == '.' { ',' } else { '.' }), ..form };
+                let format = AmountFormat { decimal: Some(decimal), ..AmountFormat::of(decimals) };
+                prop_assert_eq!(format.read(&format.write(minor)), Ok(minor));
+                let grouped = AmountFormat { thousands: Some(if decimal == '.' { ',' } else { '.' }), ..format };
                 prop_assert_eq!(grouped.read(&grouped.write_grouped(minor)), Ok(minor));
             }
         }

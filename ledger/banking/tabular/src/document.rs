@@ -2,7 +2,7 @@
 //!
 //! What a parser says of a sign that looks like another is of little use to the person who typed it; here that sign is named.
 
-use crate::text::{EncodingFault, TextEncoding, TextReader};
+use crate::text::{EncodingError, TextEncoding, TextReader};
 use serde::de::DeserializeOwned;
 use std::fs::File;
 use std::io::{self, Read};
@@ -23,14 +23,14 @@ pub fn read_document_file(path: &Path) -> io::Result<String> {
 pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
     TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
-        let Some(fault) = EncodingFault::of(&error) else { return error };
+        let Some(error) = EncodingError::of(&error) else { return error };
         // A byte that belongs to no letter does not make another encoding of it.
-        let is_damaged = fault.likely == TextEncoding::UTF_8;
+        let is_corrupt = error.likely == TextEncoding::UTF_8;
         let likely =
-            if is_damaged { "it is damaged".to_owned() } else { format!("it looks like {}", fault.likely) };
-        let line = fault.line;
-        let what = format!("line {line}: the text is not UTF-8 ({likely}); save the file as UTF-8");
-        io::Error::new(io::ErrorKind::InvalidData, what)
+            if is_corrupt { "it is damaged".to_owned() } else { format!("it looks like {}", error.likely) };
+        let line = error.line;
+        let message = format!("line {line}: the text is not UTF-8 ({likely}); save the file as UTF-8");
+        io::Error::new(io::ErrorKind::InvalidData, message)
     })?;
     // Old programs end lines so, and no format that is read here does.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
@@ -42,28 +42,28 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
 /// What the parser says, with the line; and the sign that was typed for another, if there is one.
 pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     toml::from_str(text).map_err(|error: toml::de::Error| {
-        let told = error.to_string().trim_end().to_owned();
-        let odd = error.span().and_then(|span| odd_sign(text, span.start));
-        odd.map_or(told.clone(), |odd| format!("{told}\n{odd}"))
+        let message = error.to_string().trim_end().to_owned();
+        let hint = error.span().and_then(|span| confusable_hint(text, span.start));
+        hint.map_or(message.clone(), |hint| format!("{message}\n{hint}"))
     })
 }
 
 /// A sentence about a sign that looks like one of the format's own, on the line in which a parser stopped; `at` is the
 /// byte where it did.
-pub fn odd_sign(text: &str, at: usize) -> Option<String> {
-    let at = (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at))?;
-    let begin = text[..at].rfind('\n').map_or(0, |feed| feed + 1);
-    let line = text[begin..].lines().next().unwrap_or_default();
+pub fn confusable_hint(text: &str, offset: usize) -> Option<String> {
+    let offset = (0..=offset.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset))?;
+    let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
+    let line = text[line_start..].lines().next().unwrap_or_default();
     if line.trim_start().starts_with("```") {
         return Some("lines with ``` stand around a text in chats and documents: take them away".to_owned());
     }
-    let (sign, what) = line.chars().find_map(|sign| odd(sign).map(|what| (sign, what)))?;
-    Some(format!("there is {what} (U+{:04X}) in this line: type it plainly", u32::from(sign)))
+    let (character, description) = line.chars().find_map(|character| describe_confusable(character).map(|description| (character, description)))?;
+    Some(format!("there is {description} (U+{:04X}) in this line: type it plainly", u32::from(character)))
 }
 
 /// What a sign is that is taken for another.
-fn odd(sign: char) -> Option<&'static str> {
-    Some(match sign {
+fn describe_confusable(character: char) -> Option<&'static str> {
+    Some(match character {
         '\u{201c}'..='\u{201f}' | '\u{2018}'..='\u{201b}' | '\u{ab}' | '\u{bb}' => "a typographic quote",
         '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' => "a space that does not break",
         '\u{3000}' | '\u{ff01}'..='\u{ff5e}' => "a full-width sign",
@@ -87,9 +87,9 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_read_however_they_were_saved() {
+    fn settings_parse_in_any_supported_encoding() {
         let text = "# Größe\ncolumn = \"Währung\"\n";
-        let wide = |to_bytes: fn(u16) -> [u8; 2]| {
+        let utf_16 = |to_bytes: fn(u16) -> [u8; 2]| {
             format!("\u{feff}{text}").encode_utf16().flat_map(to_bytes).collect::<Vec<u8>>()
         };
         for bytes in [
@@ -97,27 +97,27 @@ mod tests {
             format!("\u{feff}{text}").into_bytes(),
             text.replace('\n', "\r\n").into_bytes(),
             text.replace('\n', "\r").into_bytes(),
-            wide(u16::to_le_bytes),
-            wide(u16::to_be_bytes),
+            utf_16(u16::to_le_bytes),
+            utf_16(u16::to_be_bytes),
         ] {
             assert_eq!(read(&bytes), Ok(Rule { column: "Währung".to_owned() }));
         }
     }
 
     #[test]
-    fn what_is_wrong_is_named_as_it_was_typed() {
-        let told = |bytes: &[u8], what: &str| {
-            let fault = read(bytes).unwrap_err();
-            assert!(fault.contains(what), "{fault}");
+    fn errors_name_the_offending_character() {
+        let assert_error_contains = |bytes: &[u8], description: &str| {
+            let error = read(bytes).unwrap_err();
+            assert!(error.contains(description), "{error}");
         };
-        told(
+        assert_error_contains(
             b"# a\n# b\ncolumn = \"W\xe4hrung, Stra\xdfe\"\n",
             "line 3: the text is not UTF-8 (it looks like windows-1252)",
         );
-        told("a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(), "there is a typographic quote (U+201C)");
-        told("column\u{a0}= \"x\"\n".as_bytes(), "a space that does not break (U+00A0)");
-        told("column\u{ff1d}\"x\"\n".as_bytes(), "a full-width sign (U+FF1D)");
-        told(b"```toml\ncolumn = \"x\"\n```\n", "take them away");
+        assert_error_contains("a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(), "there is a typographic quote (U+201C)");
+        assert_error_contains("column\u{a0}= \"x\"\n".as_bytes(), "a space that does not break (U+00A0)");
+        assert_error_contains("column\u{ff1d}\"x\"\n".as_bytes(), "a full-width sign (U+FF1D)");
+        assert_error_contains(b"```toml\ncolumn = \"x\"\n```\n", "take them away");
         let plain = read(b"column = 1\n").unwrap_err();
         assert!(
             plain.starts_with("TOML parse error at line 1") && plain.ends_with("expected a string"),

@@ -39,10 +39,10 @@ mod spreadsheet;
 mod table;
 mod text;
 
-pub use amount::{AmountFault, AmountForm, AmountWrong, Signs, SignsSeen};
-pub use document::{from_toml, odd_sign, read_document, read_document_file};
-pub use name::{folded, is_called_total, same_name, tidy};
-pub use number::{Spelling, is_shortened, padded, plain_number, without_zeros};
+pub use amount::{AmountError, AmountFormat, AmountErrorKind, Separators, SeparatorDetector};
+pub use document::{from_toml, confusable_hint, read_document, read_document_file};
+pub use name::{folded, is_total_label, same_name, tidy};
+pub use number::{IntegerFormat, is_scientific_notation, padded, plain_number, strip_leading_zeros};
 pub use spreadsheet::as_text_cell;
-pub use table::{ColumnFault, HeaderRow, Table, TableFault, TableForm, TableRow};
-pub use text::{EncodingFault, NotText, TextEncoding, TextReader};
+pub use table::{AmbiguousColumnError, HeaderRow, Table, TableError, TableConfig, TableRow};
+pub use text::{EncodingError, NotTextError, TextEncoding, TextReader};

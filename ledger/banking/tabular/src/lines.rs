@@ -21,7 +21,7 @@ impl LineCount {
     }
 
     /// The line of the next byte, which must be no line end.
-    fn here(&mut self) -> u64 {
+    fn current_line(&mut self) -> u64 {
         self.line += std::mem::take(&mut self.carriage_returns);
         self.line
     }
@@ -36,15 +36,15 @@ impl LineCount {
     }
 
     /// The line on which a text that begins here ends.
-    pub(crate) fn pass(&mut self, mut text: &[u8]) -> u64 {
-        while let Some(place) = memchr2(b'\n', b'\r', text) {
-            if place > 0 {
-                self.here();
+    pub(crate) fn advance(&mut self, mut text: &[u8]) -> u64 {
+        while let Some(index) = memchr2(b'\n', b'\r', text) {
+            if index > 0 {
+                self.current_line();
             }
-            self.end(text[place]);
-            text = &text[place + 1..];
+            self.end(text[index]);
+            text = &text[index + 1..];
         }
-        if text.is_empty() { self.line } else { self.here() }
+        if text.is_empty() { self.line } else { self.current_line() }
     }
 }
 
@@ -54,22 +54,22 @@ pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 /// More than a row may have came without an end of it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("a row is longer than {0} bytes")]
-pub(crate) struct TooLong(pub(crate) usize);
+pub(crate) struct RowTooLong(pub(crate) usize);
 
 /// Reads through, and notes where lines begin.
 pub(crate) struct CountedLines<R> {
     reader: R,
     count: LineCount,
     /// Offset and number of each line begun and not yet asked for; lines without anything in them are left out.
-    begun: VecDeque<(u64, u64)>,
+    line_starts: VecDeque<(u64, u64)>,
     offset: u64,
-    is_between: bool,
+    is_between_lines: bool,
     since_record: usize,
     row_bytes_max: usize,
     /// The text from the record on that came out last.
-    kept: Vec<u8>,
-    kept_from: u64,
-    record_from: u64,
+    retained: Vec<u8>,
+    retained_offset: u64,
+    record_offset: u64,
 }
 
 impl<R> CountedLines<R> {
@@ -77,14 +77,14 @@ impl<R> CountedLines<R> {
         Self {
             reader,
             count: LineCount::at(line),
-            begun: VecDeque::new(),
+            line_starts: VecDeque::new(),
             offset: 0,
-            is_between: true,
+            is_between_lines: true,
             since_record: 0,
             row_bytes_max,
-            kept: Vec::new(),
-            kept_from: 0,
-            record_from: 0,
+            retained: Vec::new(),
+            retained_offset: 0,
+            record_offset: 0,
         }
     }
 
@@ -95,52 +95,52 @@ impl<R> CountedLines<R> {
 
     /// A record came out that was begun at this offset: the line on which its first cell stands.
     pub(crate) fn line_of_record(&mut self, offset: u64) -> u64 {
-        (self.since_record, self.record_from) = (0, offset);
-        while self.begun.front().is_some_and(|(begin, _)| *begin < offset) {
-            self.begun.pop_front();
+        (self.since_record, self.record_offset) = (0, offset);
+        while self.line_starts.front().is_some_and(|(start, _)| *start < offset) {
+            self.line_starts.pop_front();
         }
-        self.begun.front().map_or(self.count.line, |(_, line)| *line)
+        self.line_starts.front().map_or(self.count.line, |(_, line)| *line)
     }
 
     /// The text between two offsets, of which the first is that of the record that came out last.
     pub(crate) fn text(&self, from: u64, to: u64) -> &[u8] {
-        let place =
-            |offset: u64| usize::try_from(offset.saturating_sub(self.kept_from)).unwrap_or(usize::MAX);
-        self.kept.get(place(from)..place(to)).unwrap_or_default()
+        let index =
+            |offset: u64| usize::try_from(offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
+        self.retained.get(index(from)..index(to)).unwrap_or_default()
     }
 
-    fn keep(&mut self, text: &[u8]) {
-        let passed = usize::try_from(self.record_from.saturating_sub(self.kept_from)).unwrap_or(usize::MAX);
-        let passed = passed.min(self.kept.len());
-        self.kept.drain(..passed);
-        self.kept_from += passed as u64;
-        self.kept.extend_from_slice(text);
+    fn retain(&mut self, text: &[u8]) {
+        let consumed = usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
+        let consumed = consumed.min(self.retained.len());
+        self.retained.drain(..consumed);
+        self.retained_offset += consumed as u64;
+        self.retained.extend_from_slice(text);
     }
 
     /// Whether everything read lies before this offset and the last of it was no line end.
-    pub(crate) fn is_cut_off_at(&self, offset: u64) -> bool {
-        offset == self.offset && !self.is_between
+    pub(crate) fn is_truncated_at(&self, offset: u64) -> bool {
+        offset == self.offset && !self.is_between_lines
     }
 
-    fn note(&mut self, text: &[u8]) {
-        let mut place = 0;
-        while place < text.len() {
-            if self.is_between {
-                let ends = text[place..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
-                text[place..place + ends].iter().for_each(|byte| self.count.end(*byte));
-                place += ends;
-                if place == text.len() {
+    fn record_line_starts(&mut self, text: &[u8]) {
+        let mut index = 0;
+        while index < text.len() {
+            if self.is_between_lines {
+                let line_endings = text[index..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
+                text[index..index + line_endings].iter().for_each(|byte| self.count.end(*byte));
+                index += line_endings;
+                if index == text.len() {
                     break;
                 }
-                self.begun.push_back((self.offset + place as u64, self.count.here()));
-                self.is_between = false;
+                self.line_starts.push_back((self.offset + index as u64, self.count.current_line()));
+                self.is_between_lines = false;
             }
-            match memchr2(b'\n', b'\r', &text[place..]) {
+            match memchr2(b'\n', b'\r', &text[index..]) {
                 Some(length) => {
-                    place += length;
-                    self.is_between = true;
+                    index += length;
+                    self.is_between_lines = true;
                 }
-                None => place = text.len(),
+                None => index = text.len(),
             }
         }
         self.offset += text.len() as u64;
@@ -150,12 +150,12 @@ impl<R> CountedLines<R> {
 impl<R: Read> Read for CountedLines<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.since_record > self.row_bytes_max.saturating_add(BUFFER_BYTES) {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, TooLong(self.row_bytes_max)));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, RowTooLong(self.row_bytes_max)));
         }
         let size = self.reader.read(buffer)?;
         self.since_record += size;
-        self.keep(&buffer[..size]);
-        self.note(&buffer[..size]);
+        self.retain(&buffer[..size]);
+        self.record_line_starts(&buffer[..size]);
         Ok(size)
     }
 }
@@ -165,17 +165,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_counted_as_an_editor_counts_them() {
+    fn line_numbers_match_an_editor() {
         let text = b"a\r\nb\r\r\n\r\nc\rd\n\ne";
-        for piece in 1..text.len() {
+        for chunk_size in 1..text.len() {
             let mut lines = CountedLines::new(&text[..], 1, 100);
-            let mut buffer = vec![0; piece];
+            let mut buffer = vec![0; chunk_size];
             while lines.read(&mut buffer).unwrap() > 0 {}
-            let numbers: Vec<u64> = lines.begun.iter().map(|(_, line)| *line).collect();
-            assert_eq!(numbers, [1, 2, 4, 5, 7], "read {piece} bytes at a time");
-            assert!(lines.is_cut_off_at(text.len() as u64));
+            let numbers: Vec<u64> = lines.line_starts.iter().map(|(_, line)| *line).collect();
+            assert_eq!(numbers, [1, 2, 4, 5, 7], "read {chunk_size} bytes at a time");
+            assert!(lines.is_truncated_at(text.len() as u64));
             let mut count = LineCount::at(1);
-            assert_eq!(text.chunks(piece).map(|part| count.pass(part)).last(), Some(7));
+            assert_eq!(text.chunks(chunk_size).map(|chunk| count.advance(chunk)).last(), Some(7));
         }
     }
 }

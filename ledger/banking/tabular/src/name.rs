@@ -15,14 +15,14 @@ pub fn folded(text: &str) -> Cow<'_, str> {
         return folded_ascii(text);
     }
     // Upper case first: it unites ß with ss, and the Greek sigma at a word's end with the others.
-    let letters: String = text.nfkc().filter(|letter| !is_unseen(*letter)).collect();
-    let letters: String = letters.to_uppercase().to_lowercase().nfkc().collect();
-    Cow::Owned(spaced(&letters))
+    let normalized: String = text.nfkc().filter(|character| !is_invisible(*character)).collect();
+    let normalized: String = normalized.to_uppercase().to_lowercase().nfkc().collect();
+    Cow::Owned(collapse_spaces(&normalized))
 }
 
 /// With single spaces; an underscore is one, where a program could not write one.
-fn spaced(letters: &str) -> String {
-    let words = letters.split(|letter: char| letter.is_whitespace() || letter == '_');
+fn collapse_spaces(text: &str) -> String {
+    let words = text.split(|character: char| character.is_whitespace() || character == '_');
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
@@ -33,37 +33,37 @@ pub fn tidy(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
-    let plain = |letter: char| if letter.is_whitespace() && !letter.is_ascii() { ' ' } else { letter };
-    let letters: String = text.nfc().filter(|letter| !is_unseen(*letter)).map(plain).collect();
-    if letters == text { Cow::Borrowed(text) } else { Cow::Owned(letters) }
+    let plain = |character: char| if character.is_whitespace() && !character.is_ascii() { ' ' } else { character };
+    let normalized: String = text.nfc().filter(|character| !is_invisible(*character)).map(plain).collect();
+    if normalized == text { Cow::Borrowed(text) } else { Cow::Owned(normalized) }
 }
 
 fn folded_ascii(text: &str) -> Cow<'_, str> {
-    let mut before = b'x';
+    let mut previous = b'x';
     let is_folded = text.bytes().all(|byte| {
-        let is_space_after_space = byte == b' ' && before == b' ';
-        before = byte;
+        let is_space_after_space = byte == b' ' && previous == b' ';
+        previous = byte;
         let is_other_space = byte == b'_' || (byte != b' ' && byte.is_ascii_whitespace());
         !is_space_after_space && !byte.is_ascii_uppercase() && !is_other_space
     });
     if is_folded {
         return Cow::Borrowed(text);
     }
-    Cow::Owned(spaced(&text.to_ascii_lowercase()))
+    Cow::Owned(collapse_spaces(&text.to_ascii_lowercase()))
 }
 
 /// Marks of byte order, soft hyphens and joiners, which survive copying from a page.
-fn is_unseen(letter: char) -> bool {
-    matches!(letter, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+fn is_invisible(character: char) -> bool {
+    matches!(character, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
 /// Whether a person would take both for the same name.
-pub fn same_name(one: &str, other: &str) -> bool {
-    one == other || folded(one) == folded(other)
+pub fn same_name(left: &str, right: &str) -> bool {
+    left == right || folded(left) == folded(right)
 }
 
 /// What rows of totals are called, folded.
-const TOTALS: [&str; 13] = [
+const TOTAL_LABELS: [&str; 13] = [
     "total",
     "totals",
     "grand total",
@@ -80,8 +80,8 @@ const TOTALS: [&str; 13] = [
 ];
 
 /// Whether a cell says that its row has the totals of those above.
-pub fn is_called_total(cell: &str) -> bool {
-    TOTALS.contains(&folded(cell.trim_end_matches(':')).as_ref())
+pub fn is_total_label(cell: &str) -> bool {
+    TOTAL_LABELS.contains(&folded(cell.trim_end_matches(':')).as_ref())
 }
 
 #[cfg(test)]
@@ -89,8 +89,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_name_are_the_same() {
-        for (one, other) in [
+    fn spelling_variants_compare_equal() {
+        for (left, right) in [
             ("Betrag (EUR)", "  betrag  (eur) "),
             ("Währung", "Wa\u{308}hrung"),
             ("Größe", "GRÖSSE"),
@@ -103,15 +103,15 @@ mod tests {
             ("a\tb", "A b"),
             ("trans_id", "Trans Id"),
         ] {
-            assert!(same_name(one, other), "{one} {other}");
+            assert!(same_name(left, right), "{left} {right}");
         }
-        for (one, other) in [("Betrag", "Betrage"), ("Gebühr", "Gebuhr"), ("a b", "ab"), ("", "a")] {
-            assert!(!same_name(one, other), "{one} {other}");
+        for (left, right) in [("Betrag", "Betrage"), ("Gebühr", "Gebuhr"), ("a b", "ab"), ("", "a")] {
+            assert!(!same_name(left, right), "{left} {right}");
         }
     }
 
     #[test]
-    fn texts_that_look_the_same_are_one_and_others_stay() {
+    fn tidy_unifies_only_identical_looking_text() {
         for (text, plain) in [
             ("Ba\u{308}cker", "Bäcker"),
             ("DE89\u{a0}3704\u{202f}0044", "DE89 3704 0044"),
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn folding_again_changes_nothing() {
+    fn folding_is_idempotent() {
         for text in ["Straße  7", "ΟΔΟΣ", "a b", "İstanbul", "ﬁn"] {
             let once = folded(text).into_owned();
             assert_eq!(folded(&once), once);

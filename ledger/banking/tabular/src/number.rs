@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 /// How a whole number is written that is not just its digits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Spelling {
+pub enum IntegerFormat {
     /// `4711.0`, as programs write whole columns in which a cell is empty.
     WithDecimals,
     /// `4,711`: this sign stands between thousands.
@@ -15,27 +15,27 @@ pub enum Spelling {
 /// no such spelling, plain numbers too.
 ///
 /// Code that makes ids of such texts decides whether they can be anything else: `1.100` may be a number of a chart of accounts.
-pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, Spelling)> {
+pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    if let Some((whole, decimals)) = text.split_once(['.', ','])
-        && is_digits(whole)
+    if let Some((integer_part, decimals)) = text.split_once(['.', ','])
+        && is_digits(integer_part)
         && matches!(decimals, "0" | "00")
     {
-        return Some((Cow::Borrowed(whole), Spelling::WithDecimals));
+        return Some((Cow::Borrowed(integer_part), IntegerFormat::WithDecimals));
     }
-    let sign = text.chars().find(|letter| !letter.is_ascii_digit())?;
-    if !matches!(sign, '.' | ',' | '\'' | ' ' | '\u{a0}' | '\u{202f}' | '\u{2019}') {
+    let separator = text.chars().find(|character| !character.is_ascii_digit())?;
+    if !matches!(separator, '.' | ',' | '\'' | ' ' | '\u{a0}' | '\u{202f}' | '\u{2019}') {
         return None;
     }
-    let mut groups = text.split(sign);
-    let begins = groups.next().is_some_and(|head| (1..=3).contains(&head.len()) && is_digits(head));
+    let mut groups = text.split(separator);
+    let has_leading_group = groups.next().is_some_and(|leading_group| (1..=3).contains(&leading_group.len()) && is_digits(leading_group));
     let is_grouped =
-        begins && !text.starts_with('0') && groups.all(|group| group.len() == 3 && is_digits(group));
-    is_grouped.then(|| (Cow::Owned(text.replace(sign, "")), Spelling::Grouped(sign)))
+        has_leading_group && !text.starts_with('0') && groups.all(|group| group.len() == 3 && is_digits(group));
+    is_grouped.then(|| (Cow::Owned(text.replace(separator, "")), IntegerFormat::Grouped(separator)))
 }
 
 /// A number without the zeros in front of it, which spreadsheets take away; `None` where it has none, or is no number.
-pub fn without_zeros(text: &str) -> Option<&str> {
+pub fn strip_leading_zeros(text: &str) -> Option<&str> {
     let digits = text.trim_start_matches('0');
     let is_number = text.len() > 1 && text.bytes().all(|byte| byte.is_ascii_digit());
     (is_number && digits.len() < text.len()).then_some(if digits.is_empty() { "0" } else { digits })
@@ -48,10 +48,10 @@ pub fn padded(text: &str, digits: usize) -> Option<String> {
 }
 
 /// `2.02603E+15`: what a spreadsheet leaves of a long number. A million numbers look so.
-pub fn is_shortened(text: &str) -> bool {
-    let Some((digits, power)) = text.split_once(['E', 'e']) else { return false };
+pub fn is_scientific_notation(text: &str) -> bool {
+    let Some((digits, exponent)) = text.split_once(['E', 'e']) else { return false };
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    power.strip_prefix('+').is_some_and(is_number) && is_number(&digits.replace(['.', ','], ""))
+    exponent.strip_prefix('+').is_some_and(is_number) && is_number(&digits.replace(['.', ','], ""))
 }
 
 #[cfg(test)]
@@ -59,35 +59,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn zeros_in_front_come_and_go() {
+    fn leading_zeros_are_stripped_and_padded() {
         assert_eq!(
-            (without_zeros("0001"), without_zeros("000"), without_zeros("1")),
+            (strip_leading_zeros("0001"), strip_leading_zeros("000"), strip_leading_zeros("1")),
             (Some("1"), Some("0"), None)
         );
-        assert_eq!((without_zeros("00a"), without_zeros("0"), without_zeros("0,5")), (None, None, None));
+        assert_eq!((strip_leading_zeros("00a"), strip_leading_zeros("0"), strip_leading_zeros("0,5")), (None, None, None));
         assert_eq!((padded("17", 4).as_deref(), padded("17", 2), padded("x", 4)), (Some("0017"), None, None));
     }
 
     #[test]
-    fn what_a_spreadsheet_shortened_is_known() {
+    fn scientific_notation_is_detected() {
         for text in ["2.02603E+15", "6,2E+18", "1e+5"] {
-            assert!(is_shortened(text), "{text}");
+            assert!(is_scientific_notation(text), "{text}");
         }
         for text in ["2.02603", "E+15", "1E5", "DE+15", "1E+x"] {
-            assert!(!is_shortened(text), "{text}");
+            assert!(!is_scientific_notation(text), "{text}");
         }
     }
 
     #[test]
-    fn whole_numbers_are_told_by_their_spelling() {
-        for (text, digits, spelling) in [
-            ("4711.0", "4711", Spelling::WithDecimals),
-            ("4711,00", "4711", Spelling::WithDecimals),
-            ("4,711", "4711", Spelling::Grouped(',')),
-            ("1.004.711", "1004711", Spelling::Grouped('.')),
-            ("1\u{202f}004", "1004", Spelling::Grouped('\u{202f}')),
+    fn formatted_integers_are_recognized() {
+        for (text, digits, format) in [
+            ("4711.0", "4711", IntegerFormat::WithDecimals),
+            ("4711,00", "4711", IntegerFormat::WithDecimals),
+            ("4,711", "4711", IntegerFormat::Grouped(',')),
+            ("1.004.711", "1004711", IntegerFormat::Grouped('.')),
+            ("1\u{202f}004", "1004", IntegerFormat::Grouped('\u{202f}')),
         ] {
-            assert_eq!(plain_number(text), Some((digits.into(), spelling)), "{text}");
+            assert_eq!(plain_number(text), Some((digits.into(), format)), "{text}");
         }
         for text in
             ["4711", "", ".0", "12.34.56.789", "1,00,000", "4711.5", "0.125", "a.0", "DE89 3704", "1.004,711"]

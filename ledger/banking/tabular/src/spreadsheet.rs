@@ -5,12 +5,12 @@ use std::borrow::Cow;
 /// The text as a cell that no spreadsheet takes for a formula: one that begins as a formula does, such as `=1+1`, gets an
 /// apostrophe before it. Plain numbers, `-12.50` for one, are as they were.
 pub fn as_text_cell(text: &str) -> Cow<'_, str> {
-    let begins_formula =
+    let starts_like_formula =
         text.starts_with(['=', '+', '-', '@', '\t', '\r', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);
     let rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     let is_number =
         !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b','));
-    if begins_formula && !is_number { Cow::Owned(format!("'{text}")) } else { Cow::Borrowed(text) }
+    if starts_like_formula && !is_number { Cow::Owned(format!("'{text}")) } else { Cow::Borrowed(text) }
 }
 
 #[cfg(test)]
@@ -18,7 +18,7 @@ mod tests {
     use super::as_text_cell;
 
     #[test]
-    fn formulas_become_text_and_numbers_stay() {
+    fn formulas_are_escaped_and_numbers_are_unchanged() {
         for (text, cell) in [
             ("=1+1", "'=1+1"),
             ("@SUM(A1)", "'@SUM(A1)"),

@@ -6,12 +6,12 @@
 //!
 //! **Limits.** Header and delimiter are looked for in the first 64 KiB. A row has [`TableForm::row_bytes_max`] bytes.
 
-mod find;
+mod detect;
 mod quotes;
 
-use crate::lines::{BUFFER_BYTES, CountedLines, LineCount, TooLong};
+use crate::lines::{BUFFER_BYTES, CountedLines, LineCount, RowTooLong};
 use crate::name::{folded, same_name};
-use crate::text::{EncodingFault, TextEncoding, TextReader};
+use crate::text::{EncodingError, TextEncoding, TextReader};
 use csv::{ErrorKind, Reader, ReaderBuilder, StringRecord, Trim};
 use memchr::memchr2;
 use quotes::RawRecord;
@@ -19,7 +19,7 @@ use std::io::{Chain, Cursor, Read};
 
 /// What a caller knows of a file; the default is right for nearly every one.
 #[derive(Clone, Debug)]
-pub struct TableForm {
+pub struct TableConfig {
     /// How bytes are letters, unless the file itself tells; UTF-8 where nothing is stated.
     pub encoding: Option<TextEncoding>,
     /// What stands between cells, one ASCII character. Another is taken if only that one gives the columns asked for.
@@ -35,12 +35,12 @@ pub struct TableForm {
     pub width: usize,
     /// Whether cells may be missing at a row's end, as spreadsheets leave them out where they are empty; they are then
     /// empty. Otherwise such a row is a fault.
-    pub may_be_short: bool,
+    pub allow_short_rows: bool,
     /// The longest row.
     pub row_bytes_max: usize,
 }
 
-impl Default for TableForm {
+impl Default for TableConfig {
     fn default() -> Self {
         Self {
             encoding: None,
@@ -49,7 +49,7 @@ impl Default for TableForm {
             header: HeaderRow::Named,
             columns: Vec::new(),
             width: 0,
-            may_be_short: false,
+            allow_short_rows: false,
             row_bytes_max: 1 << 20,
         }
     }
@@ -66,10 +66,10 @@ pub enum HeaderRow {
 
 /// What is wrong with a file or a row of it.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum TableFault {
+pub enum TableError {
     /// The text is not in the encoding that it is read in; nothing comes after this.
     #[error(transparent)]
-    Encoding(#[from] EncodingFault),
+    Encoding(#[from] EncodingError),
     /// A row has cells behind those of the header; the next row can be read.
     #[error(
         "line {line}: has {found} columns where the header has {expected}; is a quote or a delimiter missing?"
@@ -84,7 +84,7 @@ pub enum TableFault {
     },
     /// The last row is incomplete and has no line end; nothing comes after this.
     #[error("line {line}: the file ends in the middle of this row")]
-    CutOff {
+    Truncated {
         /// Where it begins.
         line: u64,
     },
@@ -97,53 +97,53 @@ pub enum TableFault {
         bytes_max: usize,
     },
     /// The file cannot be read on.
-    #[error("line {line}: the file cannot be read: {what}")]
+    #[error("line {line}: the file cannot be read: {message}")]
     Unreadable {
         /// The row that was to come.
         line: u64,
         /// In the words of the operating system.
-        what: String,
+        message: String,
     },
 }
 
-impl TableFault {
+impl TableError {
     /// The line on which it is, counted from 1.
     pub fn line(&self) -> u64 {
         match self {
-            Self::Encoding(fault) => fault.line,
+            Self::Encoding(error) => error.line,
             Self::Columns { line, .. }
-            | Self::CutOff { line }
+            | Self::Truncated { line }
             | Self::TooLong { line, .. }
             | Self::Unreadable { line, .. } => *line,
         }
     }
 
     /// The fault without its line, which [`TableFault::line`] tells.
-    pub fn what(&self) -> String {
-        let words = self.to_string();
-        words.split_once(": ").map_or(words.clone(), |(_, what)| what.to_owned())
+    pub fn message(&self) -> String {
+        let text = self.to_string();
+        text.split_once(": ").map_or(text.clone(), |(_, message)| message.to_owned())
     }
 }
 
 /// A name that means more than one column.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ColumnFault {
+pub struct AmbiguousColumnError {
     /// As it was asked for.
     pub name: String,
     /// The names in the header that are the same but for spelling.
     pub found: Vec<String>,
     /// Where they stand, counted from 1.
-    pub places: Vec<usize>,
+    pub positions: Vec<usize>,
 }
 
-impl std::fmt::Display for ColumnFault {
+impl std::fmt::Display for AmbiguousColumnError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { name, found, places } = self;
+        let Self { name, found, positions } = self;
         if found.iter().any(|other| Some(other) != found.first()) {
             return write!(f, "'{name}' may be any of {found:?}; write it exactly as the file does");
         }
-        let numbers: Vec<String> = places.iter().map(usize::to_string).collect();
-        let times = if places.len() == 2 { "twice".to_owned() } else { format!("{} times", places.len()) };
+        let numbers: Vec<String> = positions.iter().map(usize::to_string).collect();
+        let times = if positions.len() == 2 { "twice".to_owned() } else { format!("{} times", positions.len()) };
         write!(
             f,
             "'{name}' stands in the header {times}; say which column is meant by its number: {}",
@@ -152,7 +152,7 @@ impl std::fmt::Display for ColumnFault {
     }
 }
 
-impl std::error::Error for ColumnFault {}
+impl std::error::Error for AmbiguousColumnError {}
 
 type Text<R> = CountedLines<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
 
@@ -163,11 +163,11 @@ pub struct Table<R> {
     header_line: u64,
     delimiter: u8,
     quote: u8,
-    may_be_short: bool,
+    allow_short_rows: bool,
     row_bytes_max: usize,
     record: StringRecord,
-    is_over: bool,
-    headers_again: u32,
+    is_finished: bool,
+    repeated_headers: u32,
 }
 
 /// A row, with at least as many cells as the header has.
@@ -210,18 +210,18 @@ impl<R: Read> Table<R> {
     ///
     /// # Errors
     /// Where not even the beginning can be read.
-    pub fn open(reader: R, form: &TableForm) -> Result<Self, TableFault> {
-        let mut text = TextReader::new(reader, form.encoding);
+    pub fn open(reader: R, config: &TableConfig) -> Result<Self, TableError> {
+        let mut text = TextReader::new(reader, config.encoding);
         let mut head = Vec::new();
         // A fault stays in the reader and comes again when it is met in earnest.
-        let _told_later = text.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut head);
-        let found = find::find(&head, form);
-        let lines_before = u64::from(found.skipped > 0);
-        head.drain(..found.skipped);
-        let lines = CountedLines::new(Cursor::new(head).chain(text), 1 + lines_before, form.row_bytes_max);
+        let _deferred_result = text.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut head);
+        let layout = detect::find(&head, config);
+        let lines_before = u64::from(layout.skipped_bytes > 0);
+        head.drain(..layout.skipped_bytes);
+        let lines = CountedLines::new(Cursor::new(head).chain(text), 1 + lines_before, config.row_bytes_max);
         let reader = ReaderBuilder::new()
-            .delimiter(found.delimiter)
-            .quote(form.quote)
+            .delimiter(layout.delimiter)
+            .quote(config.quote)
             .has_headers(false)
             .flexible(true)
             .trim(Trim::None)
@@ -231,21 +231,21 @@ impl<R: Read> Table<R> {
             reader,
             header: Vec::new(),
             header_line: 0,
-            delimiter: found.delimiter,
-            quote: form.quote,
-            may_be_short: form.may_be_short,
-            row_bytes_max: form.row_bytes_max,
+            delimiter: layout.delimiter,
+            quote: config.quote,
+            allow_short_rows: config.allow_short_rows,
+            row_bytes_max: config.row_bytes_max,
             record: StringRecord::new(),
-            is_over: false,
-            headers_again: 0,
+            is_finished: false,
+            repeated_headers: 0,
         };
-        if form.header == HeaderRow::Named {
-            for _ in 0..=found.header {
+        if config.header == HeaderRow::Named {
+            for _ in 0..=layout.header_index {
                 table.header_line = table.read()?.unwrap_or_default();
             }
             table.header = table.record.iter().map(|name| name.trim().to_owned()).collect();
             let named = table.header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
-            table.header.truncate(named.max(form.width));
+            table.header.truncate(named.max(config.width));
         }
         Ok(table)
     }
@@ -274,60 +274,60 @@ impl<R: Read> Table<R> {
     ///
     /// # Errors
     /// Where several are.
-    pub fn column(&self, name: &str) -> Result<Option<usize>, ColumnFault> {
-        let those = |is_it: &dyn Fn(&str) -> bool| -> Vec<usize> {
-            (0..self.header.len()).filter(|column| is_it(&self.header[*column])).collect()
+    pub fn column(&self, name: &str) -> Result<Option<usize>, AmbiguousColumnError> {
+        let matching = |is_match: &dyn Fn(&str) -> bool| -> Vec<usize> {
+            (0..self.header.len()).filter(|column| is_match(&self.header[*column])).collect()
         };
-        let exact = those(&|known| known == name.trim());
-        let found = if exact.is_empty() { those(&|known| same_name(known, name)) } else { exact };
+        let exact = matching(&|header_name| header_name == name.trim());
+        let found = if exact.is_empty() { matching(&|header_name| same_name(header_name, name)) } else { exact };
         if let [] | [_] = found[..] {
             return Ok(found.first().copied());
         }
         let names = found.iter().map(|column| self.header[*column].clone()).collect();
-        let places = found.iter().map(|column| column + 1).collect();
-        Err(ColumnFault { name: name.to_owned(), found: names, places })
+        let positions = found.iter().map(|column| column + 1).collect();
+        Err(AmbiguousColumnError { name: name.to_owned(), found: names, positions })
     }
 
     /// The next row that has anything in it; `None` at the end.
     ///
     /// # Errors
     /// See [`TableFault`]; each says whether another row can come.
-    pub fn next_row(&mut self) -> Result<Option<TableRow<'_>>, TableFault> {
+    pub fn next_row(&mut self) -> Result<Option<TableRow<'_>>, TableError> {
         loop {
             let Some(line) = self.read()? else { return Ok(None) };
-            if self.is_header_again() {
-                self.headers_again += 1;
+            if self.is_repeated_header() {
+                self.repeated_headers += 1;
                 continue;
             }
             self.check_width(line)?;
-            return Ok(Some(TableRow { record: &self.record, line, section: self.headers_again }));
+            return Ok(Some(TableRow { record: &self.record, line, section: self.repeated_headers }));
         }
     }
 
     /// Reads the next record with something in it, and tells its line.
-    fn read(&mut self) -> Result<Option<u64>, TableFault> {
-        while !self.is_over {
+    fn read(&mut self) -> Result<Option<u64>, TableError> {
+        while !self.is_finished {
             let offset = self.reader.position().byte();
             let read = self.reader.read_record(&mut self.record);
             let line = self.reader.get_mut().line_of_record(offset);
             match read {
                 Ok(true) if self.record.as_slice().len() > self.row_bytes_max => {
-                    self.is_over = true;
-                    return Err(TableFault::TooLong { line, bytes_max: self.row_bytes_max });
+                    self.is_finished = true;
+                    return Err(TableError::TooLong { line, bytes_max: self.row_bytes_max });
                 }
                 Ok(true) => {
-                    if let Some(fault) = self.open_quote(offset, line) {
-                        self.is_over = true;
-                        return Err(fault);
+                    if let Some(error) = self.unclosed_quote_error(offset, line) {
+                        self.is_finished = true;
+                        return Err(error);
                     }
                     if self.record.iter().any(|cell| !cell.trim().is_empty()) {
                         return Ok(Some(line));
                     }
                 }
-                Ok(false) => self.is_over = true,
+                Ok(false) => self.is_finished = true,
                 Err(error) => {
-                    self.is_over = true;
-                    return Err(fault(line, error));
+                    self.is_finished = true;
+                    return Err(table_error(line, error));
                 }
             }
         }
@@ -335,32 +335,32 @@ impl<R: Read> Table<R> {
     }
 
     /// What is wrong with the quotes of the record that was begun at this offset and line, if it has swallowed others.
-    fn open_quote(&self, offset: u64, line: u64) -> Option<TableFault> {
+    fn unclosed_quote_error(&self, offset: u64, line: u64) -> Option<TableError> {
         let (lines, end) = (self.reader.get_ref(), self.reader.position().byte());
         // Only a record of several lines, or the last one, can have.
         let has_lines = memchr2(b'\n', b'\r', self.record.as_slice().as_bytes()).is_some();
-        if !has_lines && !lines.is_cut_off_at(end) {
+        if !has_lines && !lines.is_truncated_at(end) {
             return None;
         }
         let bytes = lines.text(offset, end);
         let raw = RawRecord { bytes, delimiter: self.delimiter, quote: self.quote };
-        let (place, what) = raw.fault()?;
+        let (quote_offset, message) = raw.error()?;
         let begin = bytes.iter().position(|byte| !matches!(byte, b'\n' | b'\r')).unwrap_or_default();
-        let line = LineCount::at(line).pass(bytes.get(begin..place).unwrap_or_default());
-        Some(TableFault::Unreadable {
+        let line = LineCount::at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
+        Some(TableError::Unreadable {
             line,
-            what: format!("a cell {what}: take that quote away, or double the quotes within texts"),
+            message: format!("a cell {message}: take that quote away, or double the quotes within texts"),
         })
     }
 
-    fn is_header_again(&self) -> bool {
+    fn is_repeated_header(&self) -> bool {
         !self.header.is_empty()
             && self.record.len() >= self.header.len()
             && self.record.iter().take(self.header.len()).map(str::trim).eq(self.header.iter())
     }
 
     /// Cells behind the header's must be empty; fewer are the caller's choice, but not in a file that was cut off.
-    fn check_width(&mut self, line: u64) -> Result<(), TableFault> {
+    fn check_width(&mut self, line: u64) -> Result<(), TableError> {
         let expected = self.header.len();
         if expected == 0 {
             return Ok(());
@@ -368,84 +368,84 @@ impl<R: Read> Table<R> {
         let cells = self.record.iter().zip(1..);
         let found = cells.filter(|(cell, _)| !cell.trim().is_empty()).last().map_or(0, |(_, number)| number);
         if found > expected {
-            return Err(TableFault::Columns { line, found, expected });
+            return Err(TableError::Columns { line, found, expected });
         }
         if self.record.len() < expected {
-            if self.reader.get_ref().is_cut_off_at(self.reader.position().byte()) {
-                return Err(TableFault::CutOff { line });
+            if self.reader.get_ref().is_truncated_at(self.reader.position().byte()) {
+                return Err(TableError::Truncated { line });
             }
-            if !self.may_be_short {
-                return Err(TableFault::Columns { line, found: self.record.len(), expected });
+            if !self.allow_short_rows {
+                return Err(TableError::Columns { line, found: self.record.len(), expected });
             }
         }
         Ok(())
     }
 }
 
-fn fault(line: u64, error: csv::Error) -> TableFault {
-    let what = error.to_string();
-    let ErrorKind::Io(error) = error.into_kind() else { return TableFault::Unreadable { line, what } };
-    if let Some(fault) = EncodingFault::of(&error) {
-        return TableFault::Encoding(fault);
+fn table_error(line: u64, error: csv::Error) -> TableError {
+    let message = error.to_string();
+    let ErrorKind::Io(error) = error.into_kind() else { return TableError::Unreadable { line, message } };
+    if let Some(table_error) = EncodingError::of(&error) {
+        return TableError::Encoding(table_error);
     }
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<TooLong>()) {
-        Some(TooLong(bytes_max)) => TableFault::TooLong { line, bytes_max: *bytes_max },
-        None => TableFault::Unreadable { line, what },
+    match error.get_ref().and_then(|inner| inner.downcast_ref::<RowTooLong>()) {
+        Some(RowTooLong(bytes_max)) => TableError::TooLong { line, bytes_max: *bytes_max },
+        None => TableError::Unreadable { line, message },
     }
 }
 
 /// How many of these names, folded, a row has.
-fn names_in(record: &StringRecord, wanted: &[String]) -> usize {
+fn count_matching_names(record: &StringRecord, expected_names: &[String]) -> usize {
     let cells: Vec<_> = record.iter().map(folded).collect();
-    wanted.iter().filter(|name| cells.iter().any(|cell| cell == *name)).count()
+    expected_names.iter().filter(|name| cells.iter().any(|cell| cell == *name)).count()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn form(columns: &[&str]) -> TableForm {
-        TableForm { columns: columns.iter().map(|name| (*name).to_owned()).collect(), ..TableForm::default() }
+    fn config(columns: &[&str]) -> TableConfig {
+        TableConfig { columns: columns.iter().map(|name| (*name).to_owned()).collect(), ..TableConfig::default() }
     }
 
     /// Lines and first two cells of all rows, or the fault.
-    fn rows(text: &[u8], form: &TableForm) -> Vec<Result<(u64, String), TableFault>> {
-        let mut table = Table::open(text, form).unwrap();
+    fn rows(text: &[u8], config: &TableConfig) -> Vec<Result<(u64, String), TableError>> {
+        let mut table = Table::open(text, config).unwrap();
         let mut rows = Vec::new();
         loop {
             match table.next_row() {
                 Ok(None) => return rows,
                 Ok(Some(row)) => rows.push(Ok((row.line(), format!("{}|{}", row.cell(0), row.cell(1))))),
-                Err(fault) => rows.push(Err(fault)),
+                Err(error) => rows.push(Err(error)),
             }
         }
     }
 
     #[allow(clippy::unnecessary_wraps, reason = "rows come with faults between them")]
-    fn row(line: u64, cells: &str) -> Result<(u64, String), TableFault> {
+    fn row(line: u64, cells: &str) -> Result<(u64, String), TableError> {
         Ok((line, cells.to_owned()))
     }
 
     #[test]
-    fn what_stands_around_the_rows_is_passed_over() {
+    fn titles_blank_rows_and_repeated_headers_are_skipped() {
         let text = "Account;4405;\r\n\r\n;;\r\n Date ;AMOUNT;\r\n1;\"2\r\n3\";\r\n;;\r\n\r\n 4;5;;;\r\nDate;AMOUNT\r\n6;7\r\n";
-        let rows = rows(text.as_bytes(), &form(&["date", "amount"]));
+        let rows = rows(text.as_bytes(), &config(&["date", "amount"]));
         assert_eq!(rows, [row(5, "1|2\r\n3"), row(9, "4|5"), row(11, "6|7")]);
     }
 
     #[test]
-    fn columns_are_found_however_they_are_spelt() {
+    fn column_lookup_ignores_spelling_differences() {
         let text = "Datum,Betrag,betrag,W\u{e4}hrung\n";
-        let table = Table::open(text.as_bytes(), &form(&["betrag"])).unwrap();
+        let table = Table::open(text.as_bytes(), &config(&["betrag"])).unwrap();
         assert_eq!(table.column("Betrag"), Ok(Some(1)));
         assert_eq!(table.column("betrag"), Ok(Some(2)));
         assert_eq!(table.column("WA\u{308}HRUNG"), Ok(Some(3)));
         assert_eq!(table.column("Saldo"), Ok(None));
         assert_eq!(table.column("BETRAG").unwrap_err().found, ["Betrag", "betrag"]);
-        let twice = Table::open(&b"Amount,Currency,Amount\n"[..], &form(&["amount"])).unwrap();
-        let fault = twice.column("Amount").unwrap_err().to_string();
+        let twice = Table::open(&b"Amount,Currency,Amount\n"[..], &config(&["amount"])).unwrap();
+        let error = twice.column("Amount").unwrap_err().to_string();
         assert_eq!(
-            fault,
+            error,
             "'Amount' stands in the header twice; say which column is meant by its number: 1 or 3"
         );
         assert_eq!(twice.column("currency"), Ok(Some(1)));
@@ -456,70 +456,70 @@ mod tests {
     }
 
     #[test]
-    fn rows_of_other_lengths_are_faults() {
-        let strict = form(&["a", "b"]);
+    fn rows_of_wrong_length_are_errors() {
+        let strict = config(&["a", "b"]);
         let text = b"a,b\n1\n1,2,3\n4,5\n6";
-        let columns = |line, found| Err(TableFault::Columns { line, found, expected: 2 });
-        let cut_off = || Err(TableFault::CutOff { line: 5 });
-        assert_eq!(rows(text, &strict), [columns(2, 1), columns(3, 3), row(4, "4|5"), cut_off()]);
-        let lenient = TableForm { may_be_short: true, ..strict };
-        assert_eq!(rows(text, &lenient), [row(2, "1|"), columns(3, 3), row(4, "4|5"), cut_off()]);
+        let columns = |line, found| Err(TableError::Columns { line, found, expected: 2 });
+        let truncated = || Err(TableError::Truncated { line: 5 });
+        assert_eq!(rows(text, &strict), [columns(2, 1), columns(3, 3), row(4, "4|5"), truncated()]);
+        let lenient = TableConfig { allow_short_rows: true, ..strict };
+        assert_eq!(rows(text, &lenient), [row(2, "1|"), columns(3, 3), row(4, "4|5"), truncated()]);
     }
 
     #[test]
-    fn a_column_without_a_name_is_known_by_its_number() {
+    fn unnamed_column_is_addressed_by_number() {
         let text = b"date;amount; ;\n2026-03-02;5,00;S\n";
-        assert_eq!(rows(text, &form(&["date"]))[0].clone().unwrap_err().line(), 2);
-        let known = TableForm { width: 3, ..form(&["date"]) };
+        assert_eq!(rows(text, &config(&["date"]))[0].clone().unwrap_err().line(), 2);
+        let known = TableConfig { width: 3, ..config(&["date"]) };
         assert_eq!(rows(text, &known), [row(2, "2026-03-02|5,00")]);
     }
 
     #[test]
-    fn an_open_quote_swallows_no_rows() {
+    fn unclosed_quote_is_an_error() {
         for (text, line, before) in [
             ("a,b\n1001,\"Anna\n1002,Bob\n", 2, 0),
             ("a,b\n1001,x\n1002,\"y", 3, 1),
             ("a,b\r\n\r\n1001,x\r\n1002,\"y\r\n1003,z\"\r\n1004,z\r\n", 4, 1),
         ] {
-            let mut rows = rows(text.as_bytes(), &form(&["a", "b"]));
-            let fault = rows.pop().unwrap().unwrap_err();
-            assert_eq!((fault.line(), rows.len()), (line, before), "{text}: {fault}");
-            assert!(fault.what().contains("quote"), "{fault}");
+            let mut rows = rows(text.as_bytes(), &config(&["a", "b"]));
+            let error = rows.pop().unwrap().unwrap_err();
+            assert_eq!((error.line(), rows.len()), (line, before), "{text}: {error}");
+            assert!(error.message().contains("quote"), "{error}");
         }
         let text = "a,b\n1001,\"Anna\nMain Street, 5\"\n1002,\"Bob\"";
-        let found = rows(text.as_bytes(), &form(&["a", "b"]));
+        let found = rows(text.as_bytes(), &config(&["a", "b"]));
         assert_eq!(found, [row(2, "1001|Anna\nMain Street, 5"), row(4, "1002|Bob")]);
     }
 
     #[test]
-    fn a_missing_quote_does_not_fill_the_memory() {
+    fn missing_quote_does_not_exhaust_memory() {
         let text = "a,b\n1,2\n3,\"4\n".to_owned() + &"5,6\n".repeat(100_000);
-        let form = TableForm { row_bytes_max: 1_000, ..form(&["a"]) };
-        let too_long = Err(TableFault::TooLong { line: 3, bytes_max: 1_000 });
-        assert_eq!(rows(text.as_bytes(), &form), [row(2, "1|2"), too_long]);
+        let config = TableConfig { row_bytes_max: 1_000, ..config(&["a"]) };
+        let too_long = Err(TableError::TooLong { line: 3, bytes_max: 1_000 });
+        assert_eq!(rows(text.as_bytes(), &config), [row(2, "1|2"), too_long]);
     }
 
     #[test]
-    fn a_fault_of_the_encoding_comes_after_the_rows_before_it() {
-        let rows = rows(b"a,b\n1,2\n3,\xfc\n4,5\n", &form(&["a"]));
+    fn encoding_error_follows_preceding_rows() {
+        let rows = rows(b"a,b\n1,2\n3,\xfc\n4,5\n", &config(&["a"]));
         assert_eq!(rows.len(), 2);
         assert_eq!(rows[0], row(2, "1|2"));
-        let fault = rows[1].clone().unwrap_err();
-        assert_eq!(fault.line(), 3);
-        assert!(fault.what().starts_with("the text is not UTF-8"), "{fault}");
+        let error = rows[1].clone().unwrap_err();
+        assert_eq!(error.line(), 3);
+        assert!(error.message().starts_with("the text is not UTF-8"), "{error}");
     }
 
     #[test]
-    fn a_file_without_a_header_begins_with_data() {
-        let form = TableForm { header: HeaderRow::None, ..TableForm::default() };
-        assert_eq!(rows(b"1;2,5\n3;4,5\n", &form), [row(1, "1|2,5"), row(2, "3|4,5")]);
-        assert_eq!(rows(b"", &form), []);
+    fn headerless_file_starts_with_data() {
+        let config = TableConfig { header: HeaderRow::None, ..TableConfig::default() };
+        assert_eq!(rows(b"1;2,5\n3;4,5\n", &config), [row(1, "1|2,5"), row(2, "3|4,5")]);
+        assert_eq!(rows(b"", &config), []);
     }
 
     #[test]
-    fn millions_of_lines_are_counted_right() {
+    fn line_numbers_are_correct_in_large_files() {
         let text = "a,b\n".to_owned() + &"x,\"y\n\"\n\n".repeat(50_000);
-        let mut table = Table::open(text.as_bytes(), &form(&["a"])).unwrap();
+        let mut table = Table::open(text.as_bytes(), &config(&["a"])).unwrap();
         let mut last = 0;
         while let Some(row) = table.next_row().unwrap() {
             last = row.line();

@@ -30,16 +30,16 @@ impl TextEncoding {
     /// people write for it (`latin-1`, `cp1252`, `ansi`); case does not matter. `None` where it is none.
     pub fn from_label(label: &str) -> Option<Self> {
         let label = label.trim().to_ascii_lowercase().replace('_', "-");
-        let known = |label: &str| Encoding::for_label(label.as_bytes());
-        let other = match label.as_str() {
+        let lookup = |label: &str| Encoding::for_label(label.as_bytes());
+        let alias = match label.as_str() {
             "latin-1" | "latin1" | "ansi" => Some(encoding_rs::WINDOWS_1252),
             "latin-9" => Some(encoding_rs::ISO_8859_15),
             "utf8" | "utf8-bom" | "utf-8-bom" | "utf-8-sig" => Some(encoding_rs::UTF_8),
             "cp936" | "windows-936" => Some(encoding_rs::GB18030),
             "cp932" | "windows-932" => Some(encoding_rs::SHIFT_JIS),
-            _ => label.strip_prefix("windows").and_then(|number| known(&format!("windows-{number}"))),
+            _ => label.strip_prefix("windows").and_then(|number| lookup(&format!("windows-{number}"))),
         };
-        let encoding = known(&label).or_else(|| known(&label.replace('-', "_"))).or(other);
+        let encoding = lookup(&label).or_else(|| lookup(&label.replace('-', "_"))).or(alias);
         encoding.filter(|encoding| *encoding != encoding_rs::REPLACEMENT).map(Self)
     }
 
@@ -50,8 +50,8 @@ impl TextEncoding {
 
     /// The encoding in which a text was most likely written that is no UTF-8; a guess, for a person to look at.
     pub fn likely(bytes: &[u8]) -> Self {
-        if let Some(wide) = wide_by_zeros(bytes) {
-            return Self(wide);
+        if let Some(utf_16_encoding) = detect_utf_16(bytes) {
+            return Self(utf_16_encoding);
         }
         let mut detector = EncodingDetector::new();
         detector.feed(bytes, true);
@@ -83,7 +83,7 @@ impl fmt::Debug for TextEncoding {
 /// Bytes that are no letters in the encoding that a text is in.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("line {line}: the text is not {encoding}; it looks like {likely}")]
-pub struct EncodingFault {
+pub struct EncodingError {
     /// Where they are, counted from 1.
     pub line: u64,
     /// What the text was read as.
@@ -92,7 +92,7 @@ pub struct EncodingFault {
     pub likely: TextEncoding,
 }
 
-impl EncodingFault {
+impl EncodingError {
     /// The fault behind an error of [`TextReader`], if it is one.
     pub fn of(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
@@ -102,15 +102,15 @@ impl EncodingFault {
 /// A file that is no text at all, such as a workbook that was sent instead of its sheet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct NotText(&'static str);
+pub struct NotTextError(&'static str);
 
-impl NotText {
+impl NotTextError {
     /// What a file is that begins with these bytes, and what to do; `None` where it may be a text.
     pub fn of(bytes: &[u8]) -> Option<Self> {
-        const WORKBOOK: NotText = NotText(
+        const WORKBOOK: NotTextError = NotTextError(
             "this is a workbook of a spreadsheet program, not a text: save the sheet as CSV (UTF-8) and name that file",
         );
-        let has = |word: &[u8]| memchr::memmem::find(bytes, word).is_some();
+        let has = |needle: &[u8]| memchr::memmem::find(bytes, needle).is_some();
         Some(match bytes {
             [b'P', b'K', 3, 4, ..] if has(b"[Content_Types].xml") || has(b"xl/") || has(b"opendocument") => {
                 WORKBOOK
@@ -142,45 +142,45 @@ impl NotText {
 /// Everything before the fault is read first. Memory is the same for every file.
 pub struct TextReader<R> {
     reader: R,
-    stated: Option<TextEncoding>,
+    configured: Option<TextEncoding>,
     /// Whether what comes is handed on at once, as in a conversation.
-    is_talk: bool,
+    is_interactive: bool,
     /// `None` while there was nothing but ASCII, which most encodings share.
     decoder: Option<Decoder>,
     input: Vec<u8>,
     is_first: bool,
-    is_ended: bool,
+    is_eof: bool,
     output: Vec<u8>,
     /// How far the output was handed out.
-    taken: usize,
+    output_offset: usize,
     line: LineCount,
-    fault: Option<EncodingFault>,
-    not_text: Option<NotText>,
+    error: Option<EncodingError>,
+    not_text: Option<NotTextError>,
 }
 
 impl<R: Read> TextReader<R> {
     /// Reads `reader` in this encoding, or in UTF-8, unless the text itself says otherwise.
-    pub fn new(reader: R, stated: Option<TextEncoding>) -> Self {
+    pub fn new(reader: R, configured: Option<TextEncoding>) -> Self {
         Self {
             reader,
-            stated,
-            is_talk: false,
+            configured,
+            is_interactive: false,
             decoder: None,
             input: Vec::new(),
             is_first: true,
-            is_ended: false,
+            is_eof: false,
             output: Vec::new(),
-            taken: 0,
+            output_offset: 0,
             line: LineCount::at(1),
-            fault: None,
+            error: None,
             not_text: None,
         }
     }
 
     /// The same for somebody who waits for an answer before he writes on: nothing is held back to fill a piece. What comes
     /// first must then tell the encoding.
-    pub fn of_talk(reader: R, stated: Option<TextEncoding>) -> Self {
-        Self { is_talk: true, ..Self::new(reader, stated) }
+    pub fn interactive(reader: R, configured: Option<TextEncoding>) -> Self {
+        Self { is_interactive: true, ..Self::new(reader, configured) }
     }
 
     /// The encoding in which the text is read; `None` as long as nothing but ASCII came.
@@ -191,17 +191,17 @@ impl<R: Read> TextReader<R> {
     /// Takes in the next piece and makes letters of it.
     fn fill(&mut self) -> io::Result<()> {
         self.output.clear();
-        self.taken = 0;
-        while self.output.is_empty() && self.fault.is_none() && !self.is_ended {
-            self.take_in()?;
+        self.output_offset = 0;
+        while self.output.is_empty() && self.error.is_none() && !self.is_eof {
+            self.read_input()?;
             if std::mem::take(&mut self.is_first) {
-                self.begin();
+                self.inspect_start();
                 if self.not_text.is_some() {
                     return Ok(());
                 }
             }
             if self.decoder.is_none() && !self.input.is_ascii() {
-                self.decoder = Some(self.told().new_decoder_without_bom_handling());
+                self.decoder = Some(self.detect_encoding().new_decoder_without_bom_handling());
             }
             self.decode();
         }
@@ -209,56 +209,56 @@ impl<R: Read> TextReader<R> {
     }
 
     /// The next bytes: a full piece, or in a conversation what is there.
-    fn take_in(&mut self) -> io::Result<()> {
-        let kept = self.input.len();
-        let room = INPUT_BYTES.saturating_sub(kept);
-        if !self.is_talk {
-            let read = self.reader.by_ref().take(room as u64).read_to_end(&mut self.input)?;
-            self.is_ended = read < room;
+    fn read_input(&mut self) -> io::Result<()> {
+        let buffered = self.input.len();
+        let capacity = INPUT_BYTES.saturating_sub(buffered);
+        if !self.is_interactive {
+            let read = self.reader.by_ref().take(capacity as u64).read_to_end(&mut self.input)?;
+            self.is_eof = read < capacity;
             return Ok(());
         }
         // Two letters of UTF-16 are the least that tells.
         let needed = if self.is_first { 4 } else { 1 };
-        self.input.resize(kept + room, 0);
+        self.input.resize(buffered + capacity, 0);
         let mut read = 0;
-        while read < needed && !self.is_ended {
-            match self.reader.read(&mut self.input[kept + read..]) {
+        while read < needed && !self.is_eof {
+            match self.reader.read(&mut self.input[buffered + read..]) {
                 Ok(size) => {
                     read += size;
-                    self.is_ended = size == 0;
+                    self.is_eof = size == 0;
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => {
-                    self.input.truncate(kept + read);
+                    self.input.truncate(buffered + read);
                     return Err(error);
                 }
             }
         }
-        self.input.truncate(kept + read);
+        self.input.truncate(buffered + read);
         Ok(())
     }
 
     /// A mark at the beginning decides, and so do the zeros of UTF-16 without one.
-    fn begin(&mut self) {
-        self.not_text = NotText::of(&self.input);
-        let marked = Encoding::for_bom(&self.input);
-        if let Some((_, length)) = marked {
+    fn inspect_start(&mut self) {
+        self.not_text = NotTextError::of(&self.input);
+        let bom = Encoding::for_bom(&self.input);
+        if let Some((_, length)) = bom {
             self.input.drain(..length);
         }
-        let wide = marked.map(|(encoding, _)| encoding).or_else(|| wide_by_zeros(&self.input));
-        let stated = self.stated.map(|stated| stated.0).filter(|stated| !stated.is_ascii_compatible());
-        self.decoder = wide.or(stated).map(Encoding::new_decoder_without_bom_handling);
+        let utf_16_encoding = bom.map(|(encoding, _)| encoding).or_else(|| detect_utf_16(&self.input));
+        let configured = self.configured.map(|configured| configured.0).filter(|configured| !configured.is_ascii_compatible());
+        self.decoder = utf_16_encoding.or(configured).map(Encoding::new_decoder_without_bom_handling);
     }
 
     /// The encoding of the first piece with letters beyond ASCII.
-    fn told(&self) -> &'static Encoding {
-        let stated = self.stated.map_or(encoding_rs::UTF_8, |stated| stated.0);
+    fn detect_encoding(&self) -> &'static Encoding {
+        let configured = self.configured.map_or(encoding_rs::UTF_8, |configured| configured.0);
         // One such letter by chance is rare where a byte is a letter, and not where two are one.
-        let enough = if stated.is_single_byte() { 1 } else { 4 };
-        if letters_of_utf_8(&self.input).is_some_and(|letters| letters >= enough) {
+        let characters_min = if configured.is_single_byte() { 1 } else { 4 };
+        if count_utf_8_characters(&self.input).is_some_and(|characters| characters >= characters_min) {
             encoding_rs::UTF_8
         } else {
-            stated
+            configured
         }
     }
 
@@ -266,17 +266,17 @@ impl<R: Read> TextReader<R> {
         let Some(decoder) = &mut self.decoder else {
             std::mem::swap(&mut self.input, &mut self.output);
             self.input.clear();
-            self.line.pass(&self.output);
+            self.line.advance(&self.output);
             return;
         };
         self.output.resize(OUTPUT_BYTES, 0);
         let (result, read, written) =
-            decoder.decode_to_utf8_without_replacement(&self.input, &mut self.output, self.is_ended);
+            decoder.decode_to_utf8_without_replacement(&self.input, &mut self.output, self.is_eof);
         self.output.truncate(written);
-        let line = self.line.pass(&self.output);
+        let line = self.line.advance(&self.output);
         if let DecoderResult::Malformed(..) = result {
             let encoding = TextEncoding(decoder.encoding());
-            self.fault = Some(EncodingFault { line, encoding, likely: TextEncoding::likely(&self.input) });
+            self.error = Some(EncodingError { line, encoding, likely: TextEncoding::likely(&self.input) });
         }
         self.input.drain(..read);
     }
@@ -284,26 +284,26 @@ impl<R: Read> TextReader<R> {
 
 impl<R: Read> Read for TextReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.taken == self.output.len() {
-            if self.fault.is_none() && self.not_text.is_none() {
+        if self.output_offset == self.output.len() {
+            if self.error.is_none() && self.not_text.is_none() {
                 self.fill()?;
             }
-            if let Some(what) = self.not_text {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, what));
+            if let Some(not_text) = self.not_text {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, not_text));
             }
-            if let (Some(fault), true) = (self.fault, self.taken == self.output.len()) {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, fault));
+            if let (Some(error), true) = (self.error, self.output_offset == self.output.len()) {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, error));
             }
         }
-        let size = buffer.len().min(self.output.len() - self.taken);
-        buffer[..size].copy_from_slice(&self.output[self.taken..self.taken + size]);
-        self.taken += size;
+        let size = buffer.len().min(self.output.len() - self.output_offset);
+        buffer[..size].copy_from_slice(&self.output[self.output_offset..self.output_offset + size]);
+        self.output_offset += size;
         Ok(size)
     }
 }
 
 /// UTF-16 without a mark: digits, delimiters and line ends have a zero in every other byte, and no other text has one.
-fn wide_by_zeros(bytes: &[u8]) -> Option<&'static Encoding> {
+fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
     let pairs = bytes.chunks_exact(2).take(2_048);
     let count = pairs.len();
     let (mut first, mut second) = (0, 0);
@@ -311,7 +311,7 @@ fn wide_by_zeros(bytes: &[u8]) -> Option<&'static Encoding> {
         first += usize::from(pair[0] == 0);
         second += usize::from(pair[1] == 0);
     }
-    let is_wide = |here: usize, there: usize| here * 8 > count && there * 10 < here;
+    let is_wide = |zeros: usize, other_zeros: usize| zeros * 8 > count && other_zeros * 10 < zeros;
     match () {
         () if is_wide(second, first) => Some(encoding_rs::UTF_16LE),
         () if is_wide(first, second) => Some(encoding_rs::UTF_16BE),
@@ -334,7 +334,7 @@ fn has_lead(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
 }
 
 /// How many letters beyond ASCII there are, if all of them are UTF-8; the last may be cut off.
-fn letters_of_utf_8(bytes: &[u8]) -> Option<usize> {
+fn count_utf_8_characters(bytes: &[u8]) -> Option<usize> {
     let valid = match std::str::from_utf8(bytes) {
         Ok(text) => text,
         Err(error) if error.error_len().is_none() => {
@@ -342,19 +342,19 @@ fn letters_of_utf_8(bytes: &[u8]) -> Option<usize> {
         }
         Err(_) => return None,
     };
-    Some(valid.chars().filter(|letter| !letter.is_ascii()).count())
+    Some(valid.chars().filter(|character| !character.is_ascii()).count())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(bytes: &[u8], stated: Option<&str>) -> Result<String, EncodingFault> {
-        let stated = stated.map(|label| TextEncoding::from_label(label).unwrap());
+    fn read(bytes: &[u8], configured: Option<&str>) -> Result<String, EncodingError> {
+        let configured = configured.map(|label| TextEncoding::from_label(label).unwrap());
         let mut text = String::new();
-        match TextReader::new(bytes, stated).read_to_string(&mut text) {
+        match TextReader::new(bytes, configured).read_to_string(&mut text) {
             Ok(_) => Ok(text),
-            Err(error) => Err(EncodingFault::of(&error).unwrap()),
+            Err(error) => Err(EncodingError::of(&error).unwrap()),
         }
     }
 
@@ -365,12 +365,12 @@ mod tests {
     const TEXT: &str = "Datum;Betrag\r\n01.03.2025;1,50 €;Bäckerei Groß\r\n";
 
     #[test]
-    fn what_marks_itself_is_believed() {
-        for stated in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
-            assert_eq!(read(format!("\u{feff}{TEXT}").as_bytes(), stated).as_deref(), Ok(TEXT));
+    fn detected_encoding_overrides_configured_one() {
+        for configured in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
+            assert_eq!(read(format!("\u{feff}{TEXT}").as_bytes(), configured).as_deref(), Ok(TEXT));
             for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(read(&utf_16(&format!("\u{feff}{TEXT}"), to_bytes), stated).as_deref(), Ok(TEXT));
-                assert_eq!(read(&utf_16(TEXT, to_bytes), stated).as_deref(), Ok(TEXT));
+                assert_eq!(read(&utf_16(&format!("\u{feff}{TEXT}"), to_bytes), configured).as_deref(), Ok(TEXT));
+                assert_eq!(read(&utf_16(TEXT, to_bytes), configured).as_deref(), Ok(TEXT));
             }
         }
         let chinese = "日期,金额,摘要\n2025-03-01,12.50,工资\n";
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stated_encoding_holds() {
+    fn configured_encoding_is_used() {
         for (label, text) in [
             ("windows-1252", TEXT),
             ("cp1252", TEXT),
@@ -402,14 +402,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_named_with_its_line_and_likely_encoding() {
+    fn invalid_bytes_report_line_and_likely_encoding() {
         let (bytes, ..) = encoding_rs::WINDOWS_1252.encode(TEXT);
-        let fault = read(&bytes, None).unwrap_err();
-        assert_eq!(fault.to_string(), "line 2: the text is not UTF-8; it looks like windows-1252");
+        let error = read(&bytes, None).unwrap_err();
+        assert_eq!(error.to_string(), "line 2: the text is not UTF-8; it looks like windows-1252");
         let (bytes, ..) =
             encoding_rs::GB18030.encode("a\nb\n交易日期,金额,摘要,余额\n2025-03-01,12.50,工资收入,100.00\n");
-        let fault = read(&bytes, None).unwrap_err();
-        assert_eq!((fault.line, fault.likely.name()), (3, "gb18030"));
+        let error = read(&bytes, None).unwrap_err();
+        assert_eq!((error.line, error.likely.name()), (3, "gb18030"));
         for names in ["王伟,李娜", "张敏", "刘洋,陈静,杨丽"] {
             let (bytes, ..) = encoding_rs::GB18030.encode(names);
             let list = [b"id,creditor_name,amount\nA,", &*bytes, b",5\n"].concat();
@@ -420,27 +420,27 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_at_all_is_named() {
+    fn binary_files_are_identified() {
         let workbook = b"PK\x03\x04\x14\0\0\0\x08\0[Content_Types].xml\xd8\xa7\xd9\x84";
-        for (bytes, word) in [
+        for (bytes, needle) in [
             (&workbook[..], "workbook"),
             (b"PK\x03\x04a.csv", "ZIP"),
             (b"%PDF-1.7\n", "PDF"),
             (b"\xfd7zXZ\0\0", "unxz"),
         ] {
-            for stated in [None, Some(TextEncoding::WINDOWS_1252)] {
-                let mut reader = TextReader::new(bytes, stated);
-                for _again in 0..2 {
+            for configured in [None, Some(TextEncoding::WINDOWS_1252)] {
+                let mut reader = TextReader::new(bytes, configured);
+                for _attempt in 0..2 {
                     let error = reader.read_to_string(&mut String::new()).unwrap_err();
-                    assert!(error.to_string().contains(word), "{error}");
+                    assert!(error.to_string().contains(needle), "{error}");
                 }
             }
         }
-        assert_eq!(NotText::of(b"PKW;Betrag\n"), None);
+        assert_eq!(NotTextError::of(b"PKW;Betrag\n"), None);
     }
 
     #[test]
-    fn text_before_a_fault_is_read_and_the_fault_stays() {
+    fn text_before_an_error_is_returned_and_the_error_persists() {
         let mut bytes = "ä".repeat(100_000).into_bytes();
         bytes.push(0xff);
         let mut reader = TextReader::new(&bytes[..], None);
@@ -452,33 +452,33 @@ mod tests {
     }
 
     #[test]
-    fn in_a_conversation_nothing_is_held_back() {
+    fn interactive_reader_does_not_wait_for_more_input() {
         /// Gives its pieces one by one, and is not asked for the next before the last was answered.
-        struct Pieces(Vec<Vec<u8>>);
-        impl Read for Pieces {
+        struct Chunks(Vec<Vec<u8>>);
+        impl Read for Chunks {
             fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
                 assert!(!self.0.is_empty(), "nothing more was written yet");
-                let piece = self.0.remove(0);
-                buffer[..piece.len()].copy_from_slice(&piece);
-                Ok(piece.len())
+                let chunk = self.0.remove(0);
+                buffer[..chunk.len()].copy_from_slice(&chunk);
+                Ok(chunk.len())
             }
         }
-        let wide = utf_16("\u{feff}ja\n", u16::to_le_bytes);
-        for pieces in
-            [vec!["ja\n\u{e4}".into()], vec![wide.clone()], vec![wide[..1].to_vec(), wide[1..].to_vec()]]
+        let utf_16_bytes = utf_16("\u{feff}ja\n", u16::to_le_bytes);
+        for chunks in
+            [vec!["ja\n\u{e4}".into()], vec![utf_16_bytes.clone()], vec![utf_16_bytes[..1].to_vec(), utf_16_bytes[1..].to_vec()]]
         {
-            let mut reader = TextReader::of_talk(Pieces(pieces), None);
+            let mut reader = TextReader::interactive(Chunks(chunks), None);
             let mut line = [0; 3];
             reader.read_exact(&mut line).unwrap();
             assert_eq!(&line, b"ja\n");
         }
         let mut all = String::new();
-        TextReader::of_talk("a\n\u{e4}".as_bytes(), None).read_to_string(&mut all).unwrap();
+        TextReader::interactive("a\n\u{e4}".as_bytes(), None).read_to_string(&mut all).unwrap();
         assert_eq!(all, "a\nä");
     }
 
     #[test]
-    fn letters_across_pieces_are_whole() {
+    fn characters_spanning_chunks_are_decoded() {
         for shift in 0..4 {
             let text = "x".repeat(shift) + &"日本€ä".repeat(40_000);
             assert_eq!(read(text.as_bytes(), None).as_deref(), Ok(&*text));

@@ -1,27 +1,27 @@
 //! What an account earns, and what its money may be spent on.
 
-pub use fen_json::agreement_reply::{DepositPaper, HoldPaper, RulePaper};
+pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, RuleResponse};
 
 use fen_book::AccountId;
-use fen_connection::{BooksFault, Connection, question};
+use fen_connection::{ConnectionError, Connection, question};
 
 /// The rule and the holds of an account.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct Purpose {
+pub struct SpendingRestrictions {
     /// Without one, money may be spent on anything.
-    pub rule: Option<RulePaper>,
+    pub rule: Option<RuleResponse>,
     /// In the order of their references.
-    pub holds: Vec<HoldPaper>,
+    pub holds: Vec<HoldResponse>,
 }
 
 /// The deposit that an account is, or was last. Books of an earlier release have none.
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn deposit(books: &dyn Connection, account: AccountId) -> Result<Option<DepositPaper>, BooksFault> {
-    match books.ask(question::Deposits(vec![account])) {
-        Err(BooksFault::Refused(_)) => Ok(None),
-        told => Ok(told?.pop().flatten()),
+pub fn deposit(connection: &dyn Connection, account: AccountId) -> Result<Option<DepositResponse>, ConnectionError> {
+    match connection.run_report(question::Deposits(vec![account])) {
+        Err(ConnectionError::Rejected(_)) => Ok(None),
+        result => Ok(result?.pop().flatten()),
     }
 }
 
@@ -29,10 +29,10 @@ pub fn deposit(books: &dyn Connection, account: AccountId) -> Result<Option<Depo
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn purpose(books: &dyn Connection, account: AccountId) -> Result<Purpose, BooksFault> {
-    let agreed = match books.ask(question::Rules(vec![account])) {
-        Err(BooksFault::Refused(_)) => None,
-        told => told?.pop().flatten(),
+pub fn spending_restrictions(connection: &dyn Connection, account: AccountId) -> Result<SpendingRestrictions, ConnectionError> {
+    let agreement = match connection.run_report(question::Rules(vec![account])) {
+        Err(ConnectionError::Rejected(_)) => None,
+        result => result?.pop().flatten(),
     };
-    Ok(agreed.map_or_else(Purpose::default, |agreed| Purpose { rule: agreed.rule, holds: agreed.holds }))
+    Ok(agreement.map_or_else(SpendingRestrictions::default, |agreement| SpendingRestrictions { rule: agreement.rule, holds: agreement.holds }))
 }

@@ -11,7 +11,7 @@
 pub mod case;
 pub mod record;
 
-use crate::order::OrderFault;
+use crate::order::OrderError;
 use case::Case;
 use fen_credit::{Decider, Decision, Request, Scratch};
 use record::{DecisionRecorder, RecordedDecision};
@@ -21,14 +21,14 @@ use std::path::{Path, PathBuf};
 pub struct DecisionService<'b> {
     decider: Decider,
     stop_file: Option<PathBuf>,
-    record: Option<DecisionRecorder<'b>>,
+    recorder: Option<DecisionRecorder<'b>>,
 }
 
 impl<'b> DecisionService<'b> {
     /// With a policy, the folder that it lies in, and the books, if decisions are recorded.
-    pub fn new(decider: Decider, folder: &Path, record: Option<DecisionRecorder<'b>>) -> Self {
-        let stop_file = decider.policy().stop_file.as_ref().map(|name| folder.join(name));
-        Self { decider, stop_file, record }
+    pub fn new(decider: Decider, directory: &Path, recorder: Option<DecisionRecorder<'b>>) -> Self {
+        let stop_file = decider.policy().stop_file.as_ref().map(|name| directory.join(name));
+        Self { decider, stop_file, recorder }
     }
 
     /// The policy with its models.
@@ -37,22 +37,22 @@ impl<'b> DecisionService<'b> {
     }
 
     /// Where decisions are recorded.
-    pub fn record(&self) -> Option<DecisionRecorder<'b>> {
-        self.record
+    pub fn recorder(&self) -> Option<DecisionRecorder<'b>> {
+        self.recorder
     }
 
     /// What must be known of a case before it is decided: its field, and what is wrong.
-    pub fn lacks(&self, case: &Case) -> Option<(&'static str, &'static str)> {
-        let record = self.record.as_ref()?;
+    pub fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
+        let recorder = self.recorder.as_ref()?;
         if case.id.is_none() {
             return Some(("id", "is missing: it sees to it that a case is decided once"));
         }
         // Withdrawn consents are on the customer's shard.
-        let is_spread = || record.books.shards().is_some_and(|shards| shards > 1);
-        if case.account.is_none() && !case.shared.is_empty() && is_spread() {
+        let is_sharded = || recorder.connection.shards().is_some_and(|shards| shards > 1);
+        if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
             return Some(("account", "is missing: by it the books find out whether a consent was withdrawn"));
         }
-        record.lacks(case)
+        recorder.missing_field(case)
     }
 
     /// Decides a case, and has the books record it and pay out.
@@ -63,7 +63,7 @@ impl<'b> DecisionService<'b> {
         &self,
         case: &Case,
         scratch: &mut Scratch,
-    ) -> Result<(Decision<'_>, RecordedDecision), OrderFault> {
+    ) -> Result<(Decision<'_>, RecordedDecision), OrderError> {
         let request = Request {
             subject: case.subject(),
             amount: case.amount,
@@ -71,8 +71,8 @@ impl<'b> DecisionService<'b> {
             shared: &case.shared,
             ..Request::new(&case.features)
         };
-        match (&self.record, &case.id) {
-            (Some(record), Some(id)) => record.decide((case, id), &self.decider, &request, scratch),
+        match (&self.recorder, &case.id) {
+            (Some(recorder), Some(id)) => recorder.decide((case, id), &self.decider, &request, scratch),
             _ => Ok((self.decider.decide(&request, scratch), RecordedDecision::default())),
         }
     }

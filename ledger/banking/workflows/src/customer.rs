@@ -1,17 +1,17 @@
 //! A customer's accounts and loans. A customer is the upper half of the ids of his accounts; an account with a short id is a
 //! customer of its own.
 
-use crate::loan::LoanPaper;
+use crate::loan::LoanResponse;
 use fen_book::Transfer;
-use fen_connection::{BooksFault, Connection, question};
+use fen_connection::{ConnectionError, Connection, question};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, LoanId, Period, TransferSearch};
 
 /// The code of the transfers by which loans are paid out.
-const DISBURSED: u16 = fen_book::loan::codes::EVENT_CODE + 2;
+const DISBURSEMENT_CODE: u16 = fen_book::loan::codes::EVENT_CODE + 2;
 
 /// The most accounts, and loans of an account, that are told.
-pub const TOLD_MAX: u32 = 1_000;
+pub const RESULTS_MAX: u32 = 1_000;
 
 /// The customer that an id names: his own number, or any of his accounts.
 pub fn of(id: u128) -> u64 {
@@ -23,28 +23,28 @@ pub fn of(id: u128) -> u64 {
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn accounts(books: &dyn Connection, customer: u64) -> Result<Vec<Account>, BooksFault> {
+pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         customer: Some(customer),
-        limit: TOLD_MAX,
+        limit: RESULTS_MAX,
         direction: Direction::OldestFirst,
         ..AccountSearch::default()
     };
-    Ok(books.find_accounts(search, Period::All, None)?.0)
+    Ok(connection.find_accounts(search, Period::All, None)?.0)
 }
 
 /// The loans of an account, in the order in which they began.
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn loans(books: &dyn Connection, account: &Account) -> Result<Vec<LoanPaper>, BooksFault> {
-    let ids = match books.ask(question::AccountLoans(account.id)) {
+pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanResponse>, ConnectionError> {
+    let ids = match connection.run_report(question::AccountLoans(account.id)) {
         // Books of an earlier release do not know the question.
-        Err(BooksFault::Refused(_)) => paid_out_to(books, account)?,
-        told => told?.iter().flatten().filter_map(|loan| loan.id.parse().ok()).collect(),
+        Err(ConnectionError::Rejected(_)) => loans_disbursed_to(connection, account)?,
+        result => result?.iter().flatten().filter_map(|loan| loan.id.parse().ok()).collect(),
     };
-    let told = usize::try_from(TOLD_MAX).unwrap_or(usize::MAX);
-    let loans = books.ask(question::Loans(ids.into_iter().take(told).collect()))?;
+    let result = usize::try_from(RESULTS_MAX).unwrap_or(usize::MAX);
+    let loans = connection.run_report(question::Loans(ids.into_iter().take(result).collect()))?;
     Ok(loans.into_iter().flatten().collect())
 }
 
@@ -61,7 +61,7 @@ pub enum Unsettled {
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn unsettled(books: &dyn Connection, accounts: &[Account]) -> Result<Option<Unsettled>, BooksFault> {
+pub fn unsettled(connection: &dyn Connection, accounts: &[Account]) -> Result<Option<Unsettled>, ConnectionError> {
     let has_money = |account: &&Account| {
         account.debits_posted != account.credits_posted
             || !account.debits_pending.is_zero()
@@ -71,7 +71,7 @@ pub fn unsettled(books: &dyn Connection, accounts: &[Account]) -> Result<Option<
         return Ok(Some(Unsettled::Account(account.id)));
     }
     for account in accounts {
-        let open = loans(books, account)?.into_iter().find(|loan| loan.state == "active");
+        let open = loans(connection, account)?.into_iter().find(|loan| loan.state == "active");
         if let Some(loan) = open {
             return Ok(Some(Unsettled::Loan(loan.id)));
         }
@@ -83,30 +83,30 @@ pub fn unsettled(books: &dyn Connection, accounts: &[Account]) -> Result<Option<
 ///
 /// # Errors
 /// As [`Connection::read`].
-pub fn paid_out_lately(books: &dyn Connection, most: u32) -> Result<Vec<Transfer>, BooksFault> {
+pub fn recent_disbursements(connection: &dyn Connection, limit: u32) -> Result<Vec<Transfer>, ConnectionError> {
     let search = TransferSearch {
-        code: Bounds::only(Code::new(DISBURSED)),
+        code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
         // What a loan's control accounts move among themselves stands beside it.
-        limit: most.saturating_mul(4),
+        limit: limit.saturating_mul(4),
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
     };
-    let mut found = books.find_transfers(search, Period::All, None)?.0.transfers;
+    let mut found = connection.find_transfers(search, Period::All, None)?.0.transfers;
     found.retain(|transfer| fen_ledger::control_role(transfer.credit_account_id).is_none());
-    found.truncate(usize::try_from(most).unwrap_or(usize::MAX));
+    found.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     Ok(found)
 }
 
 /// The loans that were paid out to an account, in the order of their first draws.
-fn paid_out_to(books: &dyn Connection, account: &Account) -> Result<Vec<LoanId>, BooksFault> {
+fn loans_disbursed_to(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanId>, ConnectionError> {
     let search = TransferSearch {
         credit_account_id: Some(account.id),
-        code: Bounds::only(Code::new(DISBURSED)),
-        limit: TOLD_MAX,
+        code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
+        limit: RESULTS_MAX,
         direction: Direction::OldestFirst,
         ..TransferSearch::default()
     };
-    let (found, _) = books.find_transfers(search, Period::All, None)?;
+    let (found, _) = connection.find_transfers(search, Period::All, None)?;
     let mut ids = Vec::new();
     for transfer in found.transfers {
         if !ids.contains(&transfer.user_data_128) {

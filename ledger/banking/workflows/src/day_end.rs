@@ -2,12 +2,12 @@
 //!
 //! Stopped anywhere, the same call goes on, and the books come out the same.
 
-use crate::files::{Due, FileBooks, FilesFault, Taken};
+use crate::files::{Due, PaymentFiles, FilesError, LoadedRules};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::status::LoanStatus;
-use fen_connection::{BooksFault, Connection};
+use fen_connection::{ConnectionError, Connection};
 
 /// How far the closing of days is, or came.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -17,11 +17,11 @@ pub struct DayEndProgress {
     /// Loans that changed.
     pub loans: u64,
     /// Why the last day was not closed.
-    pub refusal: Option<LoanStatus>,
+    pub rejection: Option<LoanStatus>,
     /// Payment files that something was done of, by their message ids.
     pub files: Vec<String>,
     /// Those that were left as they are, with the reason.
-    pub left: Vec<(String, String)>,
+    pub skipped: Vec<(String, String)>,
 }
 
 /// Closes all days up to this one, and tells on the way how far it is.
@@ -29,25 +29,25 @@ pub struct DayEndProgress {
 /// # Errors
 /// What was done is kept, and the same call goes on.
 pub fn close(
-    books: &dyn Connection,
-    bank: &FileBooks<'_>,
-    taken: &Taken,
+    connection: &dyn Connection,
+    payment_files: &PaymentFiles<'_>,
+    taken: &LoadedRules,
     through: BusinessDate,
-    watch: &mut dyn FnMut(&DayEndProgress),
-) -> Result<DayEndProgress, FilesFault> {
-    let mut told = (DayEndProgress::default(), watch);
-    let files = |(progress, watch): &mut (DayEndProgress, &mut dyn FnMut(&DayEndProgress))| {
-        let further = do_files(bank, taken, progress)?;
-        watch(progress);
-        Ok::<_, FilesFault>(further)
+    on_progress: &mut dyn FnMut(&DayEndProgress),
+) -> Result<DayEndProgress, FilesError> {
+    let mut state = (DayEndProgress::default(), on_progress);
+    let run_files = |(progress, on_progress): &mut (DayEndProgress, &mut dyn FnMut(&DayEndProgress))| {
+        let next_due_on = run_due_files(payment_files, taken, progress)?;
+        on_progress(progress);
+        Ok::<_, FilesError>(next_due_on)
     };
-    let last = close_days(books, through, &mut told, files, |(progress, watch), chunk| {
+    let last = close_days(connection, through, &mut state, run_files, |(progress, on_progress), chunk| {
         progress.loans += u64::from(chunk.loans);
         progress.business_date = Some(chunk.business_date);
-        watch(progress);
+        on_progress(progress);
     })?;
-    let mut progress = told.0;
-    progress.refusal = Some(last.outcome.status).filter(|status| *status != LoanStatus::Created);
+    let mut progress = state.0;
+    progress.rejection = Some(last.outcome.status).filter(|status| *status != LoanStatus::Created);
     Ok(progress)
 }
 
@@ -56,31 +56,31 @@ pub fn close(
 ///
 /// # Errors
 /// What was done is kept, and the same call goes on.
-pub fn close_days<S, F: From<BooksFault>>(
-    books: &dyn Connection,
+pub fn close_days<S, F: From<ConnectionError>>(
+    connection: &dyn Connection,
     through: BusinessDate,
     state: &mut S,
-    files: impl Fn(&mut S) -> Result<Option<BusinessDate>, F>,
-    moved: impl Fn(&mut S, &DayEndReply),
+    run_files: impl Fn(&mut S) -> Result<Option<BusinessDate>, F>,
+    on_chunk: impl Fn(&mut S, &DayEndReply),
 ) -> Result<DayEndReply, F> {
-    let was_open = books.day_end_status()?.business_date.is_none_or(|today| today <= through);
-    let mut further = files(state)?;
+    let was_open = connection.day_end_status()?.business_date.is_none_or(|today| today <= through);
+    let mut next_due_on = run_files(state)?;
     loop {
         // A day on which a file is to be done begins with it.
-        let until = further.map_or(through, |day| BusinessDate::new(day.get() - 1).min(through));
-        let mut chunk = chunk(books, until)?;
+        let until = next_due_on.map_or(through, |day| BusinessDate::new(day.get() - 1).min(through));
+        let mut chunk = chunk(connection, until)?;
         // An answer that was lost is asked for again, and by then the day is closed.
         if was_open && chunk.outcome.status == LoanStatus::DayAlreadyClosed {
             chunk.outcome.status = LoanStatus::Created;
         }
-        moved(state, &chunk);
+        on_chunk(state, &chunk);
         if !chunk.is_done {
             continue;
         }
         if chunk.outcome.status != LoanStatus::Created {
             return Ok(chunk);
         }
-        further = files(state)?;
+        next_due_on = run_files(state)?;
         if until == through {
             return Ok(chunk);
         }
@@ -88,37 +88,37 @@ pub fn close_days<S, F: From<BooksFault>>(
 }
 
 /// Takes one chunk of the way to the end of a day.
-fn chunk(books: &dyn Connection, through: BusinessDate) -> Result<DayEndReply, BooksFault> {
-    match books.lend(&LoanCommand::DayEnd { through, loans_max: 0 })? {
+fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndReply, ConnectionError> {
+    match connection.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         LoanReply::DayEnd(reply) => Ok(reply),
         LoanReply::Product(outcome) => {
-            Err(BooksFault::Refused(format!("the day was not closed: {}", outcome.status.name())))
+            Err(ConnectionError::Rejected(format!("the day was not closed: {}", outcome.status.name())))
         }
         LoanReply::Orders(_) => {
-            Err(BooksFault::Unreachable("the books answered something else than a day-end".to_owned()))
+            Err(ConnectionError::Unreachable("the books answered something else than a day-end".to_owned()))
         }
     }
 }
 
 /// Does what of standing instructions and of the files that lie here is due on the bank's day; tells the first day behind it on which
 /// something is. A file that lies elsewhere, or can't be gone on with, is named and left: it holds up nobody.
-fn do_files(
-    bank: &FileBooks<'_>,
-    taken: &Taken,
+fn run_due_files(
+    payment_files: &PaymentFiles<'_>,
+    taken: &LoadedRules,
     progress: &mut DayEndProgress,
-) -> Result<Option<BusinessDate>, FilesFault> {
-    bank.each_due(taken, |due| {
+) -> Result<Option<BusinessDate>, FilesError> {
+    payment_files.for_each_due(taken, |due| {
         let entry = match due {
             Due::File(entry) => entry,
-            Due::Standing(fault) => {
-                progress.left.push(("standing instructions".to_owned(), fault.to_string()));
+            Due::Standing(error) => {
+                progress.skipped.push(("standing instructions".to_owned(), error.to_string()));
                 return;
             }
         };
         let name = entry.file.message_id.clone();
-        match bank.go_on(entry) {
-            Ok(_ended) => progress.files.push(name),
-            Err(fault) => progress.left.push((name, fault.to_string())),
+        match payment_files.resume(entry) {
+            Ok(_outcome) => progress.files.push(name),
+            Err(error) => progress.skipped.push((name, error.to_string())),
         }
     })
 }
@@ -127,23 +127,23 @@ fn do_files(
 mod tests {
     use super::*;
     use fen_connection::{Answer, PendingReply, Query};
-    use fen_ledger::{Body, Ledger, Stamp};
+    use fen_ledger::{Body, Ledger, Timestamp};
 
     /// Does each command, loses the answer, and is asked again.
-    struct Forgetful(Ledger);
+    struct RetryingConnection(Ledger);
 
-    impl Connection for Forgetful {
-        fn submit(&self, command: Body) -> Result<PendingReply, BooksFault> {
-            let books: &dyn Connection = &self.0;
-            books.execute(command.clone())?;
-            books.submit(command)
+    impl Connection for RetryingConnection {
+        fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
+            let connection: &dyn Connection = &self.0;
+            connection.execute(command.clone())?;
+            connection.submit(command)
         }
 
-        fn read(&self, query: Query) -> Result<Answer, BooksFault> {
+        fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
             Connection::read(&self.0, query)
         }
 
-        fn execute_line(&self, line: &str) -> Result<String, BooksFault> {
+        fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
             Connection::execute_line(&self.0, line)
         }
 
@@ -153,11 +153,11 @@ mod tests {
     }
 
     #[test]
-    fn a_day_whose_answer_was_lost_is_closed() {
-        let books = Forgetful(Ledger::in_memory(Stamp::new(1_000)));
+    fn day_closes_despite_a_lost_response() {
+        let connection = RetryingConnection(Ledger::in_memory(Timestamp::new(1_000)));
         let close = |day| {
-            let closed: Result<_, BooksFault> =
-                close_days(&books, BusinessDate::new(day), &mut (), |()| Ok(None), |(), _| ());
+            let closed: Result<_, ConnectionError> =
+                close_days(&connection, BusinessDate::new(day), &mut (), |()| Ok(None), |(), _| ());
             closed.unwrap().outcome.status
         };
         assert_eq!(close(20_000), LoanStatus::Created);

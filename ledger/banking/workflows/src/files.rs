@@ -4,13 +4,13 @@
 //! them, and what payers wrote also on the nodes of a cluster. **Limits.** One submission at a time in a process: the folder has
 //! room for one draft.
 
-mod fault;
-mod left_to_do;
+mod error;
+mod remaining_work;
 mod standing;
 
-pub use fault::FilesFault;
-pub use fen_payments::standing::{Given, Recurring};
-pub use left_to_do::is_to_go;
+pub use error::FilesError;
+pub use fen_payments::standing::{RegistrationSummary, Recurrence};
+pub use remaining_work::is_runnable;
 
 use crate::first_day;
 use fen_book::batches::{
@@ -18,35 +18,35 @@ use fen_book::batches::{
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};
 use fen_connection::TextNodes;
-use fen_payments::books::{Connected, PaymentBooks as _, known_accounts};
-use fen_payments::days::Moved;
-use fen_payments::file_folder::{
-    DeskFault, FileFolder, Looked, Submission, content_of_new, erase_everywhere, look as look_at, print_sum,
+use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
+use fen_payments::booking_dates::MovedItems;
+use fen_payments::file_store::{
+    FileStoreError, FileStore, FileInspection, Submission, content_of_new, erase_everywhere, inspect as look_at, format_sum,
 };
-use fen_payments::former_accounts::Resolving;
+use fen_payments::legacy_accounts::ResolvingSource;
 use fen_payments::item::{Item, ItemSource};
-use fen_payments::preview::{Refusals, preview};
-use fen_payments::reason::{FileFault, Reason};
-use fen_payments::repeats::{self, Repeats};
+use fen_payments::preview::{Rejections, preview};
+use fen_payments::reason::{FileError, Reason};
+use fen_payments::repeats::{self, Duplicates};
 use fen_payments::report::{lines, status_report};
 use fen_payments::rules::Rules;
-use fen_payments::run::Ended;
-use fen_payments::texts::{Writings, Written};
+use fen_payments::run::RunResult;
+use fen_payments::texts::{RemittanceStore, RemittanceInfo};
 use fen_payments::uploads;
 use fen_terms::Day;
-use left_to_do::is_to_gather;
+use remaining_work::needs_outcome_fetch;
 use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Books, and the folder in which their files lie.
-pub struct FileBooks<'b> {
-    books: Connected<&'b (dyn fen_connection::Connection + 'b)>,
-    desk: FileFolder,
+pub struct PaymentFiles<'b> {
+    books: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
+    store: FileStore,
     /// The nodes of a cluster, which keep what payers wrote.
     nodes: Option<Arc<dyn TextNodes>>,
-    watch: Option<&'b dyn Fn(FileStep<'_>)>,
+    on_progress: Option<&'b dyn Fn(FileEvent<'_>)>,
 }
 
 /// Something that is due on the bank's day.
@@ -55,40 +55,40 @@ pub enum Due<'e> {
     /// A file of which something is to be done.
     File(&'e BatchEntry),
     /// Standing instructions, which who asks may not have done.
-    Standing(FilesFault),
+    Standing(FilesError),
 }
 
 /// What happens while something is done with a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FileStep<'s> {
+pub enum FileEvent<'s> {
     /// So many further bytes of it were read.
     Read(u64),
     /// It is carried out, and so far.
-    Moved(&'s BatchFile, &'s BatchProgress),
+    Progress(&'s BatchFile, &'s BatchProgress),
     /// What payers wrote is not on every node: on which not, and why.
-    NotEverywhere(&'s str),
+    NotReplicated(&'s str),
 }
 
 /// What a file holds, and what would become of it.
 #[derive(Debug)]
 pub struct Check {
     /// What was found in the file alone.
-    pub looked: Looked,
+    pub inspection: FileInspection,
     /// Items that are booked on another day than they state.
-    pub moved: Vec<Moved>,
+    pub rescheduled: Vec<MovedItems>,
     /// Payments that earlier files made.
-    pub repeats: Repeats,
+    pub repeats: Duplicates,
     /// What the books would refuse.
-    pub refusals: Refusals,
+    pub rejections: Rejections,
     /// Where the file stands, if it was submitted already.
-    pub known: Option<BatchState>,
+    pub existing_state: Option<BatchState>,
     /// The bank's day.
     pub today: Day,
 }
 
 /// What is done with payments that an earlier file has made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum OnRepeats {
+pub enum DuplicatePolicy {
     /// The file is held, and they are named.
     Hold,
     /// They are made once more.
@@ -99,42 +99,42 @@ pub enum OnRepeats {
 
 /// A file that was submitted.
 #[derive(Debug)]
-pub struct Entered {
+pub struct SubmittedFile {
     /// As the registry has it.
     pub entry: BatchEntry,
     /// What was found in it.
-    pub looked: Looked,
+    pub inspection: FileInspection,
     /// Items that are booked on another day than they state.
-    pub moved: Vec<Moved>,
+    pub rescheduled: Vec<MovedItems>,
     /// Whether the registry had not known it.
     pub is_new: bool,
     /// What was left out, as earlier files have paid it.
-    pub left_out: Repeats,
+    pub skipped: Duplicates,
 }
 
 /// What came of erasing texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Erased {
+pub struct EraseResult {
     /// Whether there was something.
-    pub was_there: bool,
+    pub existed: bool,
     /// The nodes that still have it, with the reason.
     pub missing: Vec<String>,
 }
 
 /// The rules under which a file is taken, and their text, which is kept with it.
 #[derive(Clone, Debug, Default)]
-pub struct Taken {
+pub struct LoadedRules {
     rules: Rules,
     text: String,
 }
 
-impl Taken {
+impl LoadedRules {
     /// Reads rules.
     ///
     /// # Errors
     /// In words, with the place.
-    pub fn under(bytes: &[u8]) -> Result<Self, String> {
-        let text = Rules::text(bytes)?;
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        let text = Rules::decode(bytes)?;
         Ok(Self { rules: Rules::parse(&text)?, text })
     }
 
@@ -152,12 +152,12 @@ impl Taken {
 /// The day and the minute in the zone of these rules.
 pub fn now(rules: &Rules) -> (Day, u16) {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    rules.local(i64::try_from(seconds).unwrap_or(0))
+    rules.local_time(i64::try_from(seconds).unwrap_or(0))
 }
 
 /// The form of an answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Form {
+pub enum ReportFormat {
     /// A line for each item.
     Csv,
     /// A JSON object for each item.
@@ -170,114 +170,114 @@ pub enum Form {
 ///
 /// # Errors
 /// Where it would be refused as a whole.
-pub fn look(
+pub fn check_offline(
     path: &Path,
-    taken: &Taken,
+    loaded_rules: &LoadedRules,
     message_id: Option<&str>,
-    watch: &mut dyn FnMut(u64),
-) -> Result<Check, FilesFault> {
-    let now = taken.now();
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<Check, FilesError> {
+    let now = loaded_rules.now();
     let submission =
         Submission { by: "", message_id, today: now.0, now, chain_max: EVENTS_MAX, only_new: false };
-    let looked = look_at(path, &taken.rules, &submission, watch)?;
-    Ok(Check::of(looked, taken, &submission))
+    let inspection = look_at(path, &loaded_rules.rules, &submission, on_progress)?;
+    Ok(Check::of(inspection, loaded_rules, &submission))
 }
 
 impl Check {
-    fn of(looked: Looked, taken: &Taken, submission: &Submission<'_>) -> Self {
+    fn of(inspection: FileInspection, loaded_rules: &LoadedRules, submission: &Submission<'_>) -> Self {
         Self {
-            moved: looked.moved(&taken.rules, submission),
-            repeats: Repeats::default(),
-            refusals: Refusals::default(),
-            known: None,
+            rescheduled: inspection.moved_items(&loaded_rules.rules, submission),
+            repeats: Duplicates::default(),
+            rejections: Rejections::default(),
+            existing_state: None,
             today: submission.today,
-            looked,
+            inspection,
         }
     }
 
     /// Whether somebody should look before the file is submitted.
-    pub fn is_wrong(&self) -> bool {
-        let checked = &self.looked.checked;
-        let is_wrong_itself = checked.faults > 0 || !checked.twice.is_empty();
-        is_wrong_itself || self.repeats.count > 0 || self.refusals.count > 0
+    pub fn needs_review(&self) -> bool {
+        let checked = &self.inspection.checked;
+        let has_own_errors = checked.errors > 0 || !checked.duplicates.is_empty();
+        has_own_errors || self.repeats.count > 0 || self.rejections.count > 0
     }
 }
 
-impl<'b> FileBooks<'b> {
+impl<'b> PaymentFiles<'b> {
     /// These books, with the files of a folder.
-    pub fn new(books: &'b (dyn fen_connection::Connection + 'b), folder: impl Into<PathBuf>) -> Self {
+    pub fn new(books: &'b (dyn fen_connection::Connection + 'b), dir: impl Into<PathBuf>) -> Self {
         Self {
-            books: Connected(books),
-            desk: FileFolder::new(folder),
+            books: ConnectedLedger(books),
+            store: FileStore::new(dir),
             nodes: books.text_nodes(),
-            watch: None,
+            on_progress: None,
         }
     }
 
     /// The same, which tells what happens.
     #[must_use]
-    pub fn watched(self, watch: &'b dyn Fn(FileStep<'_>)) -> Self {
-        Self { watch: Some(watch), ..self }
+    pub fn with_progress(self, on_progress: &'b dyn Fn(FileEvent<'_>)) -> Self {
+        Self { on_progress: Some(on_progress), ..self }
     }
 
-    fn tell(&self, step: FileStep<'_>) {
-        if let Some(watch) = self.watch {
-            watch(step);
+    fn notify(&self, event: FileEvent<'_>) {
+        if let Some(on_progress) = self.on_progress {
+            on_progress(event);
         }
     }
 
     /// What payers wrote, in the files that lie here or on the nodes.
-    pub fn writings(&self) -> Writings {
-        self.desk.writings().with_nodes(self.nodes.clone())
+    pub fn remittance_store(&self) -> RemittanceStore {
+        self.store.payer_texts().with_nodes(self.nodes.clone())
     }
 
     /// The bank's day; none before its first one.
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn known_day(&self) -> Result<Option<Day>, FilesFault> {
+    pub fn business_date(&self) -> Result<Option<Day>, FilesError> {
         Ok(self.books.business_date()?.and_then(|date| Day::from_number(date.get())))
     }
 
     fn submission<'s>(
         &self,
-        taken: &Taken,
-        by: &'s str,
+        loaded_rules: &LoadedRules,
+        submitted_by: &'s str,
         message_id: Option<&'s str>,
-    ) -> Result<Submission<'s>, FilesFault> {
-        let today = self.known_day()?.unwrap_or(taken.now().0);
-        let chain_max = self.books.room().chain;
-        Ok(Submission { by, message_id, today, now: taken.now(), chain_max, only_new: false })
+    ) -> Result<Submission<'s>, FilesError> {
+        let today = self.business_date()?.unwrap_or(loaded_rules.now().0);
+        let chain_max = self.books.batch_limits().chain;
+        Ok(Submission { by: submitted_by, message_id, today, now: loaded_rules.now(), chain_max, only_new: false })
     }
 
     /// Looks at a file as if it were submitted, and does nothing.
     ///
     /// # Errors
     /// Where it would be refused as a whole, or the books cannot be asked.
-    pub fn check(&self, path: &Path, taken: &Taken, message_id: Option<&str>) -> Result<Check, FilesFault> {
-        let (rules, submission) = (&taken.rules, self.submission(taken, "", message_id)?);
-        let mut looked = look_at(path, rules, &submission, &mut |bytes| self.tell(FileStep::Read(bytes)))?;
-        if self.known_day()?.is_none() {
-            looked = looked.on_new_books(rules);
-            must_begin_soon(&looked, submission.now.0)?;
+    pub fn check(&self, path: &Path, loaded_rules: &LoadedRules, message_id: Option<&str>) -> Result<Check, FilesError> {
+        let (rules, submission) = (&loaded_rules.rules, self.submission(loaded_rules, "", message_id)?);
+        let mut inspection = look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
+        if self.business_date()?.is_none() {
+            inspection = inspection.for_new_ledger(rules);
+            check_first_date(&inspection, submission.now.0)?;
         }
-        let mut check = Check::of(looked, taken, &submission);
-        if let Some(known) = self.registered(&check.looked.file)? {
-            if !known.file.is_same_as(&check.looked.file) {
-                return Err(DeskFault::Refused(other_content(&check.looked, &known)).into());
+        let mut check = Check::of(inspection, loaded_rules, &submission);
+        if let Some(known) = self.registered(&check.inspection.file)? {
+            if !known.file.is_same_as(&check.inspection.file) {
+                return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
             }
-            check.known = Some(known.state);
+            check.existing_state = Some(known.state);
             return Ok(check);
         }
         let known = |ids: &[AccountId]| known_accounts(&self.books, ids);
-        let reopen = || -> Result<Box<dyn ItemSource + '_>, DeskFault> {
-            let file = uploads::open(path).map_err(|error| DeskFault::Disk(path.to_owned(), error))?;
+        let reopen = || -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+            let file = uploads::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
             let source = fen_payments::open::open(BufReader::with_capacity(1 << 20, file), rules)?;
-            Ok(Box::new(Resolving::new(source, &known)))
+            Ok(Box::new(ResolvingSource::new(source, &known)))
         };
-        check.repeats = repeats::find(&self.books, &self.desk, &check.looked, &reopen)?;
-        let first_on = Day::from_number(check.looked.file.first_on.get()).unwrap_or(Day::MIN);
-        check.refusals = preview(&self.books, rules, reopen()?.as_mut(), first_on)?;
+        check.repeats = repeats::find(&self.books, &self.store, &check.inspection, &reopen)?;
+        let first_on = Day::from_number(check.inspection.file.first_on.get()).unwrap_or(Day::MIN);
+        check.rejections = preview(&self.books, rules, reopen()?.as_mut(), first_on)?;
         Ok(check)
     }
 
@@ -288,111 +288,111 @@ impl<'b> FileBooks<'b> {
     pub fn submit(
         &self,
         path: &Path,
-        taken: &Taken,
-        (by, message_id): (&str, Option<&str>),
+        loaded_rules: &LoadedRules,
+        (submitted_by, message_id): (&str, Option<&str>),
         is_confirmed: bool,
-    ) -> Result<BatchEntry, FilesFault> {
-        let on_repeats = if is_confirmed { OnRepeats::PayAgain } else { OnRepeats::Hold };
-        Ok(self.enter(path, taken, (by, message_id), on_repeats)?.entry)
+    ) -> Result<BatchEntry, FilesError> {
+        let duplicate_policy = if is_confirmed { DuplicatePolicy::PayAgain } else { DuplicatePolicy::Hold };
+        Ok(self.register(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?.entry)
     }
 
     /// As [`Self::submit`], with what was found in the file.
     ///
     /// # Errors
     /// As there.
-    pub fn enter(
+    pub fn register(
         &self,
         path: &Path,
-        taken: &Taken,
-        (by, message_id): (&str, Option<&str>),
-        on_repeats: OnRepeats,
-    ) -> Result<Entered, FilesFault> {
-        let only_new = on_repeats == OnRepeats::PayOnlyNew;
-        let submission = Submission { only_new, ..self.submission(taken, by, message_id)? };
-        let rules = (&taken.rules, taken.text.as_str());
-        let mut watch = |bytes| self.tell(FileStep::Read(bytes));
-        let looked = self.desk.lay_down(&self.books, path, rules, &submission, &mut watch)?;
-        let known = self.registered(&looked.file)?;
+        loaded_rules: &LoadedRules,
+        (submitted_by, message_id): (&str, Option<&str>),
+        duplicate_policy: DuplicatePolicy,
+    ) -> Result<SubmittedFile, FilesError> {
+        let only_new = duplicate_policy == DuplicatePolicy::PayOnlyNew;
+        let submission = Submission { only_new, ..self.submission(loaded_rules, submitted_by, message_id)? };
+        let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
+        let mut on_progress = |bytes| self.notify(FileEvent::Read(bytes));
+        let inspection = self.store.store(&self.books, path, rules, &submission, &mut on_progress)?;
+        let known = self.registered(&inspection.file)?;
         let is_new = known.is_none();
-        if let (true, Err(fault)) = (is_new, must_begin_soon(&looked, submission.now.0)) {
-            self.desk.take_back(&looked.file)?;
-            return Err(fault);
+        if let (true, Err(error)) = (is_new, check_first_date(&inspection, submission.now.0)) {
+            self.store.remove(&inspection.file)?;
+            return Err(error);
         }
-        let left_out = match on_repeats {
-            OnRepeats::Hold if is_new => {
-                self.hold_repeats(&looked)?;
-                Repeats::default()
+        let skipped = match duplicate_policy {
+            DuplicatePolicy::Hold if is_new => {
+                self.hold_if_duplicates(&inspection)?;
+                Duplicates::default()
             }
             // Also of a file that goes on from another folder, where nothing says yet what was left out.
-            OnRepeats::PayOnlyNew if known.is_none_or(|known| !known.state.has_ended()) => {
-                self.leave_out_repeats(&looked, is_new)?
+            DuplicatePolicy::PayOnlyNew if known.is_none_or(|known| !known.state.has_ended()) => {
+                self.skip_duplicates(&inspection, is_new)?
             }
-            OnRepeats::PayOnlyNew => {
-                let count = self.desk.laid(&looked.file)?.left_out(looked.file.items)?;
-                Repeats { count, ..Repeats::default() }
+            DuplicatePolicy::PayOnlyNew => {
+                let count = self.store.open_stored(&inspection.file)?.count_duplicates(inspection.file.items)?;
+                Duplicates { count, ..Duplicates::default() }
             }
-            OnRepeats::Hold | OnRepeats::PayAgain => Repeats::default(),
+            DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => Duplicates::default(),
         };
-        match self.decide(&BatchOrder::Enter(Box::new(looked.file.clone()))) {
+        match self.send_command(&BatchOrder::Enter(Box::new(inspection.file.clone()))) {
             Ok(entry) => {
-                let moved = looked.moved(&taken.rules, &submission);
-                Ok(Entered { entry, looked, moved, is_new, left_out })
+                let rescheduled = inspection.moved_items(&loaded_rules.rules, &submission);
+                Ok(SubmittedFile { entry, inspection, rescheduled, is_new, skipped })
             }
-            Err(FilesFault::NotDone(BatchStatus::ExistsWithDifferentContent)) => {
-                let known = self.registered(&looked.file)?.ok_or(FilesFault::Unknown)?;
-                Err(DeskFault::Refused(other_content(&looked, &known)).into())
+            Err(FilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
+                let known = self.registered(&inspection.file)?.ok_or(FilesError::Unknown)?;
+                Err(FileStoreError::Rejected(content_mismatch(&inspection, &known)).into())
             }
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         }
     }
 
     /// Refuses a file that pays again what was paid, and lets go of its copy.
-    fn hold_repeats(&self, looked: &Looked) -> Result<(), FilesFault> {
-        let filed = self.desk.laid(&looked.file)?;
-        let found = repeats::find(&self.books, &self.desk, looked, &|| filed.source());
+    fn hold_if_duplicates(&self, inspection: &FileInspection) -> Result<(), FilesError> {
+        let stored = self.store.open_stored(&inspection.file)?;
+        let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
         if found.as_ref().is_ok_and(|found| found.count == 0) {
             return Ok(());
         }
-        self.desk.take_back(&looked.file)?;
-        Err(FilesFault::Repeats(found?))
+        self.store.remove(&inspection.file)?;
+        Err(FilesError::Repeats(found?))
     }
 
     /// Refuses the items of a file that earlier ones have paid, so that only the others are carried out.
-    fn leave_out_repeats(&self, looked: &Looked, is_new: bool) -> Result<Repeats, FilesFault> {
-        let filed = self.desk.laid(&looked.file)?;
-        let found = repeats::find(&self.books, &self.desk, looked, &|| filed.source());
-        let fault = match &found {
-            Ok(found) if found.count == 0 => return Ok(Repeats::default()),
+    fn skip_duplicates(&self, inspection: &FileInspection, is_new: bool) -> Result<Duplicates, FilesError> {
+        let stored = self.store.open_stored(&inspection.file)?;
+        let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
+        let error = match &found {
+            Ok(found) if found.count == 0 => return Ok(Duplicates::default()),
             Ok(found) if found.new_count == 0 => {
-                let what = "nothing of it is new: earlier files have paid all of its items";
+                let message = "nothing of it is new: earlier files have paid all of its items";
                 Some(
-                    FileFault::of(Reason::Duplicate, "", what)
+                    FileError::of(Reason::Duplicate, "", message)
                         .help("nothing of it was done, and nothing is to do"),
                 )
             }
-            Ok(_) if looked.file.acceptance != Acceptance::Items => {
-                let what =
+            Ok(_) if inspection.file.acceptance != Acceptance::Items => {
+                let message =
                     "the file asks for all or none of its items, and earlier files have paid some of them";
                 Some(
-                    FileFault::of(Reason::Duplicate, "group header", what)
+                    FileError::of(Reason::Duplicate, "group header", message)
                         .help("send the new payments in a file of their own"),
                 )
             }
             Ok(_) | Err(_) => None,
         };
-        if is_new && (fault.is_some() || found.is_err()) {
-            self.desk.take_back(&looked.file)?;
+        if is_new && (error.is_some() || found.is_err()) {
+            self.store.remove(&inspection.file)?;
         }
-        if let Some(fault) = fault {
-            return Err(DeskFault::Refused(fault).into());
+        if let Some(error) = error {
+            return Err(FileStoreError::Rejected(error).into());
         }
         let found = found?;
-        filed.leave_out(&found.positions)?;
+        stored.reject_duplicates(&found.positions)?;
         Ok(found)
     }
 
-    fn registered(&self, file: &BatchFile) -> Result<Option<BatchEntry>, FilesFault> {
-        let entries = self.named(Some(&file.message_id))?;
+    fn registered(&self, file: &BatchFile) -> Result<Option<BatchEntry>, FilesError> {
+        let entries = self.by_message_id(Some(&file.message_id))?;
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
 
@@ -400,8 +400,8 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn all(&self) -> Result<Vec<BatchEntry>, FilesFault> {
-        let mut entries = self.named(None)?;
+    pub fn all(&self) -> Result<Vec<BatchEntry>, FilesError> {
+        let mut entries = self.by_message_id(None)?;
         entries.reverse();
         Ok(entries)
     }
@@ -410,7 +410,7 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn named(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, FilesFault> {
+    pub fn by_message_id(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, FilesError> {
         let mut entries = self.books.batches(message_id)?;
         entries.sort_by_key(|entry| entry.submitted_at);
         Ok(entries)
@@ -420,51 +420,51 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where there is none.
-    pub fn find(&self, key: u128) -> Result<BatchEntry, FilesFault> {
-        self.named(None)?.into_iter().find(|entry| entry.file.key == key).ok_or(FilesFault::Unknown)
+    pub fn find(&self, key: u128) -> Result<BatchEntry, FilesError> {
+        self.by_message_id(None)?.into_iter().find(|entry| entry.file.key == key).ok_or(FilesError::Unknown)
     }
 
     /// A file as the registry has it by now.
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn again(&self, entry: &BatchEntry) -> Result<BatchEntry, FilesFault> {
-        self.registered(&entry.file)?.ok_or(FilesFault::Unknown)
+    pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, FilesError> {
+        self.registered(&entry.file)?.ok_or(FilesError::Unknown)
     }
 
     /// Has the registry decide something about a file.
     ///
     /// # Errors
     /// Where it refuses.
-    pub fn decide(&self, order: &BatchOrder) -> Result<BatchEntry, FilesFault> {
-        let reply = self.books.registry(order)?;
+    pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, FilesError> {
+        let reply = self.books.registry(command)?;
         match (reply.outcome.status, reply.entry) {
             (BatchStatus::Created | BatchStatus::Exists, Some(entry)) => Ok(*entry),
-            (status, _) => Err(FilesFault::NotDone(status)),
+            (status, _) => Err(FilesError::Rejected(status)),
         }
     }
 
     /// Whether a file lies here, to be gone on with and answered about.
-    pub fn lies_here(&self, entry: &BatchEntry) -> bool {
-        self.desk.find(entry).is_ok()
+    pub fn is_stored_locally(&self, entry: &BatchEntry) -> bool {
+        self.store.find(entry).is_ok()
     }
 
     /// Carries out what of a file is due; `None` where nothing is. What payers wrote goes to all nodes.
     ///
     /// # Errors
     /// What was done is kept, and the same call goes on.
-    pub fn go_on(&self, entry: &BatchEntry) -> Result<Option<Ended>, FilesFault> {
-        let mut ended = None;
-        if is_to_go(entry) || is_to_gather(&self.desk, entry)? {
-            let filed = self.desk.find(entry)?;
-            let (day, _) = now(&filed.rules);
-            let mut watch = |progress: &BatchProgress| self.tell(FileStep::Moved(&entry.file, progress));
-            ended = Some(filed.carry_out(&self.books, entry, day, &mut watch)?);
+    pub fn resume(&self, entry: &BatchEntry) -> Result<Option<RunResult>, FilesError> {
+        let mut finished = None;
+        if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
+            let stored = self.store.find(entry)?;
+            let (day, _) = now(&stored.rules);
+            let mut on_progress = |progress: &BatchProgress| self.notify(FileEvent::Progress(&entry.file, progress));
+            finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
         }
-        if self.lies_here(entry) {
-            self.tell_missing(self.share(entry));
+        if self.is_stored_locally(entry) {
+            self.report_missing_nodes(self.replicate_texts(entry));
         }
-        Ok(ended)
+        Ok(finished)
     }
 
     /// Gives what payers wrote in a file that lies here to all nodes of a cluster, unless they have it; names those that don't take
@@ -472,15 +472,15 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where the file does not lie here, or no node can be asked.
-    pub fn share(&self, entry: &BatchEntry) -> Result<Vec<String>, FilesFault> {
+    pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, FilesError> {
         let Some(nodes) = &self.nodes else { return Ok(Vec::new()) };
-        Ok(self.desk.find(entry)?.share(&**nodes)?)
+        Ok(self.store.find(entry)?.replicate(&**nodes)?)
     }
 
-    fn tell_missing(&self, shared: Result<Vec<String>, impl ToString>) {
-        let missing = shared.map_or_else(|fault| fault.to_string(), |missing| missing.join("; "));
+    fn report_missing_nodes(&self, result: Result<Vec<String>, impl ToString>) {
+        let missing = result.map_or_else(|error| error.to_string(), |missing| missing.join("; "));
         if !missing.is_empty() {
-            self.tell(FileStep::NotEverywhere(&missing));
+            self.notify(FileEvent::NotReplicated(&missing));
         }
     }
 
@@ -488,9 +488,9 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where it does not lie here, or cannot be written.
-    pub fn answer(&self, entry: &BatchEntry, form: Form) -> Result<Vec<u8>, FilesFault> {
+    pub fn report(&self, entry: &BatchEntry, format: ReportFormat) -> Result<Vec<u8>, FilesError> {
         let mut out = Vec::new();
-        self.write_answer(entry, form, &mut out)?;
+        self.write_report(entry, format, &mut out)?;
         Ok(out)
     }
 
@@ -498,20 +498,20 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// As [`Self::answer`].
-    pub fn write_answer(
+    pub fn write_report(
         &self,
         entry: &BatchEntry,
-        form: Form,
+        format: ReportFormat,
         mut out: &mut dyn Write,
-    ) -> Result<(), FilesFault> {
-        if is_to_gather(&self.desk, entry)? {
-            self.go_on(entry)?;
+    ) -> Result<(), FilesError> {
+        if needs_outcome_fetch(&self.store, entry)? {
+            self.resume(entry)?;
         }
-        let (filed, is_cancelled) = (self.desk.find(entry)?, entry.state == BatchState::Cancelled);
-        Ok(match form {
-            Form::Csv => lines::write(&mut out, &filed, is_cancelled, lines::LineForm::Csv),
-            Form::Ndjson => lines::write(&mut out, &filed, is_cancelled, lines::LineForm::Ndjson),
-            Form::StatusReport => status_report::write(out, entry, &filed, &instant()),
+        let (stored, is_cancelled) = (self.store.find(entry)?, entry.state == BatchState::Cancelled);
+        Ok(match format {
+            ReportFormat::Csv => lines::write(&mut out, &stored, is_cancelled, lines::LineFormat::Csv),
+            ReportFormat::Ndjson => lines::write(&mut out, &stored, is_cancelled, lines::LineFormat::Ndjson),
+            ReportFormat::StatusReport => status_report::write(out, entry, &stored, &utc_now()),
         }?)
     }
 
@@ -519,25 +519,25 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// Where the file lies neither here nor on nodes, or the disk fails.
-    pub fn erase(&self, entry: &BatchEntry, payment: Option<&str>) -> Result<Erased, FilesFault> {
+    pub fn erase(&self, entry: &BatchEntry, payment: Option<&str>) -> Result<EraseResult, FilesError> {
         let item = payment.map(|id| Item { end_to_end_id: id.to_owned(), ..Item::default() });
-        let here = match self.desk.find(entry) {
-            Ok(filed) => filed.erase(item.as_ref())?,
-            Err(fault) if self.nodes.is_none() => return Err(fault.into()),
-            Err(_elsewhere) => false,
+        let erased_locally = match self.store.find(entry) {
+            Ok(stored) => stored.erase(item.as_ref())?,
+            Err(error) if self.nodes.is_none() => return Err(error.into()),
+            Err(_not_local) => false,
         };
-        let Some(nodes) = &self.nodes else { return Ok(Erased { was_there: here, missing: Vec::new() }) };
-        let (missing, there) = erase_everywhere(nodes, entry, item.as_ref())?;
-        Ok(Erased { was_there: here || there, missing })
+        let Some(nodes) = &self.nodes else { return Ok(EraseResult { existed: erased_locally, missing: Vec::new() }) };
+        let (missing, erased_on_nodes) = erase_everywhere(nodes, entry, item.as_ref())?;
+        Ok(EraseResult { existed: erased_locally || erased_on_nodes, missing })
     }
 
     /// The files of which something may be done, in the order in which they came.
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn to_go(&self) -> Result<Vec<BatchEntry>, FilesFault> {
-        let mut entries = self.named(None)?;
-        entries.retain(is_to_go);
+    pub fn runnable(&self) -> Result<Vec<BatchEntry>, FilesError> {
+        let mut entries = self.by_message_id(None)?;
+        entries.retain(is_runnable);
         Ok(entries)
     }
 
@@ -547,58 +547,58 @@ impl<'b> FileBooks<'b> {
     ///
     /// # Errors
     /// The same call goes on.
-    pub fn each_due(
+    pub fn for_each_due(
         &self,
-        taken: &Taken,
+        loaded_rules: &LoadedRules,
         mut each: impl FnMut(Due<'_>),
-    ) -> Result<Option<BusinessDate>, FilesFault> {
-        let standing = match self.enter_standing(taken) {
-            Err(fault) if fault.is_about_a_role() => {
-                each(Due::Standing(fault));
+    ) -> Result<Option<BusinessDate>, FilesError> {
+        let next_standing = match self.register_standing(loaded_rules) {
+            Err(error) if error.is_permission_denied() => {
+                each(Due::Standing(error));
                 None
             }
             entered => entered?.map(|day| BusinessDate::new(day.number())),
         };
-        let known = self.books.business_date()?;
-        let is_due = |entry: &BatchEntry| known.is_none_or(|today| entry.next_on <= today);
-        self.to_go()?.iter().filter(|entry| is_due(entry)).for_each(|entry| each(Due::File(entry)));
-        let behind = |entry: &BatchEntry| known.is_some_and(|today| entry.next_on > today);
-        let later = self.to_go()?.into_iter().filter(behind).map(|entry| entry.next_on);
-        Ok(later.chain(standing).min())
+        let business_date = self.books.business_date()?;
+        let is_due = |entry: &BatchEntry| business_date.is_none_or(|today| entry.next_on <= today);
+        self.runnable()?.iter().filter(|entry| is_due(entry)).for_each(|entry| each(Due::File(entry)));
+        let is_later = |entry: &BatchEntry| business_date.is_some_and(|today| entry.next_on > today);
+        let later = self.runnable()?.into_iter().filter(is_later).map(|entry| entry.next_on);
+        Ok(later.chain(next_standing).min())
     }
 }
 
 /// Refuses a file of loans by which new books would begin on a day that somebody has mistyped.
-fn must_begin_soon(looked: &Looked, today: Day) -> Result<(), FilesFault> {
-    let Some(what) = looked.begins_on.and_then(|first| first_day::doubt(first, today)) else { return Ok(()) };
-    let fault = FileFault::of(Reason::DateInvalid, "", what).help("look at the years of the loans' days");
-    Err(DeskFault::Refused(fault).into())
+fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), FilesError> {
+    let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else { return Ok(()) };
+    let error = FileError::of(Reason::DateInvalid, "", message).help("look at the years of the loans' days");
+    Err(FileStoreError::Rejected(error).into())
 }
 
 /// Why a file is refused whose message id another one has.
-fn other_content(looked: &Looked, known: &BatchEntry) -> FileFault {
-    if known.file.content == looked.file.content {
-        let stated = |file: &BatchFile| format!("{} items over {}", file.items, print_sum(file, file.sum));
-        let (entered, found) = (stated(&known.file), stated(&looked.file));
-        let what = format!("the file was entered with {entered}, and has {found}");
-        return FileFault::of(Reason::ControlSumWrong, "", what)
+fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
+    if known.file.content == inspection.file.content {
+        let describe = |file: &BatchFile| format!("{} items over {}", file.items, format_sum(file, file.sum));
+        let (registered, found) = (describe(&known.file), describe(&inspection.file));
+        let message = format!("the file was entered with {registered}, and has {found}");
+        return FileError::of(Reason::ControlSumWrong, "", message)
             .help("nothing of it is paid: cancel it, and submit it under another message id");
     }
-    if known.file.content == content_of_new(looked.file.content) {
-        let what = "of this file only those payments were taken that were new";
-        return FileFault::of(Reason::MessageDuplicate, "", what)
+    if known.file.content == content_of_new(inspection.file.content) {
+        let message = "of this file only those payments were taken that were new";
+        return FileError::of(Reason::MessageDuplicate, "", message)
             .help("give --only-new again to go on with them; to pay the others once more, submit it under another --message-id");
     }
-    let what = format!("message id '{}' was used for another file", looked.file.message_id);
-    FileFault::of(Reason::MessageDuplicate, "", what).help("give a new file a new message id")
+    let message = format!("message id '{}' was used for another file", inspection.file.message_id);
+    FileError::of(Reason::MessageDuplicate, "", message).help("give a new file a new message id")
 }
 
 /// This instant in Greenwich, as ISO 20022 writes it.
-pub fn instant() -> String {
+pub fn utc_now() -> String {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let day = i32::try_from(seconds / 86_400).ok().and_then(Day::from_number).unwrap_or(Day::MIN);
-    let of_day = seconds % 86_400;
-    format!("{day}T{:02}:{:02}:{:02}Z", of_day / 3_600, of_day / 60 % 60, of_day % 60)
+    let seconds_of_day = seconds % 86_400;
+    format!("{day}T{:02}:{:02}:{:02}Z", seconds_of_day / 3_600, seconds_of_day / 60 % 60, seconds_of_day % 60)
 }
 
 /// The longest reason that is told.
@@ -606,19 +606,19 @@ const REASON_CHARACTERS_MAX: usize = 60;
 
 /// A text without line breaks and other control characters: a blank stands for them, so that no two words become one.
 pub fn on_one_line(text: &str) -> String {
-    text.split(|letter: char| letter.is_control() || letter == ' ')
+    text.split(|ch: char| ch.is_control() || ch == ' ')
         .filter(|word| !word.is_empty())
         .collect::<Vec<_>>()
         .join(" ")
 }
 
 /// Who paid or was paid, and what for, as the payer wrote it: of the account that was credited, or of the other.
-pub fn reason(written: Option<Written>, is_credit: bool) -> Option<String> {
+pub fn reason(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String> {
     let texts = written?.texts;
-    let other = if is_credit { texts.debtor.name } else { texts.creditor.name };
-    let parts = [other, texts.remittance.join(" "), texts.reference].into_iter();
+    let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };
+    let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();
     let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
     let all = on_one_line(&all);
-    let shown: String = all.chars().take(REASON_CHARACTERS_MAX).collect();
-    Some(if shown.len() < all.len() { shown + "..." } else { shown }).filter(|reason| !reason.is_empty())
+    let truncated: String = all.chars().take(REASON_CHARACTERS_MAX).collect();
+    Some(if truncated.len() < all.len() { truncated + "..." } else { truncated }).filter(|reason| !reason.is_empty())
 }

@@ -4,16 +4,16 @@ use fen_book::loan::day_end::DAYS_AT_ONCE_MAX;
 use fen_terms::Day;
 
 /// Days to come on which books may begin.
-const AHEAD_MAX: i64 = 31;
+const DAYS_AHEAD_MAX: i64 = 31;
 
 /// Why a day is hardly the one on which new books should begin; `None` where it may be. Days far back are allowed as far as one day-end
 /// closes them.
-pub fn doubt(first: Day, today: Day) -> Option<String> {
+pub fn implausibility(first: Day, today: Day) -> Option<String> {
     let ahead = i64::from(today.days_until(first));
-    let is_near = (-DAYS_AT_ONCE_MAX..=AHEAD_MAX).contains(&ahead);
-    let side = if ahead > 0 { "after" } else { "before" };
+    let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);
+    let direction = if ahead > 0 { "after" } else { "before" };
     (!is_near).then(|| {
-        format!("the books have no business date yet, and {first} would be their first: it is {} days {side} today, {today}", ahead.abs())
+        format!("the books have no business date yet, and {first} would be their first: it is {} days {direction} today, {today}", ahead.abs())
     })
 }
 
@@ -22,14 +22,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mistyped_year_is_doubted() {
+    fn mistyped_year_is_flagged() {
         let day = |text: &str| Day::parse(text).unwrap();
         let today = day("2026-12-22");
         for first in ["2062-12-22", "1926-12-22", "2027-12-22"] {
-            assert!(doubt(day(first), today).is_some(), "{first}");
+            assert!(implausibility(day(first), today).is_some(), "{first}");
         }
         for first in ["2026-12-22", "2027-01-02", "2024-01-31", "2017-01-01"] {
-            assert_eq!(doubt(day(first), today), None, "{first}");
+            assert_eq!(implausibility(day(first), today), None, "{first}");
         }
     }
 }

@@ -17,7 +17,7 @@ pub enum Language {
 
 impl Language {
     /// As browsers and the bank's settings name it, `zh-Hans` or `zh`; `None` for others.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_tag(name: &str) -> Option<Self> {
         match name.split('-').next().unwrap_or_default().to_lowercase().as_str() {
             "en" => Some(Self::English),
             "zh" => Some(Self::Chinese),
@@ -52,24 +52,24 @@ impl Language {
         let (year, month, date) = day.ymd();
         match self {
             Self::English => {
-                let place = usize::try_from(month).unwrap_or(1).saturating_sub(1);
-                format!("{date} {} {year}", MONTHS.get(place).copied().unwrap_or_default())
+                let index = usize::try_from(month).unwrap_or(1).saturating_sub(1);
+                format!("{date} {} {year}", MONTHS.get(index).copied().unwrap_or_default())
             }
             Self::Chinese => format!("{year}年{month}月{date}日"),
         }
     }
 
     /// An amount in words, as it stands on receipts: what was written cannot be changed by a stroke.
-    pub fn in_words(self, ledger: u32, minor: u128) -> String {
+    pub fn spell_amount(self, ledger: u32, minor: u128) -> String {
         let decimals = fen_terms::Currency::from_number(ledger).map_or(0, fen_terms::Currency::decimals);
         let unit = 10_u128.pow(u32::from(decimals));
-        let (whole, part) = (minor / unit, minor % unit);
+        let (units, fraction) = (minor / unit, minor % unit);
         match self {
             Self::English => {
-                let part = if decimals == 0 { String::new() } else { format!(" and {part}/{unit}") };
-                format!("{}{part} {}", english(whole), currency(ledger))
+                let fraction = if decimals == 0 { String::new() } else { format!(" and {fraction}/{unit}") };
+                format!("{}{fraction} {}", english(units), currency(ledger))
             }
-            Self::Chinese => chinese_money(ledger, decimals, whole, part),
+            Self::Chinese => chinese_money(ledger, decimals, units, fraction),
         }
     }
 }
@@ -107,8 +107,8 @@ fn english(number: u128) -> String {
         (1_000, "thousand"),
         (100, "hundred"),
     ];
-    let word = |table: &[&'static str], place: u128| {
-        usize::try_from(place).ok().and_then(|place| table.get(place)).copied().unwrap_or_default()
+    let word = |table: &[&'static str], index: u128| {
+        usize::try_from(index).ok().and_then(|index| table.get(index)).copied().unwrap_or_default()
     };
     if number < 20 {
         return word(&SMALL, number).to_owned();
@@ -124,16 +124,16 @@ fn english(number: u128) -> String {
 }
 
 /// `人民币壹仟贰佰元伍角整`, in the figures that are used on cheques.
-fn chinese_money(ledger: u32, decimals: u8, whole: u128, part: u128) -> String {
+fn chinese_money(ledger: u32, decimals: u8, units: u128, fraction: u128) -> String {
     let name = match currency(ledger).as_str() {
         "CNY" => "人民币".to_owned(),
         other => other.to_owned(),
     };
-    let mut out = name + &chinese_number(whole) + "元";
+    let mut out = name + &chinese_number(units) + "元";
     if decimals != 2 {
-        return if part == 0 { out + "整" } else { format!("{out}零{}", chinese_number(part)) };
+        return if fraction == 0 { out + "整" } else { format!("{out}零{}", chinese_number(fraction)) };
     }
-    let (tenths, hundredths) = (part / 10, part % 10);
+    let (tenths, hundredths) = (fraction / 10, fraction % 10);
     if tenths > 0 {
         out += &chinese_number(tenths);
         out.push('角');
@@ -147,25 +147,25 @@ fn chinese_money(ledger: u32, decimals: u8, whole: u128, part: u128) -> String {
 
 /// A whole number in the figures that are used on cheques.
 fn chinese_number(number: u128) -> String {
-    const FIGURES: [char; 10] = ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
+    const NUMERALS: [char; 10] = ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
     const PLACES: [&str; 4] = ["", "拾", "佰", "仟"];
     const GROUPS: [&str; 10] = ["", "万", "亿", "万亿", "兆", "万兆", "亿兆", "万亿兆", "兆兆", "万兆兆"];
     if number == 0 {
-        return FIGURES[0].to_string();
+        return NUMERALS[0].to_string();
     }
     let digits: Vec<usize> = number.to_string().bytes().map(|digit| usize::from(digit - b'0')).collect();
-    let (mut out, mut is_zero_open, mut has_group) = (String::new(), false, false);
-    for (place, digit) in digits.iter().enumerate() {
-        let power = digits.len() - 1 - place;
+    let (mut out, mut has_pending_zero, mut has_group) = (String::new(), false, false);
+    for (index, digit) in digits.iter().enumerate() {
+        let power = digits.len() - 1 - index;
         if *digit == 0 {
-            is_zero_open = true;
+            has_pending_zero = true;
         } else {
-            if is_zero_open && !out.is_empty() {
-                out.push(FIGURES[0]);
+            if has_pending_zero && !out.is_empty() {
+                out.push(NUMERALS[0]);
             }
-            out.push(FIGURES[*digit]);
+            out.push(NUMERALS[*digit]);
             out.push_str(PLACES[power % 4]);
-            (is_zero_open, has_group) = (false, true);
+            (has_pending_zero, has_group) = (false, true);
         }
         if power.is_multiple_of(4) {
             if has_group {
@@ -183,7 +183,7 @@ pub fn term(language: Language, name: &str) -> String {
         Language::English => None,
         Language::Chinese => chinese::TERMS.iter().find(|(known, _)| *known == name),
     };
-    found.map_or_else(|| name.replace('_', " "), |(_, said)| (*said).to_owned())
+    found.map_or_else(|| name.replace('_', " "), |(_, translation)| (*translation).to_owned())
 }
 
 #[cfg(test)]
@@ -199,14 +199,14 @@ mod tests {
             (0, "zero and 0/100 CNY", "人民币零元整"),
             (2_178, "twenty-one and 78/100 CNY", "人民币贰拾壹元柒角捌分"),
         ] {
-            let told = [Language::English, Language::Chinese].map(|language| language.in_words(156, minor));
-            assert_eq!(told, [english, chinese], "{minor}");
+            let spelled = [Language::English, Language::Chinese].map(|language| language.spell_amount(156, minor));
+            assert_eq!(spelled, [english, chinese], "{minor}");
         }
-        assert_eq!(Language::English.in_words(392, 1_015), "one thousand fifteen JPY");
+        assert_eq!(Language::English.spell_amount(392, 1_015), "one thousand fifteen JPY");
     }
 
     #[test]
-    fn days_and_names_are_those_of_the_language() {
+    fn dates_and_terms_are_localized() {
         let day = Day::parse("2026-03-02").expect("a day");
         assert_eq!(Language::English.day(day), "2 March 2026");
         assert_eq!(Language::Chinese.day(day), "2026年3月2日");
@@ -216,11 +216,11 @@ mod tests {
     }
 
     #[test]
-    fn languages_are_known_by_their_tags() {
+    fn languages_are_parsed_from_tags() {
         for (name, language) in
             [("zh-Hans", Some(Language::Chinese)), ("EN", Some(Language::English)), ("fr", None)]
         {
-            assert_eq!(Language::named(name), language, "{name}");
+            assert_eq!(Language::from_tag(name), language, "{name}");
         }
     }
 }

@@ -22,7 +22,7 @@ pub mod agreement;
 pub mod credit;
 pub mod customer;
 pub mod day_end;
-pub mod figures;
+pub mod formatting;
 pub mod files;
 pub mod first_day;
 pub mod interest;

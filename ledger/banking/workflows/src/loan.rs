@@ -1,15 +1,15 @@
 //! Loans as commands and pages show them.
 
-pub use fen_json::answers::Minor;
-pub use fen_json::loan_reply::{ComponentAmounts, LoanPaper, ShownInstalment};
+pub use fen_json::responses::Minor;
+pub use fen_json::loan_reply::{ComponentAmounts, LoanResponse, InstalmentView};
 
 use fen_terms::{AnnualCost, Draw, Money, Schedule, Terms};
 
 /// What a loan of these terms costs its borrower a year: all that is lent, and each row of its schedule on its day. Nothing where less
 /// is paid back than was lent.
 pub fn annual_cost(terms: &Terms, schedule: &Schedule) -> Option<AnnualCost> {
-    let whole = [Draw { on: terms.disbursed_on, amount: terms.principal }];
-    let draws = if terms.disbursements.is_empty() { &whole[..] } else { &terms.disbursements[..] };
+    let single_draw = [Draw { on: terms.disbursed_on, amount: terms.principal }];
+    let draws = if terms.disbursements.is_empty() { &single_draw[..] } else { &terms.disbursements[..] };
     let minor = |money: Money| i128::try_from(money.get()).ok();
     let lent = draws.iter().map(|draw| Some((draw.on, -minor(draw.amount)?)));
     let paid = schedule.instalments.iter().map(|row| Some((row.due, minor(row.total)?)));

@@ -2,14 +2,14 @@
 //!
 //! **Invariant.** Sent again under the same id it is done once, also where it has settled the loan and nothing is owed any more.
 
-use crate::order::{OrderFault, OrderOutcome, ask};
+use crate::order::{OrderError, CommandOutcome, execute};
 use fen_connection::Connection;
 use fen_terms::Day;
 use serde_json::{Value, json};
 
 /// How much is repaid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RepaymentSum {
+pub enum RepaymentAmount {
     /// What is due on the day.
     Due,
     /// All that is owed: it settles the loan.
@@ -26,7 +26,7 @@ pub struct Repayment {
     /// The loan.
     pub loan: u128,
     /// How much.
-    pub sum: RepaymentSum,
+    pub sum: RepaymentAmount,
     /// The account that pays; the loan's own where none is named.
     pub from: Option<u128>,
     /// The day it counts from; the business date where none is named.
@@ -39,29 +39,29 @@ impl Repayment {
     ///
     /// # Errors
     /// As [`ask`].
-    pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<OrderOutcome, OrderFault> {
+    pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, OrderError> {
         let payoff = u128::try_from(payoff).unwrap_or(0);
         let (settles, amount) = match self.sum {
-            RepaymentSum::Due => return ask(books, &self.order("repay", "due")),
-            RepaymentSum::All => (true, self.repaid_before(books)?.unwrap_or(payoff)),
-            RepaymentSum::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
+            RepaymentAmount::Due => return execute(books, &self.command("repay", "due")),
+            RepaymentAmount::All => (true, self.previously_repaid(books)?.unwrap_or(payoff)),
+            RepaymentAmount::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
         };
         let (first, other) = if settles { ("prepay", "repay") } else { ("repay", "prepay") };
         let amount = amount.to_string();
-        let outcome = ask(books, &self.order(first, &amount))?;
+        let outcome = execute(books, &self.command(first, &amount))?;
         if outcome.status == "exists_with_different_op" {
             // Sent again, it finds the loan as it left it, and is the other order.
-            return ask(books, &self.order(other, &amount));
+            return execute(books, &self.command(other, &amount));
         }
         Ok(outcome)
     }
 
     /// What this very repayment came to, if it was made before.
-    fn repaid_before(&self, books: &dyn Connection) -> Result<Option<u128>, OrderFault> {
+    fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, OrderError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
     }
 
-    fn order(&self, op: &str, amount: &str) -> Value {
+    fn command(&self, op: &str, amount: &str) -> Value {
         json!({"op": op, "id": self.id.to_string(), "loan_id": self.loan.to_string(), "amount": amount,
             "account_id": self.from.map(|account| account.to_string()),
             "effective_on": self.on.map(|day| day.to_string())})

@@ -1,6 +1,6 @@
 //! An account: 128 bytes, the same in a client's request, in memory, in a checkpoint and in a look-up's answer.
 
-use crate::quantity::{AccountId, Amount, Code, LedgerCode, Stamp};
+use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// What an account is and may do, one bit each.
@@ -32,7 +32,7 @@ impl AccountFlags {
     pub const HAS_LIMIT: Self = Self(1 << 15);
 
     /// The book's own marks.
-    pub(crate) const OF_THE_BOOK: Self = Self::AGREED.with(Self::EARNS).with(Self::HAS_LIMIT);
+    pub(crate) const INTERNAL: Self = Self::AGREED.with(Self::EARNS).with(Self::HAS_LIMIT);
 
     /// Every flag with the name that it has in `fen exec`, in bit order.
     pub const NAMES: [(&'static str, Self); 6] = [
@@ -77,7 +77,7 @@ pub struct Account {
     /// What it may do.
     pub flags: AccountFlags,
     /// When it was opened.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
 }
 
 const _: () = assert!(size_of::<Account>() == 128 && align_of::<Account>() == 16);

@@ -3,7 +3,7 @@
 use crate::account::{Account, AccountFlags};
 use crate::home::{Home, Slots, home};
 use crate::pages::{PagedTable, per_page};
-use crate::quantity::{AccountId, AccountSlot, Amount, Stamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -51,7 +51,7 @@ impl Accounts {
         limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
         index: SlotIndex,
     ) -> Self {
-        let limit_of = limits.iter().enumerate().map(|(at, record)| (record.slot, at)).collect();
+        let limit_of = limits.iter().enumerate().map(|(position, record)| (record.slot, position)).collect();
         Self { table, limits, index, limit_of, served: None }
     }
 
@@ -84,7 +84,7 @@ impl Accounts {
     #[inline]
     pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         self.index
-            .find(hash_of(id.get()), |slot| self.table.get(wide(AccountSlot::new(slot))).id == id)
+            .find(hash_of(id.get()), |slot| self.table.get(slot_to_index(AccountSlot::new(slot))).id == id)
             .map(AccountSlot::new)
     }
 
@@ -103,7 +103,7 @@ impl Accounts {
     /// Looks ahead: part of the account in a slot, so that it is in cache.
     #[inline]
     pub(crate) fn peek_account(&self, slot: AccountSlot) -> u64 {
-        let slot = wide(slot);
+        let slot = slot_to_index(slot);
         if slot >= self.table.len() {
             return 0;
         }
@@ -116,35 +116,35 @@ impl Accounts {
     /// The account in a slot, as the book keeps it.
     #[inline]
     pub fn get(&self, slot: AccountSlot) -> &Account {
-        self.table.get(wide(slot))
+        self.table.get(slot_to_index(slot))
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, slot: AccountSlot) -> &mut Account {
-        self.table.get_mut(wide(slot))
+        self.table.get_mut(slot_to_index(slot))
     }
 
     /// The limit of an account; zero where it has none.
     pub fn limit(&self, slot: AccountSlot) -> Amount {
-        self.limit_of.get(&slot).map_or(Amount::ZERO, |at| self.limits.get(*at).limit)
+        self.limit_of.get(&slot).map_or(Amount::ZERO, |position| self.limits.get(*position).limit)
     }
 
     pub(crate) fn set_limit(&mut self, slot: AccountSlot, limit: Amount) {
-        if let Some(at) = self.limit_of.get(&slot) {
-            let record = self.limits.get_mut(*at);
+        if let Some(position) = self.limit_of.get(&slot) {
+            let record = self.limits.get_mut(*position);
             (record.limit, record.reserved) = (limit, [0; 3]);
         } else {
-            let at = self.limits.push(LimitRecord { limit, slot, reserved: [0; 3] });
-            self.limit_of.insert(slot, at);
+            let position = self.limits.push(LimitRecord { limit, slot, reserved: [0; 3] });
+            self.limit_of.insert(slot, position);
             let account = self.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::HAS_LIMIT);
         }
     }
 
     /// Remembers that an account was opened with the limit that it has.
-    pub(crate) fn note_opening_limit(&mut self, slot: AccountSlot) {
-        if let Some(at) = self.limit_of.get(&slot) {
-            self.limits.get_mut(*at).reserved = AS_OPENED;
+    pub(crate) fn mark_opening_limit(&mut self, slot: AccountSlot) {
+        if let Some(position) = self.limit_of.get(&slot) {
+            self.limits.get_mut(*position).reserved = AS_OPENED;
         }
     }
 
@@ -152,28 +152,28 @@ impl Accounts {
     pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
         self.limit_of
             .get(&slot)
-            .map(|at| self.limits.get(*at))
+            .map(|position| self.limits.get(*position))
             .is_none_or(|record| record.limit != limit && record.reserved == AS_OPENED)
     }
 
     /// Opens an account whose id is not known yet.
     pub(crate) fn open(&mut self, account: Account) -> AccountSlot {
-        let slot = narrow(self.table.push(account));
+        let slot = index_to_slot(self.table.push(account));
         self.index.insert(hash_of(account.id.get()), slot.get());
         slot
     }
 
     /// The stamp of the newest account; zero where there is none.
-    pub fn last_stamp(&self) -> Stamp {
-        self.table.len().checked_sub(1).map_or(Stamp::ZERO, |last| self.table.get(last).timestamp)
+    pub fn last_stamp(&self) -> Timestamp {
+        self.table.len().checked_sub(1).map_or(Timestamp::ZERO, |last| self.table.get(last).timestamp)
     }
 
     /// The first slot whose account is stamped `stamp` or later.
-    pub fn slot_at_stamp(&self, stamp: Stamp) -> usize {
+    pub fn slot_at_stamp(&self, timestamp: Timestamp) -> usize {
         let (mut low, mut high) = (0usize, self.table.len());
         while low < high {
             let middle = low.midpoint(high);
-            if self.table.get(middle).timestamp < stamp {
+            if self.table.get(middle).timestamp < timestamp {
                 low = middle.saturating_add(1);
             } else {
                 high = middle;
@@ -183,25 +183,25 @@ impl Accounts {
     }
 
     /// Whether an account bears exactly this stamp.
-    pub fn has_stamp(&self, stamp: Stamp) -> bool {
-        let slot = self.slot_at_stamp(stamp);
-        slot < self.table.len() && self.table.get(slot).timestamp == stamp
+    pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
+        let slot = self.slot_at_stamp(timestamp);
+        slot < self.table.len() && self.table.get(slot).timestamp == timestamp
     }
 }
 
 /// A slot as an index.
 #[inline]
-pub(crate) fn wide(slot: AccountSlot) -> usize {
+pub(crate) fn slot_to_index(slot: AccountSlot) -> usize {
     usize::try_from(slot.get()).unwrap_or(usize::MAX)
 }
 
 /// An index as a slot.
 #[inline]
-pub(crate) fn narrow(index: usize) -> AccountSlot {
+pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
     AccountSlot::new(u32::try_from(index).expect("a shard holds fewer than 2^32 accounts"))
 }
 
 /// What a client sees of an account: without the book's own marks.
 pub fn shown(account: &Account) -> Account {
-    Account { reserved: 0, flags: account.flags.without(AccountFlags::OF_THE_BOOK), ..*account }
+    Account { reserved: 0, flags: account.flags.without(AccountFlags::INTERNAL), ..*account }
 }

@@ -5,21 +5,21 @@
 //! could take such an id before the bank does; therefore clients are refused them. All other ids under that upper half
 //! (stamps keep the top bit free) are as free as any. Tested by the scripts that walk the statuses in order.
 
-use crate::quantity::{STAMP_MAX, Stamp, TransferId};
+use crate::quantity::{TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// The upper half of what is the bank's own.
 pub(crate) const ONES: u128 = 0xffff_ffff_ffff_ffff;
 
 /// Who asks for a transfer or a loan event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Asker {
+pub(crate) enum Originator {
     /// The sender of the command.
     Client,
     /// The book, for what a loan event or a day-end comes to.
     Bank,
 }
 
-impl Asker {
+impl Originator {
     /// Whether an id is one that the asker may not choose.
     #[inline]
     pub(crate) fn is_denied(self, id: u128) -> bool {
@@ -28,20 +28,20 @@ impl Asker {
 }
 
 /// The id of a transfer that the bank itself makes.
-pub(crate) fn bank_id(stamp: Stamp) -> TransferId {
-    TransferId::new(ONES << 64 | u128::from(stamp.get()))
+pub(crate) fn bank_id(timestamp: Timestamp) -> TransferId {
+    TransferId::new(ONES << 64 | u128::from(timestamp.get()))
 }
 
 pub(crate) fn is_bank_id(id: u128) -> bool {
-    id >> 64 == ONES && id & ONES <= u128::from(STAMP_MAX.get())
+    id >> 64 == ONES && id & ONES <= u128::from(TIMESTAMP_MAX.get())
 }
 
 /// The highest ids of clients and of the bank in a set: ids that rise with time are known to be new without a look-up,
 /// and neither's hide the other's.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Highest([u128; 2]);
+pub(crate) struct HighestIds([u128; 2]);
 
-impl Highest {
+impl HighestIds {
     /// Whether an id lies above all of its kind.
     #[inline]
     pub(crate) fn is_below(self, id: u128) -> bool {
@@ -50,7 +50,7 @@ impl Highest {
 
     /// Notes an id of the set.
     #[inline]
-    pub(crate) fn note(&mut self, id: u128) {
+    pub(crate) fn record(&mut self, id: u128) {
         let highest = &mut self.0[usize::from(id >> 64 == ONES)];
         *highest = id.max(*highest);
     }
@@ -61,24 +61,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_above_all_others_of_their_kind_are_new() {
-        let mut highest = Highest::default();
-        for id in [7, bank_id(Stamp::new(5)).get()] {
+    fn id_above_the_highest_of_its_kind_is_new() {
+        let mut highest = HighestIds::default();
+        for id in [7, bank_id(Timestamp::new(5)).get()] {
             assert!(highest.is_below(id));
-            highest.note(id);
+            highest.record(id);
             assert!(!highest.is_below(id) && !highest.is_below(id - 1) && highest.is_below(id + 1));
         }
         assert!(highest.is_below(8) && !highest.is_below(7));
     }
 
     #[test]
-    fn only_stamps_under_ones_are_the_banks() {
-        for stamp in [0, 1, STAMP_MAX.get()] {
-            assert!(Asker::Client.is_denied(bank_id(Stamp::new(stamp)).get()));
-            assert!(!Asker::Bank.is_denied(bank_id(Stamp::new(stamp)).get()));
+    fn only_timestamp_ids_are_reserved() {
+        for timestamp in [0, 1, TIMESTAMP_MAX.get()] {
+            assert!(Originator::Client.is_denied(bank_id(Timestamp::new(timestamp)).get()));
+            assert!(!Originator::Bank.is_denied(bank_id(Timestamp::new(timestamp)).get()));
         }
-        for free in [0, 1, u128::MAX, u128::MAX - 1, ONES, ONES << 63, ONES << 64 | 1 << 63] {
-            assert!(!Asker::Client.is_denied(free), "{free:x}");
+        for unreserved in [0, 1, u128::MAX, u128::MAX - 1, ONES, ONES << 63, ONES << 64 | 1 << 63] {
+            assert!(!Originator::Client.is_denied(unreserved), "{unreserved:x}");
         }
     }
 }

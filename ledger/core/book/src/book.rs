@@ -19,8 +19,8 @@ use crate::loan::loans::Loans;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
 use crate::purpose::register::Purposes;
-use crate::purpose::{PayeeElsewhere, PaymentStep};
-use crate::quantity::{AccountSlot, Stamp, TransferId};
+use crate::purpose::{RemotePayee, PaymentStep};
+use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::receivables::register::Receivables;
 use crate::tail::Tail;
 use crate::transfer::Transfer;
@@ -40,13 +40,13 @@ pub struct Book {
     /// Credit decisions.
     pub(crate) decisions: Decisions,
     /// Whom transfers of the present command pay on other shards.
-    pub(crate) payees_elsewhere: BTreeMap<TransferId, PayeeElsewhere>,
+    pub(crate) remote_payees: BTreeMap<TransferId, RemotePayee>,
     /// Which transfers of the present command pay what is due of a claim on another shard.
-    pub(crate) due_elsewhere: BTreeSet<TransferId>,
+    pub(crate) remote_claim_payments: BTreeSet<TransferId>,
     /// Which transfers of the present command are steps of payments over shards.
     pub(crate) payment_steps: BTreeMap<TransferId, PaymentStep>,
     /// Whether transfers of the present command may be steps of payments between shards.
-    pub(crate) is_between_shards: bool,
+    pub(crate) is_cross_shard: bool,
     /// Claims on accounts, and who holds them.
     pub(crate) receivables: Receivables,
     /// Payment files.
@@ -54,11 +54,11 @@ pub struct Book {
     /// Who asks.
     pub(crate) callers: Callers,
     /// The stamp of the last event applied.
-    pub(crate) clock: Stamp,
+    pub(crate) clock: Timestamp,
     /// Memory for the transfers of a loan event, kept from one to the next.
-    pub(crate) kept_legs: Vec<Leg>,
+    pub(crate) leg_buffer: Vec<Leg>,
     /// Pending transfers that ended in the command that is being applied.
-    pub(crate) ended_now: BTreeMap<TransferId, Transfer>,
+    pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
     /// What a day-end is working on.
     pub(crate) day_end_item: Option<DayEndItem>,
 }
@@ -80,16 +80,16 @@ impl Book {
             deposits: Deposits::default(),
             purposes: Purposes::default(),
             decisions: Decisions::default(),
-            payees_elsewhere: BTreeMap::new(),
-            due_elsewhere: BTreeSet::new(),
+            remote_payees: BTreeMap::new(),
+            remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
-            is_between_shards: false,
+            is_cross_shard: false,
             receivables: Receivables::default(),
             batches: Batches::default(),
             callers: Callers::default(),
-            clock: Stamp::ZERO,
-            kept_legs: Vec::new(),
-            ended_now: BTreeMap::new(),
+            clock: Timestamp::ZERO,
+            leg_buffer: Vec::new(),
+            ended_pendings: BTreeMap::new(),
             day_end_item: None,
         }
     }
@@ -101,11 +101,11 @@ impl Book {
 
     /// Puts rules in force from here on; an earlier version does not come back. For callers that keep the version in a log of their own.
     pub fn behave(&mut self, version: Behaviour) {
-        self.begin_callers(version);
-        let before = self.loans.behaviour;
-        self.loans.behaviour = before.max(version);
-        if before < Behaviour::FIFTH && version >= Behaviour::FIFTH {
-            self.loans.share_anew(&self.accounts);
+        self.start_recording_callers(version);
+        let previous = self.loans.behaviour;
+        self.loans.behaviour = previous.max(version);
+        if previous < Behaviour::FIFTH && version >= Behaviour::FIFTH {
+            self.loans.schedule_funder_reallocation(&self.accounts);
             if self.deposits.has_any() {
                 self.deposits.details.penalties_from = self.loans.business_date;
                 self.deposits.count_payments_by_month();
@@ -114,12 +114,12 @@ impl Book {
     }
 
     /// The stamp of the last event applied.
-    pub fn clock(&self) -> Stamp {
+    pub fn clock(&self) -> Timestamp {
         self.clock
     }
 
     /// When the next pending transfer lapses; a [`Command::Pulse`](crate::Command::Pulse) at or after it releases the money.
-    pub fn next_expiry(&self) -> Option<Stamp> {
+    pub fn next_expiry(&self) -> Option<Timestamp> {
         self.pendings.next_expiry()
     }
 
@@ -160,12 +160,12 @@ impl Book {
 
     /// Drops full chunk `number`, which storage has sealed and indexed. Changes no answer.
     pub fn forget_chunk(&mut self, number: u32) {
-        self.tail.forget(number);
+        self.tail.evict(number);
     }
 
     /// Who is paid by transfers of the next command whose payees are on other shards; for a keeper of a log who knows.
-    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, PayeeElsewhere>) {
-        self.payees_elsewhere = payees;
+    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
+        self.remote_payees = payees;
     }
 
     /// Which transfers of the next command are steps of payments over shards; for a keeper of a log who knows.
@@ -176,7 +176,7 @@ impl Book {
     /// The next command's transfers may be steps of payments between shards, as [`clearing`](crate::clearing) makes them; for a keeper of
     /// a log who knows.
     pub fn moves_between_shards(&mut self) {
-        self.is_between_shards = true;
+        self.is_cross_shard = true;
     }
 
     /// What an account has by the journal's records: without payments on their way to other shards, which have none yet.
@@ -195,6 +195,6 @@ impl Book {
     /// Which transfers of the next command pay what is due of a claim, over shards: what is owed, neither rules nor limits keep back,
     /// as within one shard. For a keeper of a log who knows.
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
-        self.due_elsewhere = transfers;
+        self.remote_claim_payments = transfers;
     }
 }

@@ -29,7 +29,7 @@
 //! against clearing can be posted although its other account has been closed meanwhile.
 
 use crate::bank_ids::ONES;
-use crate::quantity::{AccountId, Amount, LedgerCode, Stamp, TransferId};
+use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 use sha2::{Digest, Sha256};
@@ -40,7 +40,7 @@ pub const SHARD_NUMBER_MAX: u32 = 0xfff;
 const MARK: u64 = 0xff;
 
 /// The bits of a step's id that are not the transfer's.
-const OWN_BITS: u128 = (1 << 80) - 1;
+const HASH_BITS: u128 = (1 << 80) - 1;
 
 /// An id that no transfer has or will have: the bank's own bear their stamps, and none is zero.
 pub const NO_TRANSFER: TransferId = TransferId::new(ONES << 64);
@@ -101,8 +101,8 @@ pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
     let digest: [u8; 32] = hasher.finalize().into();
     let mut first = [0; 16];
     first.copy_from_slice(&digest[..16]);
-    let own = u128::from_le_bytes(first) & OWN_BITS;
-    TransferId::new(transfer.get() & !OWN_BITS & (u128::MAX >> 1) | own)
+    let hash_bits = u128::from_le_bytes(first) & HASH_BITS;
+    TransferId::new(transfer.get() & !HASH_BITS & (u128::MAX >> 1) | hash_bits)
 }
 
 /// Whether a transfer moves money out of clearing.
@@ -111,36 +111,36 @@ pub(crate) fn is_leg(transfer: &Transfer) -> bool {
 }
 
 /// For the payer's shard: reserves a payment until the payee's shard has decided.
-pub fn sent(asked: &Transfer, clearing: AccountId) -> Transfer {
+pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         credit_account_id: clearing,
-        pending_id: TransferId::new(asked.credit_account_id.get()),
-        flags: asked.flags.with(TransferFlags::TO_ELSEWHERE),
-        timestamp: Stamp::ZERO,
-        ..*asked
+        pending_id: TransferId::new(request.credit_account_id.get()),
+        flags: request.flags.with(TransferFlags::TO_ELSEWHERE),
+        timestamp: Timestamp::ZERO,
+        ..*request
     }
 }
 
 /// For the payee's shard: takes a payment in.
-pub fn arriving(asked: &Transfer, clearing: AccountId) -> Transfer {
+pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         debit_account_id: clearing,
-        pending_id: TransferId::new(asked.debit_account_id.get()),
-        flags: asked.flags.without(TransferFlags::TO_ELSEWHERE).with(TransferFlags::FROM_ELSEWHERE),
-        timestamp: Stamp::ZERO,
-        ..*asked
+        pending_id: TransferId::new(request.debit_account_id.get()),
+        flags: request.flags.without(TransferFlags::TO_ELSEWHERE).with(TransferFlags::FROM_ELSEWHERE),
+        timestamp: Timestamp::ZERO,
+        ..*request
     }
 }
 
 /// For the payer's shard: the payee has so much of it, or his shard has refused it for this reason.
-pub fn decided(sent: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
+pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
     let decision = match amount {
         Ok(_) => TransferFlags::POST_PENDING_TRANSFER,
         Err(_) => TransferFlags::VOID_PENDING_TRANSFER,
     };
     Transfer {
-        id: sent.id,
-        debit_account_id: sent.debit_account_id,
+        id: reservation.id,
+        debit_account_id: reservation.debit_account_id,
         amount: amount.unwrap_or_default(),
         user_data_32: amount.err().map_or(0, |reason| u32::from(reason.number())),
         flags: TransferFlags::TO_ELSEWHERE.with(decision),
@@ -149,19 +149,23 @@ pub fn decided(sent: &Transfer, amount: Result<Amount, CreateTransferStatus>) ->
 }
 
 /// A record as its client asked for it: from payer to payee, whichever shards have them.
-pub fn as_asked(record: &Transfer) -> Transfer {
+pub fn as_submitted(record: &Transfer) -> Transfer {
     if !record.flags.intersects(TransferFlags::ELSEWHERE) {
         return *record;
     }
-    let elsewhere = AccountId::new(record.pending_id.get());
+    let remote_account = AccountId::new(record.pending_id.get());
     let (debit_account_id, credit_account_id) = if record.flags.contains(TransferFlags::FROM_ELSEWHERE) {
-        (elsewhere, record.credit_account_id)
+        (remote_account, record.credit_account_id)
     } else {
-        (record.debit_account_id, elsewhere)
+        (record.debit_account_id, remote_account)
     };
     let flags = record.flags.without(TransferFlags::ELSEWHERE);
     Transfer { debit_account_id, credit_account_id, pending_id: TransferId::ZERO, flags, ..*record }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{as_submitted as as_asked};
 
 #[cfg(test)]
 mod tests {
@@ -169,14 +173,14 @@ mod tests {
     use crate::loan::control::{Role, control_account};
 
     #[test]
-    fn clearing_accounts_are_told_apart_from_all_others() {
+    fn clearing_account_ids_are_distinct() {
         let ledger = LedgerCode::new(156);
         let account = clearing_account(1, 2, ledger).unwrap();
         assert_eq!(account.get(), ONES << 64 | 0x0000_009c_0010_02ff);
         assert!(is_clearing(account));
         assert_ne!(clearing_account(2, 1, ledger), Some(account));
-        for none in [(1, 1, 156), (0, 1, 156), (1, 0x1000, 156), (1, 2, 0)] {
-            assert_eq!(clearing_account(none.0, none.1, LedgerCode::new(none.2)), None);
+        for invalid in [(1, 1, 156), (0, 1, 156), (1, 0x1000, 156), (1, 2, 0)] {
+            assert_eq!(clearing_account(invalid.0, invalid.1, LedgerCode::new(invalid.2)), None);
         }
         for role in Role::ALL {
             for product in [1, 255, u128::from(u64::MAX), u128::MAX - 1] {
@@ -189,15 +193,15 @@ mod tests {
     }
 
     #[test]
-    fn steps_have_ids_of_their_own_for_ever() {
+    fn step_ids_are_stable() {
         let steps = [Step::Leg, Step::Settle, Step::LegEnd];
-        assert_eq!(steps.map(|step| step_id(TransferId::new(7), step).get()), FIXED);
-        let late = u128::MAX ^ 1;
-        for id in steps.map(|step| step_id(TransferId::new(late), step).get()) {
-            assert_eq!(id >> 80, late >> 81, "of the transfer's own time, and none of the bank's ids");
+        assert_eq!(steps.map(|step| step_id(TransferId::new(7), step).get()), EXPECTED_IDS);
+        let high_id = u128::MAX ^ 1;
+        for id in steps.map(|step| step_id(TransferId::new(high_id), step).get()) {
+            assert_eq!(id >> 80, high_id >> 81, "of the transfer's own time, and none of the bank's ids");
         }
     }
 
-    const FIXED: [u128; 3] =
+    const EXPECTED_IDS: [u128; 3] =
         [0x15da_770d_b555_064d_e5b8, 0x7d1f_ba25_5729_3f0a_7929, 0xaab9_a2f6_87de_0fda_2b08];
 }

@@ -60,7 +60,7 @@ impl Writer {
         self.u8(u8::from(value));
     }
 
-    pub(crate) fn maybe<T>(&mut self, value: Option<T>, write: impl FnOnce(&mut Self, T)) {
+    pub(crate) fn optional<T>(&mut self, value: Option<T>, write: impl FnOnce(&mut Self, T)) {
         self.flag(value.is_some());
         if let Some(value) = value {
             write(self, value);
@@ -123,17 +123,17 @@ impl<'a> Reader<'a> {
     }
 
     #[allow(clippy::option_option, reason = "the outer one is 'the bytes end here', the inner one the value")]
-    pub(crate) fn maybe<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {
+    pub(crate) fn optional<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {
         if self.flag()? { read(self).map(Some) } else { Some(None) }
     }
 
     pub(crate) fn list<T>(
         &mut self,
-        most: usize,
+        max_len: usize,
         mut read: impl FnMut(&mut Self) -> Option<T>,
     ) -> Option<Vec<T>> {
         let count = usize::from(self.u16()?);
-        if count > most { None } else { (0..count).map(|_| read(self)).collect() }
+        if count > max_len { None } else { (0..count).map(|_| read(self)).collect() }
     }
 
     pub(crate) fn map<K: Ord, V>(

@@ -10,7 +10,7 @@ use crate::callers::NAME_MAX;
 use crate::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 use crate::opening::{AccountOpening, ChainEnd, LimitChange};
 use crate::payment_files::{BatchOrder, BatchReply};
-use crate::quantity::{AccountId, Amount, Stamp, TransferId};
+use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
 use crate::status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use crate::transfer::Transfer;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -128,12 +128,12 @@ impl<'a> Command<'a> {
     pub fn decode(number: u16, body: &'a [u8]) -> Result<Self, String> {
         let command = match number {
             kind::PULSE if body.is_empty() => Command::Pulse,
-            kind::CREATE_ACCOUNTS => Command::CreateAccounts(events_in(body)?),
-            kind::CREATE_TRANSFERS => Command::CreateTransfers(events_in(body)?),
-            kind::CREATE_TRANSFERS_WITH_BALANCES => Command::CreateTransfersWithBalances(events_in(body)?),
-            kind::OPEN_ACCOUNTS => Command::OpenAccounts(events_in(body)?),
-            kind::SET_LIMITS => Command::SetLimits(events_in(body)?),
-            kind::END_CHAINS => Command::EndChains(events_in(body)?),
+            kind::CREATE_ACCOUNTS => Command::CreateAccounts(decode_events(body)?),
+            kind::CREATE_TRANSFERS => Command::CreateTransfers(decode_events(body)?),
+            kind::CREATE_TRANSFERS_WITH_BALANCES => Command::CreateTransfersWithBalances(decode_events(body)?),
+            kind::OPEN_ACCOUNTS => Command::OpenAccounts(decode_events(body)?),
+            kind::SET_LIMITS => Command::SetLimits(decode_events(body)?),
+            kind::END_CHAINS => Command::EndChains(decode_events(body)?),
             kind::LOANS => {
                 LoanCommand::check(body)?;
                 Command::Loans(body)
@@ -219,7 +219,7 @@ impl<'a> Command<'a> {
     }
 }
 
-fn events_in<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
+fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
     <[T]>::ref_from_bytes(body).map_err(|_| {
         format!("{} bytes are no whole number of aligned {}-byte records", body.len(), size_of::<T>())
     })
@@ -264,9 +264,9 @@ pub struct AccountFilter {
     /// The transfer's code.
     pub code: u16,
     /// Inclusive; zero is none.
-    pub timestamp_min: Stamp,
+    pub timestamp_min: Timestamp,
     /// Inclusive; zero is none.
-    pub timestamp_max: Stamp,
+    pub timestamp_max: Timestamp,
     /// At most so many; zero finds nothing.
     pub limit: u32,
     /// Entries that debit the account.
@@ -299,9 +299,9 @@ pub struct QueryFilter {
     /// The record's code.
     pub code: u16,
     /// Inclusive; zero is none.
-    pub timestamp_min: Stamp,
+    pub timestamp_min: Timestamp,
     /// Inclusive; zero is none.
-    pub timestamp_max: Stamp,
+    pub timestamp_max: Timestamp,
     /// At most so many; zero finds nothing.
     pub limit: u32,
     /// Newest first.
@@ -312,7 +312,7 @@ pub struct QueryFilter {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BalanceLine {
     /// The entry's stamp.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
     /// After it.
     pub balances: Balances,
 }
@@ -325,5 +325,5 @@ pub struct OpenPending {
     /// How much.
     pub amount: Amount,
     /// When it expires; zero is never.
-    pub expires_at: Stamp,
+    pub expires_at: Timestamp,
 }

@@ -14,7 +14,7 @@ use crate::home::{Home, home};
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::register::{Borrower, customer};
-use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Stamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::spending_change::SpendingChange;
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,18 +63,18 @@ pub struct Customer {
     pub record: CustomerRecord,
     pub(crate) accounts: BTreeSet<AccountSlot>,
     /// What was paid to others in the currency of the limits.
-    pub(crate) paid: PaidOut,
+    pub(crate) paid: Spending,
     /// And in others, should the limits be of another one later.
-    pub(crate) paid_in_others: BTreeMap<LedgerCode, PaidOut>,
+    pub(crate) paid_in_other_currencies: BTreeMap<LedgerCode, Spending>,
     /// The last transfer before an account came under the record: nothing counts of what was reserved on it until then.
-    pub(crate) since: BTreeMap<AccountSlot, Stamp>,
+    pub(crate) since: BTreeMap<AccountSlot, Timestamp>,
 }
 
 /// What was paid on a day, and in its year up to then.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct PaidOut {
-    of_day: u128,
-    of_year: u128,
+pub(crate) struct Spending {
+    day_total: u128,
+    year_total: u128,
     day: Option<Day>,
 }
 
@@ -83,8 +83,8 @@ impl Customer {
         Self {
             record: record.clone(),
             accounts: BTreeSet::new(),
-            paid: PaidOut::default(),
-            paid_in_others: BTreeMap::new(),
+            paid: Spending::default(),
+            paid_in_other_currencies: BTreeMap::new(),
             since: BTreeMap::new(),
         }
     }
@@ -95,19 +95,19 @@ impl Customer {
     }
 
     /// Other limits hold from now on. What was paid in their currency counts as it did.
-    pub(crate) fn agree(&mut self, record: &CustomerRecord) {
+    pub(crate) fn set_record(&mut self, record: &CustomerRecord) {
         if record.ledger != self.record.ledger {
-            let paid = self.paid_in_others.remove(&record.ledger).unwrap_or_default();
+            let paid = self.paid_in_other_currencies.remove(&record.ledger).unwrap_or_default();
             let before = core::mem::replace(&mut self.paid, paid);
-            if before != PaidOut::default() {
-                self.paid_in_others.insert(self.record.ledger, before);
+            if before != Spending::default() {
+                self.paid_in_other_currencies.insert(self.record.ledger, before);
             }
         }
         self.record = record.clone();
     }
 
     /// Counts what he pays to others, or has back.
-    pub(crate) fn note_change(&mut self, change: &SpendingChange) {
+    pub(crate) fn record_change(&mut self, change: &SpendingChange) {
         // An account under a rule of its own is judged before it is named in a record.
         let since = if self.accounts.contains(&change.slot) {
             self.since.get(&change.slot).copied()
@@ -115,13 +115,13 @@ impl Customer {
             self.since.values().min().copied()
         };
         let since = since.unwrap_or_default();
-        let back = if change.counted_at > since { change.back } else { 0 };
+        let returned = if change.counted_at > since { change.returned } else { 0 };
         let paid = if change.ledger == self.record.ledger {
             &mut self.paid
         } else {
-            self.paid_in_others.entry(change.ledger).or_default()
+            self.paid_in_other_currencies.entry(change.ledger).or_default()
         };
-        paid.note(change.today, (change.pays.unwrap_or(0), back), Some(change.counted_on));
+        paid.record_spending(change.today, (change.paid.unwrap_or(0), returned), Some(change.counted_on));
     }
 }
 
@@ -131,13 +131,13 @@ impl Customer {
         &self,
         (accounts, loans): (&Accounts, &Loans),
         account_at: &dyn Fn(AccountSlot) -> Account,
-        (account, ledger, more): (AccountId, LedgerCode, i128),
+        (account, ledger, increase): (AccountId, LedgerCode, i128),
     ) -> bool {
-        let Some(most) = self.record.owed_max.filter(|_| self.record.ledger == ledger) else { return true };
-        let own = self.accounts.iter().map(|slot| account_at(*slot)).filter(|own| own.ledger == ledger);
-        let overdrawn = own.map(|own| free(&own).min(0)).fold(0, i128::saturating_sub);
+        let Some(limit) = self.record.owed_max.filter(|_| self.record.ledger == ledger) else { return true };
+        let owned = self.accounts.iter().map(|slot| account_at(*slot)).filter(|owned| owned.ledger == ledger);
+        let overdrawn = owned.map(|owned| available_balance(&owned).min(0)).fold(0, i128::saturating_sub);
         let lent = lent_to(account, ledger, (accounts, loans));
-        overdrawn.saturating_add(lent).saturating_add(more) <= signed(most)
+        overdrawn.saturating_add(lent).saturating_add(increase) <= signed(limit)
     }
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn lent_to(
     ledger: LedgerCode,
     (accounts, loans): (&Accounts, &Loans),
 ) -> i128 {
-    let products = loans.products.iter().filter(|(_, shelf)| shelf.current().ledger == ledger);
+    let products = loans.products.iter().filter(|(_, versions)| versions.current().ledger == ledger);
     let lent = products.filter_map(|(product_id, _)| {
         let borrower = Borrower { product_id: *product_id, customer: customer(account) };
         loans.register.owed_by(borrower, accounts)
@@ -155,28 +155,28 @@ pub(crate) fn lent_to(
     lent.map(Money::get).fold(0, i128::saturating_add)
 }
 
-impl PaidOut {
+impl Spending {
     fn on(&self, today: Day) -> (u128, u128) {
         let is_day = self.day == Some(today);
         let is_year = self.day.is_some_and(|day| day.ymd().0 == today.ymd().0);
-        (if is_day { self.of_day } else { 0 }, if is_year { self.of_year } else { 0 })
+        (if is_day { self.day_total } else { 0 }, if is_year { self.year_total } else { 0 })
     }
 
     /// Counts what is paid, or comes back of what was reserved on a day.
-    fn note(&mut self, today: Day, (more, less): (u128, u128), reserved_on: Option<Day>) {
-        let (mut of_day, mut of_year) = self.on(today);
-        let (is_of_today, is_of_year) =
+    fn record_spending(&mut self, today: Day, (increase, decrease): (u128, u128), reserved_on: Option<Day>) {
+        let (mut day_total, mut year_total) = self.on(today);
+        let (is_same_day, is_same_year) =
             (reserved_on == Some(today), reserved_on.is_some_and(|day| day.ymd().0 == today.ymd().0));
-        of_day = of_day.saturating_add(more).saturating_sub(if is_of_today { less } else { 0 });
-        of_year = of_year.saturating_add(more).saturating_sub(if is_of_year { less } else { 0 });
-        *self = Self { of_day, of_year, day: Some(today) };
+        day_total = day_total.saturating_add(increase).saturating_sub(if is_same_day { decrease } else { 0 });
+        year_total = year_total.saturating_add(increase).saturating_sub(if is_same_year { decrease } else { 0 });
+        *self = Self { day_total, year_total, day: Some(today) };
     }
 }
 
 /// Customers with a record, by their number.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Customers {
-    pub(crate) of: BTreeMap<u128, Customer>,
+    pub(crate) by_number: BTreeMap<u128, Customer>,
     /// Those who may not do everything. It follows from their records.
     restricted: BTreeSet<u128>,
 }
@@ -186,7 +186,7 @@ pub(crate) fn signed(amount: Amount) -> i128 {
 }
 
 /// What an account holds for its customer, reservations counted against him; below zero is owed.
-pub(crate) fn free(account: &Account) -> i128 {
+pub(crate) fn available_balance(account: &Account) -> i128 {
     let debits = signed(account.debits_posted).saturating_add(signed(account.debits_pending));
     signed(account.credits_posted).saturating_sub(debits)
 }
@@ -194,7 +194,7 @@ pub(crate) fn free(account: &Account) -> i128 {
 impl Customers {
     /// Whose account this is, if he has a record.
     pub fn whose(&self, account: AccountId) -> Option<&Customer> {
-        self.of.get(&customer(account))
+        self.by_number.get(&customer(account))
     }
 
     /// Whether anybody may not do everything.
@@ -207,11 +207,11 @@ impl Customers {
     pub(crate) fn restriction(&self, account: AccountId) -> Option<CustomerState> {
         let number = customer(account);
         let is_restricted = self.restricted.contains(&number) && home(account) != Home::Everywhere;
-        is_restricted.then(|| self.of.get(&number).map(|found| found.record.state)).flatten()
+        is_restricted.then(|| self.by_number.get(&number).map(|entry| entry.record.state)).flatten()
     }
 
     /// A customer's record was set.
-    pub(crate) fn note_state(&mut self, account: AccountId) {
+    pub(crate) fn update_restricted(&mut self, account: AccountId) {
         let number = customer(account);
         if self.may_pay(account) {
             self.restricted.remove(&number);
@@ -222,39 +222,39 @@ impl Customers {
 
     /// Whether this account's customer is gone: nothing begins for him any more.
     pub(crate) fn is_closed(&self, account: AccountId) -> bool {
-        self.whose(account).is_some_and(|found| found.record.state == CustomerState::Closed)
+        self.whose(account).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
 
     /// Whether this account's customer may pay at all, as far as his record says.
     pub(crate) fn may_pay(&self, account: AccountId) -> bool {
-        self.whose(account).is_none_or(|found| found.record.state == CustomerState::Active)
+        self.whose(account).is_none_or(|entry| entry.record.state == CustomerState::Active)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.of.is_empty()
+        self.by_number.is_empty()
     }
 
     /// An account was opened. Says whether it is a customer's with a record.
-    pub(crate) fn enter(&mut self, account: AccountId, slot: AccountSlot) -> bool {
-        let found = self.of.get_mut(&customer(account)).filter(|_| home(account) != Home::Everywhere);
-        found.map(|found| found.accounts.insert(slot)).is_some()
+    pub(crate) fn register_account(&mut self, account: AccountId, slot: AccountSlot) -> bool {
+        let entry = self.by_number.get_mut(&customer(account)).filter(|_| home(account) != Home::Everywhere);
+        entry.map(|entry| entry.accounts.insert(slot)).is_some()
     }
 
-    pub(crate) fn note(
+    pub(crate) fn record_spending(
         &mut self,
         account: AccountId,
         today: Day,
         change: (u128, u128),
         reserved_on: Option<Day>,
     ) {
-        if let Some(found) = self.of.get_mut(&customer(account)) {
-            found.paid.note(today, change, reserved_on);
+        if let Some(entry) = self.by_number.get_mut(&customer(account)) {
+            entry.paid.record_spending(today, change, reserved_on);
         }
     }
 
-    pub(crate) fn note_change(&mut self, change: &SpendingChange) {
-        if let Some(found) = self.of.get_mut(&customer(change.account)) {
-            found.note_change(change);
+    pub(crate) fn record_change(&mut self, change: &SpendingChange) {
+        if let Some(entry) = self.by_number.get_mut(&customer(change.account)) {
+            entry.record_change(change);
         }
     }
 
@@ -264,71 +264,71 @@ impl Customers {
         (accounts, loans): (&Accounts, &Loans),
         account: AccountId,
         ledger: LedgerCode,
-        more: i128,
+        increase: i128,
     ) -> bool {
-        let Some(found) = self.whose(account) else { return true };
-        found.may_owe((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, more))
+        let Some(entry) = self.whose(account) else { return true };
+        entry.may_owe((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
     }
 
     pub(crate) fn write(&self, writer: &mut Writer) {
-        writer.u32(u32::try_from(self.of.len()).unwrap_or(u32::MAX));
-        for (number, found) in &self.of {
+        writer.u32(u32::try_from(self.by_number.len()).unwrap_or(u32::MAX));
+        for (number, entry) in &self.by_number {
             writer.u128(*number);
-            writer.customer_record(&found.record);
-            writer.u32(u32::try_from(found.accounts.len()).unwrap_or(u32::MAX));
-            found.accounts.iter().for_each(|slot| writer.u32(slot.get()));
-            writer.paid_out(found.paid);
+            writer.customer_record(&entry.record);
+            writer.u32(u32::try_from(entry.accounts.len()).unwrap_or(u32::MAX));
+            entry.accounts.iter().for_each(|slot| writer.u32(slot.get()));
+            writer.spending(entry.paid);
         }
     }
 
     /// Whether anything is to be written of what later releases keep.
-    pub(crate) fn has_later(&self) -> bool {
-        self.of.values().any(|found| !found.paid_in_others.is_empty() || !found.since.is_empty())
+    pub(crate) fn has_extensions(&self) -> bool {
+        self.by_number.values().any(|entry| !entry.paid_in_other_currencies.is_empty() || !entry.since.is_empty())
     }
 
     /// What later releases keep of customers, behind all that the first ones did.
-    pub(crate) fn write_later(&self, writer: &mut Writer) {
-        for found in self.of.values() {
-            writer.map(&found.paid_in_others, |writer, (ledger, paid)| {
+    pub(crate) fn write_extensions(&self, writer: &mut Writer) {
+        for entry in self.by_number.values() {
+            writer.map(&entry.paid_in_other_currencies, |writer, (ledger, paid)| {
                 writer.u32(ledger.get());
-                writer.paid_out(*paid);
+                writer.spending(*paid);
             });
-            writer.map(&found.since, |writer, (slot, since)| {
+            writer.map(&entry.since, |writer, (slot, since)| {
                 writer.u32(slot.get());
                 writer.u64(since.get());
             });
         }
     }
 
-    pub(crate) fn read_later(&mut self, reader: &mut Reader<'_>) -> Option<()> {
-        for found in self.of.values_mut() {
-            found.paid_in_others =
-                reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.paid_out()?)))?;
-            found.since =
-                reader.map(|reader| Some((AccountSlot::new(reader.u32()?), Stamp::new(reader.u64()?))))?;
+    pub(crate) fn read_extensions(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+        for entry in self.by_number.values_mut() {
+            entry.paid_in_other_currencies =
+                reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.spending()?)))?;
+            entry.since =
+                reader.map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
         }
         Some(())
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
-        let mut of = BTreeMap::new();
+        let mut by_number = BTreeMap::new();
         for _ in 0..reader.u32()? {
             let (number, record, count) = (reader.u128()?, reader.customer_record()?, reader.u32()?);
             let accounts = (0..count).map(|_| reader.u32().map(AccountSlot::new)).collect::<Option<_>>()?;
-            let customer = Customer { accounts, paid: reader.paid_out()?, ..Customer::new(&record) };
-            of.insert(number, customer);
+            let customer = Customer { accounts, paid: reader.spending()?, ..Customer::new(&record) };
+            by_number.insert(number, customer);
         }
-        let is_restricted = |found: &Customer| found.record.state != CustomerState::Active;
-        let restricted = of.iter().filter(|(_, found)| is_restricted(found)).map(|(number, _)| *number);
-        Some(Self { restricted: restricted.collect(), of })
+        let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;
+        let restricted = by_number.iter().filter(|(_, entry)| is_restricted(entry)).map(|(number, _)| *number);
+        Some(Self { restricted: restricted.collect(), by_number })
     }
 }
 
 impl Writer {
-    fn paid_out(&mut self, paid: PaidOut) {
-        self.u128(paid.of_day);
-        self.u128(paid.of_year);
-        self.maybe(paid.day, Self::day);
+    fn spending(&mut self, paid: Spending) {
+        self.u128(paid.day_total);
+        self.u128(paid.year_total);
+        self.optional(paid.day, Self::day);
     }
 
     pub(crate) fn customer_record(&mut self, record: &CustomerRecord) {
@@ -336,7 +336,7 @@ impl Writer {
         self.u8(record.level);
         self.u32(record.ledger.get());
         for limit in [record.day_max, record.year_max, record.balance_max, record.owed_max] {
-            self.maybe(limit, Self::amount);
+            self.optional(limit, Self::amount);
         }
         self.flag(record.shares_facts);
         self.u128(record.reference);
@@ -344,12 +344,12 @@ impl Writer {
 }
 
 impl Reader<'_> {
-    fn paid_out(&mut self) -> Option<PaidOut> {
-        Some(PaidOut { of_day: self.u128()?, of_year: self.u128()?, day: self.maybe(Self::day)? })
+    fn spending(&mut self) -> Option<Spending> {
+        Some(Spending { day_total: self.u128()?, year_total: self.u128()?, day: self.optional(Self::day)? })
     }
 
     pub(crate) fn customer_record(&mut self) -> Option<CustomerRecord> {
-        let limit = |reader: &mut Self| reader.maybe(|reader| reader.u128().map(Amount::new));
+        let limit = |reader: &mut Self| reader.optional(|reader| reader.u128().map(Amount::new));
         Some(CustomerRecord {
             state: CustomerState::from_number(self.u8()?)?,
             level: self.u8()?,

@@ -19,23 +19,23 @@ impl DayEndItem {
     /// Its kind and place, to be written down.
     pub const fn parts(self) -> (&'static str, u32) {
         match self {
-            Self::Loan(place) => ("loan", place),
-            Self::Deposit(place) => ("deposit", place),
-            Self::Receivable(place) => ("receivable", place),
-            Self::Rule(place) => ("rule", place),
+            Self::Loan(index) => ("loan", index),
+            Self::Deposit(index) => ("deposit", index),
+            Self::Receivable(index) => ("receivable", index),
+            Self::Rule(index) => ("rule", index),
         }
     }
 
     /// The reverse of [`DayEndItem::parts`].
-    pub fn from_parts(kind: &str, place: u32) -> Option<Self> {
-        let items = [Self::Loan(place), Self::Deposit(place), Self::Receivable(place), Self::Rule(place)];
+    pub fn from_parts(kind: &str, index: u32) -> Option<Self> {
+        let items = [Self::Loan(index), Self::Deposit(index), Self::Receivable(index), Self::Rule(index)];
         items.into_iter().find(|item| item.parts().0 == kind)
     }
 }
 
 impl fmt::Display for DayEndItem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (kind, place) = self.parts();
-        write!(f, "{kind} {place}")
+        let (kind, index) = self.parts();
+        write!(f, "{kind} {index}")
     }
 }

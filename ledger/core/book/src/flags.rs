@@ -40,7 +40,7 @@ macro_rules! impl_flags {
             }
             /// Whether a bit is set that no client may set.
             pub const fn has_unknown(self) -> bool {
-                self.0 & !Self::KNOWN.0 != 0
+                self.0 & !Self::VALID_RESPONSE.0 != 0
             }
         }
 

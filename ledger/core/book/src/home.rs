@@ -142,8 +142,8 @@ pub enum Path {
 
 /// Where a transfer goes.
 pub fn path(transfer: &Transfer) -> Path {
-    let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    if transfer.flags.intersects(ends) {
+    let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    if transfer.flags.intersects(resolving_flags) {
         // The end of a reservation goes where the reservation is: with its payer, and with its payee where the bank
         // pays. What neither account tells has to be looked for.
         return match (home(transfer.debit_account_id), home(transfer.credit_account_id)) {
@@ -190,28 +190,28 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_is_fixed_for_ever() {
+    fn slot_hash_is_stable() {
         let slots: Vec<u16> =
             [1, 2, 3, u64::MAX - 1].map(|customer| Slot::of_customer(customer).number()).into();
         assert_eq!(slots, FIXED);
     }
 
     #[test]
-    fn slots_are_told_apart() {
-        let mut some = Slots::NONE;
+    fn slot_set_membership_is_exact() {
+        let mut set = Slots::NONE;
         for slot in [0, 63, 64, 4_095, 4_096] {
-            some.add(slot);
+            set.add(slot);
         }
-        let held: Vec<u16> = (0..SLOTS).filter(|slot| some.has(Slot(*slot))).collect();
-        assert_eq!(held, [0, 63, 64, 4_095]);
-        assert_eq!(some.without(&some), Slots::NONE);
-        assert!(!some.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)), "the bank's own are in no slot");
+        let members: Vec<u16> = (0..SLOTS).filter(|slot| set.has(Slot(*slot))).collect();
+        assert_eq!(members, [0, 63, 64, 4_095]);
+        assert_eq!(set.without(&set), Slots::NONE);
+        assert!(!set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)), "the bank's own are in no slot");
     }
 
     const FIXED: [u16; 4] = [1385, 3517, 485, 3490];
 
     #[test]
-    fn the_banks_own_accounts_never_make_a_transfer_cross() {
+    fn bank_accounts_never_cause_cross_shard_transfers() {
         let bank = AccountId::new(u128::from(u64::MAX) << 64 | 5);
         let anna = AccountId::new(9 << 64);
         let slot = match home(anna) {

@@ -87,10 +87,10 @@ pub use opening::{AccountOpening, ChainEnd, LimitChange};
 pub use plan::first_difference;
 pub use prefetch::{Named, Prefetch};
 pub use quantity::{
-    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, STAMP_MAX, Stamp,
+    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX, Timestamp,
     TimeoutSeconds, TransferId,
 };
-pub use read::{Entry, Position, StampRange};
+pub use read::{Entry, Position, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 
@@ -120,3 +120,7 @@ pub mod recall {
 pub mod young {
     pub use crate::tail::Tail as Young;
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp, TimestampRange as StampRange};

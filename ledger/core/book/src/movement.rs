@@ -16,7 +16,7 @@ pub enum AccountSide {
 
 impl AccountSide {
     /// Its pending and its posted balance.
-    fn of(self, balances: &mut Balances) -> (&mut Amount, &mut Amount) {
+    fn select(self, balances: &mut Balances) -> (&mut Amount, &mut Amount) {
         match self {
             Self::Debit => (&mut balances.debits_pending, &mut balances.debits_posted),
             Self::Credit => (&mut balances.credits_pending, &mut balances.credits_posted),
@@ -38,31 +38,31 @@ pub struct Movement {
 impl Movement {
     /// Of a record with these flags and this amount; `reserved` is what its reservation had, where it ends one.
     pub fn of(flags: TransferFlags, amount: Amount, reserved: Amount) -> Self {
-        let nothing = Self::default();
+        let zero = Self::default();
         if flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY)) {
-            nothing
+            zero
         } else if flags.intersects(TransferFlags::EXPIRY.with(TransferFlags::VOID_PENDING_TRANSFER)) {
-            Self { released: reserved, ..nothing }
+            Self { released: reserved, ..zero }
         } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-            Self { released: reserved, posted: amount, ..nothing }
+            Self { released: reserved, posted: amount, ..zero }
         } else if flags.contains(TransferFlags::PENDING) {
-            Self { reserved: amount, ..nothing }
+            Self { reserved: amount, ..zero }
         } else {
-            Self { posted: amount, ..nothing }
+            Self { posted: amount, ..zero }
         }
     }
 
     /// Moves the balances of the account on that side. `false` where they cannot come from this record, as with forged bytes: then
     /// they wrap.
     pub fn post(self, balances: &mut Balances, side: AccountSide) -> bool {
-        let (pending, posted) = side.of(balances);
-        add(pending, self.reserved) & take(pending, self.released) & add(posted, self.posted)
+        let (pending, posted) = side.select(balances);
+        add(pending, self.reserved) & subtract(pending, self.released) & add(posted, self.posted)
     }
 
     /// The reverse of [`Movement::post`]: what the balances were before the record.
     pub fn take_back(self, balances: &mut Balances, side: AccountSide) -> bool {
-        let (pending, posted) = side.of(balances);
-        add(pending, self.released) & take(pending, self.reserved) & take(posted, self.posted)
+        let (pending, posted) = side.select(balances);
+        add(pending, self.released) & subtract(pending, self.reserved) & subtract(posted, self.posted)
     }
 }
 
@@ -72,9 +72,9 @@ fn add(balance: &mut Amount, amount: Amount) -> bool {
     !wraps
 }
 
-fn take(balance: &mut Amount, amount: Amount) -> bool {
-    let (rest, wraps) = balance.get().overflowing_sub(amount.get());
-    *balance = Amount::new(rest);
+fn subtract(balance: &mut Amount, amount: Amount) -> bool {
+    let (difference, wraps) = balance.get().overflowing_sub(amount.get());
+    *balance = Amount::new(difference);
     !wraps
 }
 
@@ -83,10 +83,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_taken_back_as_it_was_posted() {
+    fn undo_restores_balances_after_post() {
         let amount = Amount::new;
         let before = Balances { debits_pending: amount(50), debits_posted: amount(7), ..Balances::default() };
-        let moved = |flags: TransferFlags| {
+        let round_trip = |flags: TransferFlags| {
             let movement = Movement::of(flags, amount(20), amount(50));
             let mut balances = before;
             assert!(movement.post(&mut balances, AccountSide::Debit));
@@ -95,13 +95,13 @@ mod tests {
             assert_eq!(balances, before);
             after
         };
-        assert_eq!(moved(TransferFlags::NONE), (50, 27));
-        assert_eq!(moved(TransferFlags::PENDING), (70, 7));
-        assert_eq!(moved(TransferFlags::POST_PENDING_TRANSFER), (0, 27));
-        assert_eq!(moved(TransferFlags::VOID_PENDING_TRANSFER), (0, 7));
-        assert_eq!(moved(TransferFlags::BURNED), (50, 7));
-        let ends = Movement::of(TransferFlags::EXPIRY, amount(51), amount(51));
+        assert_eq!(round_trip(TransferFlags::NONE), (50, 27));
+        assert_eq!(round_trip(TransferFlags::PENDING), (70, 7));
+        assert_eq!(round_trip(TransferFlags::POST_PENDING_TRANSFER), (0, 27));
+        assert_eq!(round_trip(TransferFlags::VOID_PENDING_TRANSFER), (0, 7));
+        assert_eq!(round_trip(TransferFlags::BURNED), (50, 7));
+        let expiry = Movement::of(TransferFlags::EXPIRY, amount(51), amount(51));
         let mut balances = before;
-        assert!(!ends.post(&mut balances, AccountSide::Debit), "more than is reserved cannot be released");
+        assert!(!expiry.post(&mut balances, AccountSide::Debit), "more than is reserved cannot be released");
     }
 }

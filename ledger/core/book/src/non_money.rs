@@ -25,7 +25,7 @@ use crate::loan::command::LoanCommand;
 use crate::loan::product::ProductId;
 use crate::opening::LimitChange;
 use crate::payment_files::BatchOrder;
-use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, Stamp, TimeoutSeconds};
+use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, Timestamp, TimeoutSeconds};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::FromBytes;
 
@@ -70,7 +70,7 @@ pub struct NonMoneyRecord {
     /// The day from which it counts, or that began; 1970-01-01 where it is of none.
     pub day: BusinessDate,
     /// When it was applied.
-    pub stamp: Stamp,
+    pub stamp: Timestamp,
     /// The command.
     pub body: Vec<u8>,
 }
@@ -117,10 +117,10 @@ impl NonMoneyRecord {
         }
     }
 
-    pub(crate) fn records(&self, timestamp: Stamp) -> impl Iterator<Item = Transfer> {
+    pub(crate) fn records(&self, timestamp: Timestamp) -> impl Iterator<Item = Transfer> {
         let record = Transfer { flags: TransferFlags::NON_MONEY, timestamp, ..Transfer::default() };
         let length = |bytes: usize| TimeoutSeconds::new(u32::try_from(bytes).unwrap_or(u32::MAX));
-        let head = Transfer {
+        let header = Transfer {
             amount: Amount::new(self.product_id),
             user_data_128: self.about,
             user_data_64: self.stamp.get(),
@@ -131,29 +131,29 @@ impl NonMoneyRecord {
             ..record
         };
         let parts = self.body.chunks(PART_BYTES).zip((0..self.body.len()).step_by(PART_BYTES));
-        let part = move |(bytes, begin): (&[u8], usize)| {
-            let mut whole = [0; PART_BYTES];
-            whole.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
-            let [first, second] = halves(whole);
+        let part = move |(bytes, offset): (&[u8], usize)| {
+            let mut padded = [0; PART_BYTES];
+            padded.iter_mut().zip(bytes).for_each(|(target, byte)| *target = *byte);
+            let [first, second] = halves(padded);
             Transfer {
                 amount: Amount::new(u128::from_le_bytes(first)),
                 user_data_128: u128::from_le_bytes(second),
-                timeout: length(self.body.len().saturating_sub(begin)),
+                timeout: length(self.body.len().saturating_sub(offset)),
                 ..record
             }
         };
-        core::iter::once(head).chain(parts.map(part))
+        core::iter::once(header).chain(parts.map(part))
     }
 }
 
-fn halves(whole: [u8; PART_BYTES]) -> [[u8; 16]; 2] {
-    let (first, second) = whole.split_at(16);
+fn halves(padded: [u8; PART_BYTES]) -> [[u8; 16]; 2] {
+    let (first, second) = padded.split_at(16);
     [first, second].map(|half| half.try_into().expect("half of 32 bytes is 16"))
 }
 
 /// What a record of the journal is to a reader of non-money records.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Piece {
+pub enum ReadStep {
     /// The last part of a non-money record.
     Whole(NonMoneyRecord),
     /// A part of a non-money record that goes on.
@@ -165,31 +165,31 @@ pub enum Piece {
 /// Puts non-money records together, part by part.
 #[derive(Clone, Default)]
 pub struct NonMoneyReader {
-    begun: Option<(NonMoneyRecord, usize)>,
+    partial: Option<(NonMoneyRecord, usize)>,
 }
 
 impl NonMoneyReader {
     /// Whether a non-money record has begun and goes on.
     pub fn is_within(&self) -> bool {
-        self.begun.is_some()
+        self.partial.is_some()
     }
 
     /// Lets go of what has begun: its next records are missing.
     pub fn lose(&mut self) {
-        self.begun = None;
+        self.partial = None;
     }
 
     /// Takes the next record that bears [`TransferFlags::NON_MONEY`].
-    pub fn take(&mut self, record: &Transfer) -> Piece {
+    pub fn take(&mut self, record: &Transfer) -> ReadStep {
         let length = usize::try_from(record.timeout.get()).unwrap_or(usize::MAX);
-        let (non_money, left) = if record.code.is_zero() {
-            let Some((mut non_money, left)) = self.begun.take() else { return Piece::Stray };
-            if left != length {
-                return Piece::Stray;
+        let (non_money, remaining) = if record.code.is_zero() {
+            let Some((mut non_money, remaining)) = self.partial.take() else { return ReadStep::Stray };
+            if remaining != length {
+                return ReadStep::Stray;
             }
             let bytes = [record.amount.get().to_le_bytes(), record.user_data_128.to_le_bytes()];
-            non_money.body.extend(bytes.as_flattened().iter().take(left));
-            (non_money, left.saturating_sub(PART_BYTES))
+            non_money.body.extend(bytes.as_flattened().iter().take(remaining));
+            (non_money, remaining.saturating_sub(PART_BYTES))
         } else {
             let non_money = NonMoneyRecord {
                 code: record.code,
@@ -197,31 +197,35 @@ impl NonMoneyReader {
                 about: record.user_data_128,
                 product_id: record.amount.get(),
                 day: BusinessDate::new(record.user_data_32.cast_signed()),
-                stamp: Stamp::new(record.user_data_64),
+                stamp: Timestamp::new(record.user_data_64),
                 body: Vec::new(),
             };
             (non_money, length)
         };
-        if left == 0 {
-            return Piece::Whole(non_money);
+        if remaining == 0 {
+            return ReadStep::Whole(non_money);
         }
-        self.begun = Some((non_money, left));
-        Piece::Part
+        self.partial = Some((non_money, remaining));
+        ReadStep::Part
     }
 }
 
 /// The non-money record that ends where some records of the journal end, if one does.
 pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
-    let is_head = |record: &Transfer| !record.code.is_zero();
-    let (_, run) = records.split_at_checked(records.iter().rposition(is_head)?)?;
+    let is_header = |record: &Transfer| !record.code.is_zero();
+    let (_, run) = records.split_at_checked(records.iter().rposition(is_header)?)?;
     let mut reader = NonMoneyReader::default();
     let is_part = |record: &&Transfer| record.flags.contains(TransferFlags::NON_MONEY);
-    let pieces: Vec<Piece> = run.iter().take_while(is_part).map(|record| reader.take(record)).collect();
-    match pieces.into_iter().next_back()? {
-        Piece::Whole(non_money) => Some(non_money),
-        Piece::Part | Piece::Stray => None,
+    let steps: Vec<ReadStep> = run.iter().take_while(is_part).map(|record| reader.take(record)).collect();
+    match steps.into_iter().next_back()? {
+        ReadStep::Whole(non_money) => Some(non_money),
+        ReadStep::Part | ReadStep::Stray => None,
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{ReadStep as Piece};
 
 #[cfg(test)]
 mod tests {
@@ -234,35 +238,35 @@ mod tests {
             about: 7,
             product_id: u128::MAX,
             day: BusinessDate::new(-3),
-            stamp: Stamp::new(99),
+            stamp: Timestamp::new(99),
             body: (0..=u8::MAX).cycle().take(length).collect(),
         }
     }
 
     #[test]
-    fn a_memo_of_any_length_is_read_back() {
+    fn record_of_any_length_round_trips() {
         for length in [0, 1, 31, 32, 33, 64, 1_000, BODY_MAX] {
             let written = non_money(length);
-            let records: Vec<Transfer> = written.records(Stamp::new(5)).collect();
+            let records: Vec<Transfer> = written.records(Timestamp::new(5)).collect();
             assert_eq!(records.len(), 1 + length.div_ceil(PART_BYTES));
             assert!(records.iter().all(|record| !record.is_transfer() && record.id.is_zero()));
             let mut reader = NonMoneyReader::default();
-            let mut pieces: Vec<Piece> = records.iter().map(|record| reader.take(record)).collect();
+            let mut steps: Vec<ReadStep> = records.iter().map(|record| reader.take(record)).collect();
             assert_eq!(last_in(&records).as_ref(), Some(&written));
             assert_eq!(last_in(&records[..records.len() - 1]), None);
-            assert_eq!(pieces.pop(), Some(Piece::Whole(written)));
-            assert!(pieces.iter().all(|piece| *piece == Piece::Part) && !reader.is_within());
+            assert_eq!(steps.pop(), Some(ReadStep::Whole(written)));
+            assert!(steps.iter().all(|step| *step == ReadStep::Part) && !reader.is_within());
         }
     }
 
     #[test]
-    fn a_part_without_what_comes_before_it_is_a_stray() {
-        let records: Vec<Transfer> = non_money(100).records(Stamp::new(5)).collect();
+    fn record_with_a_missing_part_never_completes() {
+        let records: Vec<Transfer> = non_money(100).records(Timestamp::new(5)).collect();
         for missing in 0..records.len() {
             let mut reader = NonMoneyReader::default();
-            let rest = records.iter().enumerate().filter(|(place, _)| *place != missing);
-            let pieces: Vec<Piece> = rest.map(|(_, record)| reader.take(record)).collect();
-            assert!(pieces.iter().all(|piece| !matches!(piece, Piece::Whole(_))), "{missing}");
+            let rest = records.iter().enumerate().filter(|(index, _)| *index != missing);
+            let steps: Vec<ReadStep> = rest.map(|(_, record)| reader.take(record)).collect();
+            assert!(steps.iter().all(|step| !matches!(step, ReadStep::Whole(_))), "{missing}");
         }
     }
 }

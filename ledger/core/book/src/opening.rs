@@ -1,7 +1,7 @@
 //! What goes beyond opening a bare account: a limit, an opening balance, the end of a whole chain of reservations.
 
 use crate::account::{Account, AccountFlags};
-use crate::quantity::{AccountId, Amount, Stamp, TransferId};
+use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -56,15 +56,15 @@ impl AccountOpening {
             ledger: opened.ledger,
             code: opened.code,
             flags: if is_imported { TransferFlags::IMPORTED } else { TransferFlags::NONE },
-            timestamp: if is_imported { after(opened.timestamp) } else { Stamp::ZERO },
+            timestamp: if is_imported { next_timestamp(opened.timestamp) } else { Timestamp::ZERO },
             ..Transfer::default()
         }
     }
 }
 
 /// The transfer's stamp, behind the account's.
-pub(crate) fn after(stamp: Stamp) -> Stamp {
-    Stamp::new(stamp.get().saturating_add(1))
+pub(crate) fn next_timestamp(timestamp: Timestamp) -> Timestamp {
+    Timestamp::new(timestamp.get().saturating_add(1))
 }
 
 /// A change of an account's limit.

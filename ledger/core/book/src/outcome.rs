@@ -1,7 +1,7 @@
 //! What a command's events come to, and how many events a command may hold.
 
 use crate::account::Balances;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
 /// The most events in one command: 1 MiB of records less one header, as in the protocol that Fen's users know.
@@ -14,7 +14,7 @@ pub const CHAIN_ENDS_MAX: usize = 64;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Outcome<S> {
     /// See above.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
     /// Why.
     pub status: S,
 }

@@ -26,11 +26,11 @@ pub struct PageCopy {
 
 /// What became of a page since the last checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Mark {
+enum PageState {
     /// As the last checkpoint has it.
     Clean,
     /// Changed since.
-    Changed,
+    Dirty,
     /// Changed before the running checkpoint's freeze, not yet copied.
     Frozen,
 }
@@ -55,20 +55,20 @@ struct Page<T, const PER_PAGE: usize>([T; PER_PAGE]);
 /// A record of a frozen page, before a write changed it.
 struct SavedRecord<T> {
     record: T,
-    place: u16,
+    index_in_page: u16,
     /// The one that was kept before it of the same page, counted from 1; 0 is none.
-    before: u32,
+    previous: u32,
 }
 
 /// A growing table of records, `PER_PAGE` to a page: as many as fit.
 pub struct PagedTable<T, const PER_PAGE: usize> {
     pages: Vec<Box<Page<T, PER_PAGE>>>,
-    marks: Vec<Mark>,
+    states: Vec<PageState>,
     len: usize,
     copies: Vec<PageCopy>,
-    kept: Vec<SavedRecord<T>>,
+    saved: Vec<SavedRecord<T>>,
     /// For each page the last record of it that is kept, as in [`SavedRecord::before`].
-    last_kept: Vec<u32>,
+    last_saved: Vec<u32>,
     next_frozen: usize,
 }
 
@@ -99,8 +99,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// An empty table.
     pub fn new() -> Self {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
-        let (pages, marks, copies) = (Vec::new(), Vec::new(), Vec::new());
-        Self { pages, marks, len: 0, copies, kept: Vec::new(), last_kept: Vec::new(), next_frozen: 0 }
+        let (pages, states, copies) = (Vec::new(), Vec::new(), Vec::new());
+        Self { pages, states, len: 0, copies, saved: Vec::new(), last_saved: Vec::new(), next_frozen: 0 }
     }
 
     /// How many records it holds.
@@ -119,25 +119,25 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         clippy::arithmetic_side_effects,
         reason = "a page holds at least one record, so never a division by zero"
     )]
-    fn place(slot: usize) -> (usize, usize) {
+    fn locate(slot: usize) -> (usize, usize) {
         (slot / PER_PAGE, slot % PER_PAGE)
     }
 
     /// The record in `slot`, which must exist.
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
-        let (page, place) = Self::place(slot);
-        &self.pages[page].0[place]
+        let (page, locate) = Self::locate(slot);
+        &self.pages[page].0[locate]
     }
 
     /// The record in `slot`, which must exist, to be changed.
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
-        let (page, place) = Self::place(slot);
-        if self.marks[page] != Mark::Changed {
-            self.note_change(page, place);
+        let (page, locate) = Self::locate(slot);
+        if self.states[page] != PageState::Dirty {
+            self.mark_dirty(page, locate);
         }
-        &mut self.pages[page].0[place]
+        &mut self.pages[page].0[locate]
     }
 
     /// Appends a record and returns its slot.
@@ -145,8 +145,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let slot = self.len;
         if slot.is_multiple_of(PER_PAGE) {
             self.pages.push(empty_page());
-            self.marks.push(Mark::Changed);
-            self.last_kept.push(0);
+            self.states.push(PageState::Dirty);
+            self.last_saved.push(0);
         }
         self.len = slot.checked_add(1).expect("a table fits memory");
         *self.get_mut(slot) = record;
@@ -159,36 +159,36 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     #[cold]
-    fn note_change(&mut self, page: usize, place: usize) {
-        if self.marks[page] == Mark::Frozen {
-            self.keep(page, place);
-            if !self.kept.len().is_multiple_of(WRITES_PER_COPY) {
+    fn mark_dirty(&mut self, page: usize, locate: usize) {
+        if self.states[page] == PageState::Frozen {
+            self.save_record(page, locate);
+            if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
                 return;
             }
             let copy = self.copy(page);
             self.copies.push(copy);
         }
-        self.marks[page] = Mark::Changed;
+        self.states[page] = PageState::Dirty;
     }
 
-    fn keep(&mut self, page: usize, place: usize) {
-        let (record, before) = (self.pages[page].0[place], self.last_kept[page]);
-        let place = u16::try_from(place).expect("a page has at most 2^16 records");
-        self.kept.push(SavedRecord { record, place, before });
-        self.last_kept[page] =
-            u32::try_from(self.kept.len()).expect("64 records for each page are below 2^32");
+    fn save_record(&mut self, page: usize, locate: usize) {
+        let (record, previous) = (self.pages[page].0[locate], self.last_saved[page]);
+        let locate = u16::try_from(locate).expect("a page has at most 2^16 records");
+        self.saved.push(SavedRecord { record, index_in_page: locate, previous });
+        self.last_saved[page] =
+            u32::try_from(self.saved.len()).expect("64 records for each page are below 2^32");
     }
 
     /// A page as it was at the freeze.
     fn copy(&mut self, page: usize) -> PageCopy {
         let mut bytes = page_bytes(&self.pages[page].0);
         // From the last one back: the first of a place is as it was at the freeze.
-        let mut next = core::mem::take(&mut self.last_kept[page]);
+        let mut next = core::mem::take(&mut self.last_saved[page]);
         let index = |number: u32| usize::try_from(number.checked_sub(1)?).ok();
-        while let Some(kept) = index(next).map(|index| &self.kept[index]) {
-            let begins = usize::from(kept.place).saturating_mul(size_of::<T>());
-            bytes[begins..][..size_of::<T>()].copy_from_slice(kept.record.as_bytes());
-            next = kept.before;
+        while let Some(saved_record) = index(next).map(|index| &self.saved[index]) {
+            let offset = usize::from(saved_record.index_in_page).saturating_mul(size_of::<T>());
+            bytes[offset..][..size_of::<T>()].copy_from_slice(saved_record.record.as_bytes());
+            next = saved_record.previous;
         }
         PageCopy { page: u32::try_from(page).expect("a table has fewer than 2^32 pages"), bytes }
     }
@@ -199,13 +199,13 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// When an earlier freeze has not been taken to its end: two checkpoints never overlap.
     pub fn freeze(&mut self) -> usize {
         assert!(!self.has_frozen(), "a checkpoint ends before the next one begins");
-        (self.next_frozen, self.kept) = (0, Vec::new());
+        (self.next_frozen, self.saved) = (0, Vec::new());
         let mut count = 0usize;
-        for mark in &mut self.marks {
-            match mark {
-                Mark::Clean => {}
-                Mark::Changed | Mark::Frozen => {
-                    *mark = Mark::Frozen;
+        for state in &mut self.states {
+            match state {
+                PageState::Clean => {}
+                PageState::Dirty | PageState::Frozen => {
+                    *state = PageState::Frozen;
                     count = count.saturating_add(1);
                 }
             }
@@ -216,24 +216,24 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Whether pages of the last freeze are still to be taken.
     pub fn has_frozen(&self) -> bool {
         !self.copies.is_empty()
-            || self.marks[self.next_frozen.min(self.marks.len())..].contains(&Mark::Frozen)
+            || self.states[self.next_frozen.min(self.states.len())..].contains(&PageState::Frozen)
     }
 
     /// Up to `pages_max` pages of the last freeze, and all that writes have copied meanwhile; empty at the end.
     pub fn take_frozen(&mut self, pages_max: usize) -> Vec<PageCopy> {
-        let mut taken = core::mem::take(&mut self.copies);
-        while taken.len() < pages_max && self.next_frozen < self.marks.len() {
+        let mut pages = core::mem::take(&mut self.copies);
+        while pages.len() < pages_max && self.next_frozen < self.states.len() {
             let page = self.next_frozen;
-            if self.marks[page] == Mark::Frozen {
-                self.marks[page] = if self.last_kept[page] == 0 { Mark::Clean } else { Mark::Changed };
-                taken.push(self.copy(page));
+            if self.states[page] == PageState::Frozen {
+                self.states[page] = if self.last_saved[page] == 0 { PageState::Clean } else { PageState::Dirty };
+                pages.push(self.copy(page));
             }
             self.next_frozen = page.saturating_add(1);
         }
-        if self.next_frozen == self.marks.len() {
-            self.kept = Vec::new();
+        if self.next_frozen == self.states.len() {
+            self.saved = Vec::new();
         }
-        taken
+        pages
     }
 
     /// Appends a page of a checkpoint while a table is being restored.
@@ -242,12 +242,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
         self.pages.push(page);
-        self.marks.push(Mark::Clean);
-        self.last_kept.push(0);
+        self.states.push(PageState::Clean);
+        self.last_saved.push(0);
     }
 
     /// The records of the page that was restored last, with their slots. Behind the table's last record come empty ones.
-    pub(crate) fn restored_last(&self) -> impl Iterator<Item = (u32, &T)> {
+    pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (u32, &T)> {
         let page = self.pages.len().saturating_sub(1);
         let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
         (first..).zip(self.pages.last().into_iter().flat_map(|page| &page.0))
@@ -285,7 +285,7 @@ mod tests {
         prop_oneof![
             2 => Just(Step::Push),
             // Some places again and again.
-            12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(at, value)| Step::Write(at, value)),
+            12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(index, value)| Step::Write(index, value)),
             1 => Just(Step::Freeze),
             2 => (1..4_usize).prop_map(Step::Take),
         ]
@@ -294,37 +294,37 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
-        fn checkpoints_hold_each_moment_whole_while_writes_go_on(steps in vec(step(), 1..400)) {
+        fn checkpoints_are_consistent_under_concurrent_writes(steps in vec(step(), 1..400)) {
             let mut table = PagedTable::<Large, PER_PAGE>::new();
             let (mut model, mut at_freeze): (Vec<u64>, Vec<u64>) = (Vec::new(), Vec::new());
-            let (mut disk, mut came) = (BTreeMap::new(), Vec::new());
+            let (mut disk, mut seen_pages) = (BTreeMap::new(), Vec::new());
             for step in steps.into_iter().chain([Step::Take(1_000), Step::Take(1_000), Step::Freeze, Step::Take(1_000)]) {
                 match step {
                     Step::Push => {
                         table.push([[7; 32]; 32]);
                         model.push(7);
                     }
-                    Step::Write(at, value) if !model.is_empty() => {
-                        let slot = at % model.len();
+                    Step::Write(index, value) if !model.is_empty() => {
+                        let slot = index % model.len();
                         table.get_mut(slot)[31][31] = value;
                         model[slot] = value;
                     }
                     Step::Freeze if !table.has_frozen() => {
                         table.freeze();
                         at_freeze.clone_from(&model);
-                        came.clear();
+                        seen_pages.clear();
                     }
-                    Step::Take(most) => {
+                    Step::Take(pages_max) => {
                         let was_running = table.has_frozen();
-                        for copy in table.take_frozen(most) {
-                            prop_assert!(!came.contains(&copy.page), "page {} came twice", copy.page);
-                            came.push(copy.page);
+                        for copy in table.take_frozen(pages_max) {
+                            prop_assert!(!seen_pages.contains(&copy.page), "page {} came twice", copy.page);
+                            seen_pages.push(copy.page);
                             disk.insert(copy.page, copy.bytes);
                         }
                         if was_running && !table.has_frozen() {
                             for (slot, value) in at_freeze.iter().enumerate() {
-                                let (page, place) = (slot / PER_PAGE, slot % PER_PAGE);
-                                let end = (place + 1) * size_of::<Large>();
+                                let (page, index_in_page) = (slot / PER_PAGE, slot % PER_PAGE);
+                                let end = (index_in_page + 1) * size_of::<Large>();
                                 let stored = &disk[&u32::try_from(page).unwrap()][end - 8..end];
                                 prop_assert_eq!(stored, value.to_ne_bytes(), "slot {}", slot);
                             }

@@ -7,11 +7,11 @@
 //! never lapses.
 
 use crate::account::Balances;
-use crate::bank_ids::Highest;
+use crate::bank_ids::HighestIds;
 use crate::home::Slots;
 use crate::movement::AccountSide;
 use crate::pages::{PagedTable, per_page};
-use crate::quantity::{AccountSlot, Stamp, TransferId};
+use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::recorded::RecordedSums;
 use crate::slots::{SlotIndex, hash_of};
 use crate::transfer::{Transfer, TransferFlags};
@@ -25,7 +25,7 @@ pub struct Pending {
     /// As it was posted to the journal.
     pub transfer: Transfer,
     /// The stamp of the first member of the linked chain that it came with; its own where it came alone.
-    pub chain: Stamp,
+    pub chain: Timestamp,
     /// The accounts that it reserves on.
     pub debit: AccountSlot,
     /// See above.
@@ -41,7 +41,7 @@ impl Pending {
     }
 
     /// When it lapses; `None` is never.
-    pub fn expires_at(&self) -> Option<Stamp> {
+    pub fn expires_at(&self) -> Option<Timestamp> {
         if self.transfer.timeout.is_zero() {
             return None;
         }
@@ -59,16 +59,16 @@ pub struct Pendings {
     pub(crate) table: PagedTable<Pending, { per_page::<Pending>() }>,
     index: SlotIndex,
     free: Vec<usize>,
-    expiries: BTreeMap<(Stamp, Stamp), usize>,
-    by_account: BTreeMap<(AccountSlot, Stamp), usize>,
-    by_chain: BTreeMap<(Stamp, Stamp), usize>,
+    expiries: BTreeMap<(Timestamp, Timestamp), usize>,
+    by_account: BTreeMap<(AccountSlot, Timestamp), usize>,
+    by_chain: BTreeMap<(Timestamp, Timestamp), usize>,
     /// What those with a record reserve.
     recorded: RecordedSums,
     /// How many have none, and the highest ids among those since there was none of them.
     unrecorded_len: usize,
-    unrecorded_highest: Highest,
+    unrecorded_highest: HighestIds,
     /// On a shard that was parted: whose reservations lapse here. The others stay open until their shard tells.
-    deciding: Option<Box<Slots>>,
+    owned_slots: Option<Box<Slots>>,
 }
 
 impl Pendings {
@@ -86,16 +86,16 @@ impl Pendings {
             by_account: BTreeMap::new(),
             by_chain: BTreeMap::new(),
             unrecorded_len: 0,
-            unrecorded_highest: Highest::default(),
+            unrecorded_highest: HighestIds::default(),
             recorded: RecordedSums::default(),
-            deciding: None,
+            owned_slots: None,
         };
-        for at in (0..pendings.table.len()).rev() {
-            let pending = *pendings.table.get(at);
+        for position in (0..pendings.table.len()).rev() {
+            let pending = *pendings.table.get(position);
             if pending.transfer.id.is_zero() {
-                pendings.free.push(at);
+                pendings.free.push(position);
             } else {
-                pendings.enter(at, &pending);
+                pendings.add_to_indexes(position, &pending);
             }
         }
         pendings
@@ -112,36 +112,36 @@ impl Pendings {
     }
 
     fn find(&self, id: TransferId) -> Option<usize> {
-        let is_it = |at| self.table.get(index_of(at)).transfer.id == id;
-        self.index.find(hash_of(id.get()), is_it).map(index_of)
+        let has_id = |position| self.table.get(index_of(position)).transfer.id == id;
+        self.index.find(hash_of(id.get()), has_id).map(index_of)
     }
 
     /// The open pending transfer with this id.
     pub fn get(&self, id: TransferId) -> Option<&Pending> {
-        self.find(id).map(|at| self.table.get(at))
+        self.find(id).map(|position| self.table.get(position))
     }
 
     pub(crate) fn open(&mut self, pending: Pending) {
-        let at = match self.free.pop() {
-            Some(at) => {
-                *self.table.get_mut(at) = pending;
-                at
+        let position = match self.free.pop() {
+            Some(position) => {
+                *self.table.get_mut(position) = pending;
+                position
             }
             None => self.table.push(pending),
         };
-        self.enter(at, &pending);
+        self.add_to_indexes(position, &pending);
     }
 
-    fn enter(&mut self, at: usize, pending: &Pending) {
-        let stamp = pending.transfer.timestamp;
-        let slot = u32::try_from(at).expect("a shard holds fewer than 2^32 open pending transfers");
+    fn add_to_indexes(&mut self, position: usize, pending: &Pending) {
+        let timestamp = pending.transfer.timestamp;
+        let slot = u32::try_from(position).expect("a shard holds fewer than 2^32 open pending transfers");
         self.index.insert(hash_of(pending.transfer.id.get()), slot);
         if !pending.is_recorded() {
             if self.unrecorded_len == 0 {
-                self.unrecorded_highest = Highest::default();
+                self.unrecorded_highest = HighestIds::default();
             }
             self.unrecorded_len = self.unrecorded_len.saturating_add(1);
-            self.unrecorded_highest.note(pending.transfer.id.get());
+            self.unrecorded_highest.record(pending.transfer.id.get());
             return;
         }
         self.recorded.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
@@ -149,76 +149,76 @@ impl Pendings {
         if let Some(expires_at) = pending.expires_at()
             && self.decides(pending)
         {
-            self.expiries.insert((expires_at, stamp), at);
+            self.expiries.insert((expires_at, timestamp), position);
         }
-        self.by_account.insert((pending.debit, stamp), at);
-        self.by_account.insert((pending.credit, stamp), at);
-        self.by_chain.insert((pending.chain, stamp), at);
+        self.by_account.insert((pending.debit, timestamp), position);
+        self.by_account.insert((pending.credit, timestamp), position);
+        self.by_chain.insert((pending.chain, timestamp), position);
     }
 
     /// Whether it is for this book to say what becomes of a reservation.
     pub fn decides(&self, pending: &Pending) -> bool {
-        self.deciding.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
+        self.owned_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
     }
 
     /// From now on only the reservations of these slots lapse here.
-    pub(crate) fn decide_for(&mut self, slots: &Slots) {
-        self.deciding = Some(Box::new(*slots));
+    pub(crate) fn set_owned_slots(&mut self, slots: &Slots) {
+        self.owned_slots = Some(Box::new(*slots));
         self.expiries.clear();
-        for at in 0..self.table.len() {
-            let pending = *self.table.get(at);
+        for position in 0..self.table.len() {
+            let pending = *self.table.get(position);
             if let Some(expires_at) = pending.expires_at()
                 && self.decides(&pending)
             {
-                self.expiries.insert((expires_at, pending.transfer.timestamp), at);
+                self.expiries.insert((expires_at, pending.transfer.timestamp), position);
             }
         }
     }
 
     /// Ends the pending transfer with this id, which must be open, and gives it back.
     pub(crate) fn close(&mut self, id: TransferId) -> Pending {
-        let at = self.find(id).expect("only an open pending transfer is ended");
-        let pending = *self.table.get(at);
-        let stamp = pending.transfer.timestamp;
-        let slot = u32::try_from(at).expect("it was entered under a slot of 32 bits");
+        let position = self.find(id).expect("only an open pending transfer is ended");
+        let pending = *self.table.get(position);
+        let timestamp = pending.transfer.timestamp;
+        let slot = u32::try_from(position).expect("it was entered under a slot of 32 bits");
         self.index.remove(hash_of(id.get()), slot);
         if pending.is_recorded() {
-            self.recorded.take(pending.debit, AccountSide::Debit, pending.transfer.amount);
-            self.recorded.take(pending.credit, AccountSide::Credit, pending.transfer.amount);
+            self.recorded.release(pending.debit, AccountSide::Debit, pending.transfer.amount);
+            self.recorded.release(pending.credit, AccountSide::Credit, pending.transfer.amount);
             if let Some(expires_at) = pending.expires_at() {
-                self.expiries.remove(&(expires_at, stamp));
+                self.expiries.remove(&(expires_at, timestamp));
             }
-            self.by_account.remove(&(pending.debit, stamp));
-            self.by_account.remove(&(pending.credit, stamp));
-            self.by_chain.remove(&(pending.chain, stamp));
+            self.by_account.remove(&(pending.debit, timestamp));
+            self.by_account.remove(&(pending.credit, timestamp));
+            self.by_chain.remove(&(pending.chain, timestamp));
         } else {
             self.unrecorded_len = self.unrecorded_len.saturating_sub(1);
         }
-        *self.table.get_mut(at) = Pending::default();
-        self.free.push(at);
+        *self.table.get_mut(position) = Pending::default();
+        self.free.push(position);
         pending
     }
 
     /// When the next one lapses.
-    pub fn next_expiry(&self) -> Option<Stamp> {
+    pub fn next_expiry(&self) -> Option<Timestamp> {
         self.expiries.first_key_value().map(|((expires_at, _), _)| *expires_at)
     }
 
     /// The first that has lapsed at `now`, by moment of expiry, then by age.
-    pub(crate) fn first_lapsed(&self, now: Stamp) -> Option<Pending> {
-        let ((expires_at, _), at) = self.expiries.first_key_value()?;
-        (*expires_at <= now).then(|| *self.table.get(*at))
+    pub(crate) fn first_expired(&self, now: Timestamp) -> Option<Pending> {
+        let ((expires_at, _), position) = self.expiries.first_key_value()?;
+        (*expires_at <= now).then(|| *self.table.get(*position))
     }
 
     /// Those that reserve on an account, oldest first.
     pub fn of_account(&self, slot: AccountSlot) -> impl Iterator<Item = &Pending> {
-        self.by_account.range((slot, Stamp::ZERO)..=(slot, Stamp::MAX)).map(|(_, at)| self.table.get(*at))
+        self.by_account.range((slot, Timestamp::ZERO)..=(slot, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
     }
 
     /// Payments on their way to other shards, which have no records yet.
     pub fn unrecorded(&self) -> impl Iterator<Item = &Pending> {
         let all = if self.unrecorded_len == 0 { 0 } else { self.table.len() };
-        let open = (0..all).map(|at| self.table.get(at)).filter(|pending| !pending.transfer.id.is_zero());
+        let open = (0..all).map(|position| self.table.get(position)).filter(|pending| !pending.transfer.id.is_zero());
         open.filter(|pending| !pending.is_recorded())
     }
 
@@ -228,14 +228,14 @@ impl Pendings {
         slot: AccountSlot,
         balances: Balances,
     ) -> impl Iterator<Item = &Pending> {
-        let has_some = self.without_unrecorded(slot, balances) != balances;
-        let all = has_some.then(|| self.unrecorded()).into_iter().flatten();
+        let has_unrecorded = self.without_unrecorded(slot, balances) != balances;
+        let all = has_unrecorded.then(|| self.unrecorded()).into_iter().flatten();
         all.filter(move |pending| [pending.debit, pending.credit].contains(&slot))
     }
 
     /// The payment with this id on its way to another shard.
     #[inline]
-    pub(crate) fn unrecorded_with(&self, id: TransferId) -> Option<&Pending> {
+    pub(crate) fn get_unrecorded(&self, id: TransferId) -> Option<&Pending> {
         if self.unrecorded_len == 0 || self.unrecorded_highest.is_below(id.get()) {
             return None;
         }
@@ -245,12 +245,12 @@ impl Pendings {
     /// What an account has by the journal's records, of what it has now.
     #[inline]
     pub(crate) fn without_unrecorded(&self, slot: AccountSlot, balances: Balances) -> Balances {
-        if self.unrecorded_len == 0 { balances } else { self.recorded.known(slot, balances) }
+        if self.unrecorded_len == 0 { balances } else { self.recorded.recorded_balances(slot, balances) }
     }
 
     /// The open members of a chain, in its order.
-    pub fn of_chain(&self, chain: Stamp) -> impl Iterator<Item = &Pending> {
-        self.by_chain.range((chain, Stamp::ZERO)..=(chain, Stamp::MAX)).map(|(_, at)| self.table.get(*at))
+    pub fn of_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
+        self.by_chain.range((chain, Timestamp::ZERO)..=(chain, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
     }
 
     /// Looks ahead: the entry at an id's home in the index.
@@ -262,8 +262,8 @@ impl Pendings {
     /// Looks ahead: part of the one that most likely has this id, from its first byte and its last.
     #[inline]
     pub(crate) fn peek_pending(&self, hash: u32) -> u64 {
-        let Some(at) = self.index.candidate(hash) else { return 0 };
-        let pending = self.table.get(index_of(at));
+        let Some(position) = self.index.candidate(hash) else { return 0 };
+        let pending = self.table.get(index_of(position));
         u64::from(pending.transfer.id.is_zero()) ^ u64::from(pending.credit.get())
     }
 
@@ -276,6 +276,6 @@ impl Pendings {
     }
 }
 
-fn index_of(at: u32) -> usize {
-    usize::try_from(at).unwrap_or(usize::MAX)
+fn index_of(position: u32) -> usize {
+    usize::try_from(position).unwrap_or(usize::MAX)
 }

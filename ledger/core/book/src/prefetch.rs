@@ -10,8 +10,8 @@ use crate::clearing::{Step, step_id};
 use crate::command::Command;
 use crate::loan::command::LoanCommand;
 use crate::outcome::EVENTS_MAX;
-use crate::quantity::{Stamp, TransferId};
-use crate::reversal::{refused_before, takes_back};
+use crate::quantity::{Timestamp, TransferId};
+use crate::reversal::{previous_attempt_id, takes_back};
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,49 +23,49 @@ pub struct Named {
     /// Pending transfers whose records, and the records of how they ended, are wanted unless they are open.
     pub pending_ids: Vec<TransferId>,
     /// Stamps of which it must be known whether a transfer bears them.
-    pub stamps: Vec<Stamp>,
+    pub stamps: Vec<Timestamp>,
 }
 
 impl Named {
     /// What `command` names.
     pub fn by(command: &Command<'_>) -> Self {
-        let mut named = Self::default();
+        let mut keys = Self::default();
         match command {
             Command::CreateTransfers(events) | Command::CreateTransfersWithBalances(events) => {
-                let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+                let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
                 // What decides a payment between shards names one that has no record yet.
-                let decides = |event: &&Transfer| {
-                    event.flags.contains(TransferFlags::TO_ELSEWHERE) && event.flags.intersects(ends)
+                let resolves_cross_shard = |event: &&Transfer| {
+                    event.flags.contains(TransferFlags::TO_ELSEWHERE) && event.flags.intersects(resolving_flags)
                 };
-                named.ids.reserve(events.len());
-                named.ids.extend(events.iter().filter(|event| !decides(event)).map(|event| event.id));
-                let resolving = events.iter().filter(|event| event.flags.intersects(ends) && !decides(event));
-                named.pending_ids.extend(resolving.map(|event| event.pending_id));
-                events.iter().for_each(|event| named.note_reversal(event));
+                keys.ids.reserve(events.len());
+                keys.ids.extend(events.iter().filter(|event| !resolves_cross_shard(event)).map(|event| event.id));
+                let resolving = events.iter().filter(|event| event.flags.intersects(resolving_flags) && !resolves_cross_shard(event));
+                keys.pending_ids.extend(resolving.map(|event| event.pending_id));
+                events.iter().for_each(|event| keys.note_reversal(event));
                 if events.iter().any(|event| takes_back(event).is_some()) {
                     // The legs of an exchange between the bank's own accounts go back under ids that do not tell.
                     let legs = events.iter().filter(|event| event.code.get() == EXCHANGE_CODE);
-                    named.pending_ids.extend(legs.map(|leg| TransferId::new(leg.user_data_128)));
+                    keys.pending_ids.extend(legs.map(|leg| TransferId::new(leg.user_data_128)));
                 }
             }
             Command::EndChains(events) => {
                 // Its further ids follow the first, one for each member: no chain is longer than a command.
-                let members = 0..u128::try_from(EVENTS_MAX).unwrap_or(0);
+                let offsets = 0..u128::try_from(EVENTS_MAX).unwrap_or(0);
                 for event in *events {
-                    let following = members.clone().map(|number| event.id.get().wrapping_add(number));
-                    named.ids.extend(following.map(TransferId::new));
-                    named.pending_ids.push(event.pending_id);
+                    let following = offsets.clone().map(|number| event.id.get().wrapping_add(number));
+                    keys.ids.extend(following.map(TransferId::new));
+                    keys.pending_ids.push(event.pending_id);
                 }
             }
-            Command::CreateAccounts(events) => events.iter().for_each(|account| named.note_account(account)),
+            Command::CreateAccounts(events) => events.iter().for_each(|account| keys.add_account(account)),
             Command::OpenAccounts(events) => {
-                events.iter().for_each(|event| named.note_account(&event.account));
-                named
+                events.iter().for_each(|event| keys.add_account(&event.account));
+                keys
                     .ids
                     .extend(events.iter().filter(|event| event.has_balance()).map(|event| event.transfer_id));
             }
-            Command::Loans(body) => named.ids.extend(LoanCommand::transfer_ids(body)),
-            Command::Agreements(body) => named.ids.extend(AgreementCommand::transfer_ids(body)),
+            Command::Loans(body) => keys.ids.extend(LoanCommand::transfer_ids(body)),
+            Command::Agreements(body) => keys.ids.extend(AgreementCommand::transfer_ids(body)),
             Command::SetLimits(_)
             | Command::Batch(_)
             | Command::Behave(_)
@@ -73,14 +73,14 @@ impl Named {
             | Command::Unreadable { .. }
             | Command::Pulse => {}
         }
-        named
+        keys
     }
 
     /// Adds what a transfer takes back, if it does, and the try before it.
     pub fn note_reversal(&mut self, transfer: &Transfer) {
         let Some(payment) = takes_back(transfer) else { return };
         self.note_taken_back(payment);
-        self.pending_ids.extend(refused_before(transfer));
+        self.pending_ids.extend(previous_attempt_id(transfer));
     }
 
     /// Adds a payment that the command takes back, wherever its payer is.
@@ -89,7 +89,7 @@ impl Named {
         self.pending_ids.push(payment);
     }
 
-    fn note_account(&mut self, account: &Account) {
+    fn add_account(&mut self, account: &Account) {
         if account.flags.contains(AccountFlags::IMPORTED) {
             self.stamps.push(account.timestamp);
         }
@@ -102,7 +102,7 @@ impl Named {
 pub struct Prefetch {
     transfers: BTreeMap<TransferId, Transfer>,
     resolutions: BTreeMap<TransferId, Transfer>,
-    stamps: BTreeSet<Stamp>,
+    timestamps: BTreeSet<Timestamp>,
 }
 
 impl Prefetch {
@@ -122,8 +122,8 @@ impl Prefetch {
     }
 
     /// Notes that a sealed transfer bears exactly this stamp (asked for by imported accounts only).
-    pub fn add_stamp(&mut self, stamp: Stamp) {
-        self.stamps.insert(stamp);
+    pub fn add_stamp(&mut self, timestamp: Timestamp) {
+        self.timestamps.insert(timestamp);
     }
 
     pub(crate) fn record(&self, id: TransferId) -> Option<&Transfer> {
@@ -134,7 +134,7 @@ impl Prefetch {
         if self.resolutions.is_empty() { None } else { self.resolutions.get(&pending_id) }
     }
 
-    pub(crate) fn has_stamp(&self, stamp: Stamp) -> bool {
-        self.stamps.contains(&stamp)
+    pub(crate) fn has_timestamp(&self, timestamp: Timestamp) -> bool {
+        self.timestamps.contains(&timestamp)
     }
 }

@@ -106,7 +106,7 @@ quantity! {
 }
 quantity! {
     /// Nanoseconds since 1970-01-01T00:00Z, given by the leader to every event, strictly rising.
-    Stamp(u64)
+    Timestamp(u64)
 }
 quantity! {
     /// Days since 1970-01-01: the bank's day, rolled by day-end, not by a clock.
@@ -126,22 +126,22 @@ quantity! {
 }
 
 /// The largest stamp: the top bit is kept free, as in the protocol whose statuses Fen shares.
-pub const STAMP_MAX: Stamp = Stamp::new((1 << 63) - 1);
+pub const TIMESTAMP_MAX: Timestamp = Timestamp::new((1 << 63) - 1);
 
 /// Nanoseconds in a second.
 pub const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 
-impl Stamp {
+impl Timestamp {
     /// Whether a client may send this as an event's own time: above zero and at most [`STAMP_MAX`].
     pub const fn is_in_range(self) -> bool {
-        self.get() > 0 && self.get() <= STAMP_MAX.get()
+        self.get() > 0 && self.get() <= TIMESTAMP_MAX.get()
     }
 
     /// This stamp plus a timeout, or `None` beyond [`STAMP_MAX`].
-    pub fn checked_after(self, timeout: TimeoutSeconds) -> Option<Stamp> {
+    pub fn checked_after(self, timeout: TimeoutSeconds) -> Option<Timestamp> {
         let nanoseconds = u64::from(timeout.get()).checked_mul(NANOSECONDS_PER_SECOND)?;
-        let stamp = Stamp::new(self.get().checked_add(nanoseconds)?);
-        stamp.is_in_range().then_some(stamp)
+        let timestamp = Timestamp::new(self.get().checked_add(nanoseconds)?);
+        timestamp.is_in_range().then_some(timestamp)
     }
 }
 
@@ -175,12 +175,16 @@ impl Amount {
     }
 }
 
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{Timestamp as Stamp, TIMESTAMP_MAX as STAMP_MAX};
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn quantities_are_read_as_people_write_them() {
+    fn quantities_parse_from_decimal_hex_and_uuid() {
         assert_eq!("4711".parse(), Ok(AccountId::new(4711)));
         assert_eq!("0xff".parse(), Ok(TransferId::new(255)));
         assert_eq!(

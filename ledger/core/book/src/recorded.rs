@@ -30,8 +30,8 @@ pub(crate) struct RecordedSums {
 
 const SUM_FITS: &str = "what is reserved fits the account's pending balance";
 
-fn index_of(at: u32) -> usize {
-    usize::try_from(at).unwrap_or(usize::MAX)
+fn index_of(position: u32) -> usize {
+    usize::try_from(position).unwrap_or(usize::MAX)
 }
 
 fn hash(account: AccountSlot) -> u32 {
@@ -52,43 +52,43 @@ impl RecordedSums {
         if self.index.is_empty() {
             return None;
         }
-        self.index.find(hash(account), |at| self.sums[index_of(at)].account == account)
+        self.index.find(hash(account), |position| self.sums[index_of(position)].account == account)
     }
 
     /// So much more is reserved.
     pub(crate) fn add(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
-        let at = self.find(account).unwrap_or_else(|| self.enter(account));
-        let sum = &mut self.sums[index_of(at)];
+        let position = self.find(account).unwrap_or_else(|| self.insert_account(account));
+        let sum = &mut self.sums[index_of(position)];
         sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 of them");
         *sum.side(side) = sum.side(side).checked_add(amount).expect(SUM_FITS);
     }
 
-    fn enter(&mut self, account: AccountSlot) -> u32 {
+    fn insert_account(&mut self, account: AccountSlot) -> u32 {
         let sum = AccountSum { account, ..AccountSum::default() };
-        let at = self.free.pop().unwrap_or_else(|| {
+        let position = self.free.pop().unwrap_or_else(|| {
             self.sums.push(AccountSum::default());
             u32::try_from(self.sums.len().saturating_sub(1)).expect("a shard has fewer than 2^32 accounts")
         });
-        self.sums[index_of(at)] = sum;
-        self.index.insert(hash(account), at);
-        at
+        self.sums[index_of(position)] = sum;
+        self.index.insert(hash(account), position);
+        position
     }
 
     /// A reservation has come to its end, and has let go of so much.
-    pub(crate) fn take(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
-        let at = self.find(account).expect("what is let go was reserved");
-        let sum = &mut self.sums[index_of(at)];
+    pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
+        let position = self.find(account).expect("what is let go was reserved");
+        let sum = &mut self.sums[index_of(position)];
         *sum.side(side) = sum.side(side).checked_sub(amount).expect(SUM_FITS);
         sum.reservations = sum.reservations.saturating_sub(1);
         if sum.reservations == 0 {
-            self.index.remove(hash(account), at);
-            self.free.push(at);
+            self.index.remove(hash(account), position);
+            self.free.push(position);
         }
     }
 
     /// What an account has by its records alone, of what it has now.
-    pub(crate) fn known(&self, account: AccountSlot, balances: Balances) -> Balances {
-        let sum = self.find(account).map(|at| self.sums[index_of(at)]).unwrap_or_default();
+    pub(crate) fn recorded_balances(&self, account: AccountSlot, balances: Balances) -> Balances {
+        let sum = self.find(account).map(|position| self.sums[index_of(position)]).unwrap_or_default();
         Balances { debits_pending: sum.debits, credits_pending: sum.credits, ..balances }
     }
 }
@@ -98,29 +98,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_account_has_what_its_records_say_whatever_is_on_its_way() {
+    fn recorded_balances_exclude_in_flight_payments() {
         let account = |slot| AccountSlot::new(slot);
-        let has = |debits, credits| Balances {
+        let balances = |debits, credits| Balances {
             debits_pending: Amount::new(debits),
             credits_pending: Amount::new(credits),
             debits_posted: Amount::new(9),
             ..Balances::default()
         };
-        let now = has(900, 900);
+        let now = balances(900, 900);
         let mut sums = RecordedSums::default();
         for slot in 0..40 {
             sums.add(account(slot), AccountSide::Debit, Amount::new(5));
             sums.add(account(slot), AccountSide::Debit, Amount::new(2));
             sums.add(account(99), AccountSide::Credit, Amount::new(7));
         }
-        assert_eq!(sums.known(account(3), now), has(7, 0));
-        assert_eq!(sums.known(account(99), now), has(0, 280));
-        assert_eq!(sums.known(account(98), now), has(0, 0));
+        assert_eq!(sums.recorded_balances(account(3), now), balances(7, 0));
+        assert_eq!(sums.recorded_balances(account(99), now), balances(0, 280));
+        assert_eq!(sums.recorded_balances(account(98), now), balances(0, 0));
         for slot in 0..40 {
-            sums.take(account(slot), AccountSide::Debit, Amount::new(5));
-            assert_eq!(sums.known(account(slot), now), has(2, 0));
-            sums.take(account(slot), AccountSide::Debit, Amount::new(2));
-            assert_eq!(sums.known(account(slot), now), has(0, 0));
+            sums.release(account(slot), AccountSide::Debit, Amount::new(5));
+            assert_eq!(sums.recorded_balances(account(slot), now), balances(2, 0));
+            sums.release(account(slot), AccountSide::Debit, Amount::new(2));
+            assert_eq!(sums.recorded_balances(account(slot), now), balances(0, 0));
         }
         assert!(sums.index.len() == 1, "only what is reserved takes a row");
     }

@@ -4,7 +4,7 @@ use crate::account::Balances;
 use crate::book::Book;
 use crate::command::{AccountFilter, BalanceLine, QueryFilter};
 use crate::home::{Side, Slots};
-use crate::quantity::{AccountSlot, RecordNumber, Stamp};
+use crate::quantity::{AccountSlot, RecordNumber, Timestamp};
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 
@@ -23,8 +23,8 @@ impl Book {
         self.tail_record(number)
     }
 
-    pub fn young_number_at_stamp(&self, stamp: Stamp) -> Option<RecordNumber> {
-        self.tail_number_at_stamp(stamp)
+    pub fn young_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
+        self.tail_number_at_stamp(timestamp)
     }
 
     pub fn young_balances_before(&self, slot: AccountSlot, number: RecordNumber) -> Option<Balances> {

@@ -5,10 +5,10 @@ use std::panic::resume_unwind;
 use std::thread::{self, JoinHandle};
 
 /// How many parts a table is filled in, by the first eight bits of its hashes. Of ten million entries, each takes half a mebibyte.
-const PARTS: usize = 256;
+const PARTITIONS: usize = 256;
 
 /// Room is made for so many at first, at most.
-const ROOM_MAX: usize = 1 << 27;
+const INITIAL_CAPACITY_MAX: usize = 1 << 27;
 
 /// Hashes with their slots, put together by the part of a table where they belong; those of one hash stay in order.
 ///
@@ -17,36 +17,36 @@ pub(crate) struct HashedSlots {
     /// All parts in one piece of memory, of which the system gives only what is used.
     entries: Vec<(u32, u32)>,
     /// How many a part has room for.
-    room: usize,
+    partition_capacity: usize,
     lens: Vec<usize>,
     /// What had no room: hashes spread well, so there is little.
-    over: Vec<(u32, u32)>,
+    overflow: Vec<(u32, u32)>,
 }
 
 impl HashedSlots {
     /// With room for about `count`.
     pub(crate) fn with_capacity(count: usize) -> Self {
-        let count = count.min(ROOM_MAX);
-        let room = (count / PARTS).saturating_add(count / PARTS / 16).saturating_add(64);
-        let entries = vec![(0, 0); PARTS.saturating_mul(room)];
-        Self { entries, room, lens: vec![0; PARTS], over: Vec::new() }
+        let count = count.min(INITIAL_CAPACITY_MAX);
+        let partition_capacity = (count / PARTITIONS).saturating_add(count / PARTITIONS / 16).saturating_add(64);
+        let entries = vec![(0, 0); PARTITIONS.saturating_mul(partition_capacity)];
+        Self { entries, partition_capacity, lens: vec![0; PARTITIONS], overflow: Vec::new() }
     }
 
     #[inline]
     pub(crate) fn push(&mut self, hash: u32, slot: u32) {
-        let part = usize::try_from(hash >> 24).unwrap_or(0);
-        let len = &mut self.lens[part];
-        if *len < self.room {
-            self.entries[part.saturating_mul(self.room).saturating_add(*len)] = (hash, slot);
+        let partition = usize::try_from(hash >> 24).unwrap_or(0);
+        let len = &mut self.lens[partition];
+        if *len < self.partition_capacity {
+            self.entries[partition.saturating_mul(self.partition_capacity).saturating_add(*len)] = (hash, slot);
             *len = len.saturating_add(1);
         } else {
-            self.over.push((hash, slot));
+            self.overflow.push((hash, slot));
         }
     }
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u32, u32)> {
-        let parts = self.entries.chunks(self.room).zip(&self.lens);
-        parts.flat_map(|(part, len)| &part[..*len]).chain(&self.over).copied()
+        let partitions = self.entries.chunks(self.partition_capacity).zip(&self.lens);
+        partitions.flat_map(|(partition, len)| &partition[..*len]).chain(&self.overflow).copied()
     }
 
     /// The index of all, `count` of them.
@@ -60,15 +60,15 @@ impl HashedSlots {
 }
 
 /// From so many ids on, an index is filled by a thread of its own.
-const IDS_FOR_A_THREAD: usize = 1 << 18;
+const THREADED_IDS_MIN: usize = 1 << 18;
 
 /// The index of a table that is being restored: filled beside the pages that come behind the table's.
 #[derive(Default)]
 pub(crate) struct RestoredIndex {
     hashed: Option<HashedSlots>,
     count: usize,
-    entered: usize,
-    filling: Option<JoinHandle<SlotIndex>>,
+    added: usize,
+    builder: Option<JoinHandle<SlotIndex>>,
 }
 
 impl RestoredIndex {
@@ -79,25 +79,25 @@ impl RestoredIndex {
     }
 
     /// Takes in the ids of a page, behind whose last one others may stand that do not count.
-    pub(crate) fn enter(&mut self, ids: impl Iterator<Item = u128>) {
+    pub(crate) fn add_page(&mut self, ids: impl Iterator<Item = u128>) {
         let Some(hashed) = &mut self.hashed else { return };
-        let rest = self.count.saturating_sub(self.entered);
-        for id in ids.take(rest) {
-            hashed.push(hash_of(id), u32::try_from(self.entered).unwrap_or(u32::MAX));
-            self.entered = self.entered.saturating_add(1);
+        let remaining = self.count.saturating_sub(self.added);
+        for id in ids.take(remaining) {
+            hashed.push(hash_of(id), u32::try_from(self.added).unwrap_or(u32::MAX));
+            self.added = self.added.saturating_add(1);
         }
-        if self.entered == self.count && self.count >= IDS_FOR_A_THREAD {
+        if self.added == self.count && self.count >= THREADED_IDS_MIN {
             let (count, hashed) = (self.count, self.hashed.take());
             let fill = move || hashed.map(|hashed| hashed.into_index(count)).unwrap_or_default();
-            self.filling = Some(thread::spawn(fill));
+            self.builder = Some(thread::spawn(fill));
         }
     }
 
     /// The index, once all pages were there.
     pub(crate) fn finish(self) -> SlotIndex {
-        match (self.filling, self.hashed) {
-            (Some(filling), _) => filling.join().unwrap_or_else(|panic| resume_unwind(panic)),
-            (None, hashed) => hashed.map(|hashed| hashed.into_index(self.entered)).unwrap_or_default(),
+        match (self.builder, self.hashed) {
+            (Some(builder), _) => builder.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            (None, hashed) => hashed.map(|hashed| hashed.into_index(self.added)).unwrap_or_default(),
         }
     }
 }
@@ -106,29 +106,29 @@ impl RestoredIndex {
 mod tests {
     use super::*;
 
-    fn knows_all(count: u32) {
+    fn assert_all_found(count: u32) {
         let ids: Vec<u128> = (0..u128::from(count)).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();
         let mut index = RestoredIndex::of(u64::from(count));
         // The last page has room for more.
         let pages = ids.iter().copied().chain([0; 77]).collect::<Vec<_>>();
-        pages.chunks(1_000).for_each(|page| index.enter(page.iter().copied()));
+        pages.chunks(1_000).for_each(|page| index.add_page(page.iter().copied()));
         let index = index.finish();
         assert_eq!(index.len(), ids.len());
         for (slot, id) in (0..).zip(&ids) {
-            let found = index.find(hash_of(*id), |at| ids[usize::try_from(at).unwrap()] == *id);
+            let found = index.find(hash_of(*id), |position| ids[usize::try_from(position).unwrap()] == *id);
             assert_eq!(found, Some(slot), "id {id}");
         }
     }
 
     #[test]
     fn every_id_is_found_in_its_slot() {
-        knows_all(0);
-        knows_all(5_000);
-        knows_all(u32::try_from(IDS_FOR_A_THREAD).unwrap());
+        assert_all_found(0);
+        assert_all_found(5_000);
+        assert_all_found(u32::try_from(THREADED_IDS_MIN).unwrap());
     }
 
     #[test]
-    fn slots_of_one_hash_stay_in_order_where_there_is_no_room() {
+    fn slots_with_equal_hashes_keep_order_on_overflow() {
         let mut hashed = HashedSlots::with_capacity(0);
         (0..1_000).for_each(|slot| hashed.push(slot % 7, slot));
         let mut entries: Vec<_> = hashed.entries().collect();

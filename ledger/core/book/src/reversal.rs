@@ -19,8 +19,8 @@ pub fn reversal_id(payment: TransferId) -> TransferId {
 }
 
 /// The same after so many that were refused; a transfer names that number in `user_data_64`.
-pub fn further_reversal_id(payment: TransferId, refused: u64) -> TransferId {
-    let name = if refused == 0 { "reversal".to_owned() } else { format!("reversal {refused}") };
+pub fn further_reversal_id(payment: TransferId, rejected: u64) -> TransferId {
+    let name = if rejected == 0 { "reversal".to_owned() } else { format!("reversal {rejected}") };
     TransferId::new(Uuid::new_v5(&Uuid::from_u128(payment.get()), name.as_bytes()).as_u128())
 }
 
@@ -28,27 +28,27 @@ pub fn further_reversal_id(payment: TransferId, refused: u64) -> TransferId {
 pub const TRIES_MAX: u64 = 100;
 
 /// Whether an id is a UUID of version 5: few others are hashed to find out what they take back.
-fn may_take_back(id: TransferId) -> bool {
+fn may_be_reversal_id(id: TransferId) -> bool {
     id.get() >> 76 & 0xf == 5 && id.get() >> 62 & 3 == 2
 }
 
 /// The payment that a transfer takes back, by its id.
 pub fn takes_back(transfer: &Transfer) -> Option<TransferId> {
     let payment = TransferId::new(transfer.user_data_128);
-    let may_be = may_take_back(transfer.id) && !payment.is_zero();
-    (may_be && further_reversal_id(payment, transfer.user_data_64) == transfer.id).then_some(payment)
+    let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();
+    (is_candidate && further_reversal_id(payment, transfer.user_data_64) == transfer.id).then_some(payment)
 }
 
 /// How many tries to take a payment back were refused before the one with this id; `None` where it is no such try.
-pub(crate) fn tries_before(id: TransferId, payment: TransferId) -> Option<u64> {
-    let mut tries = 0..if may_take_back(id) { TRIES_MAX } else { 0 };
-    tries.find(|refused| further_reversal_id(payment, *refused) == id)
+pub(crate) fn attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
+    let mut attempts = 0..if may_be_reversal_id(id) { TRIES_MAX } else { 0 };
+    attempts.find(|rejected| further_reversal_id(payment, *rejected) == id)
 }
 
 /// The id that has to be used up before a transfer takes a payment back.
-pub(crate) fn refused_before(transfer: &Transfer) -> Option<TransferId> {
-    let refused = transfer.user_data_64.checked_sub(1)?;
-    Some(further_reversal_id(TransferId::new(transfer.user_data_128), refused))
+pub(crate) fn previous_attempt_id(transfer: &Transfer) -> Option<TransferId> {
+    let rejected = transfer.user_data_64.checked_sub(1)?;
+    Some(further_reversal_id(TransferId::new(transfer.user_data_128), rejected))
 }
 
 /// The payment that a record takes back, or the transfer of which it is the leg.
@@ -72,22 +72,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reversal_is_known_by_its_id() {
+    fn reversal_is_recognised_by_its_id() {
         let paid = TransferId::new(7);
         // uuid5(UUID(int=7), "reversal"), reckoned by Python's standard library.
-        let id = TransferId::new(FIXED);
-        let back = Transfer { id, user_data_128: 7, ..Transfer::default() };
-        assert_eq!((reversal_id(paid), takes_back(&back)), (id, Some(paid)));
-        let again = Transfer { id: TransferId::new(SECOND), user_data_64: 1, ..back };
-        assert_eq!((takes_back(&again), refused_before(&again)), (Some(paid), Some(id)));
-        assert_eq!([id, again.id, paid].map(|id| tries_before(id, paid)), [Some(0), Some(1), None]);
-        assert_eq!(takes_back(&Transfer { user_data_64: 1, ..back }), None);
-        assert_eq!(takes_back(&Transfer { user_data_128: 8, ..back }), None);
-        assert_eq!(takes_back(&Transfer { user_data_128: 0, ..back }), None);
-        let leg = Transfer { id: step_id(id, Step::Leg), ..back };
+        let id = TransferId::new(FIRST_ID);
+        let reversal = Transfer { id, user_data_128: 7, ..Transfer::default() };
+        assert_eq!((reversal_id(paid), takes_back(&reversal)), (id, Some(paid)));
+        let retry = Transfer { id: TransferId::new(SECOND_ID), user_data_64: 1, ..reversal };
+        assert_eq!((takes_back(&retry), previous_attempt_id(&retry)), (Some(paid), Some(id)));
+        assert_eq!([id, retry.id, paid].map(|id| attempts_before(id, paid)), [Some(0), Some(1), None]);
+        assert_eq!(takes_back(&Transfer { user_data_64: 1, ..reversal }), None);
+        assert_eq!(takes_back(&Transfer { user_data_128: 8, ..reversal }), None);
+        assert_eq!(takes_back(&Transfer { user_data_128: 0, ..reversal }), None);
+        let leg = Transfer { id: step_id(id, Step::Leg), ..reversal };
         assert!(!is_reversal(&leg), "no money comes from clearing");
     }
 
-    const SECOND: u128 = 0x7586_adfb_b596_5d8f_a161_a596_1c8c_4753;
-    const FIXED: u128 = 0x7f40_6629_237d_5bcd_91de_7c1c_c8c5_972f;
+    const SECOND_ID: u128 = 0x7586_adfb_b596_5d8f_a161_a596_1c8c_4753;
+    const FIRST_ID: u128 = 0x7f40_6629_237d_5bcd_91de_7c1c_c8c5_972f;
 }

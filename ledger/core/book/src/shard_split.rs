@@ -12,7 +12,7 @@ use crate::book::Book;
 use crate::home::{Side, Slots};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
-use crate::loan::register::wide;
+use crate::loan::register::to_usize;
 use crate::loan::unbilled::{Accruals, Unbilled};
 use fen_deposits::{Accrued, Accruing};
 use std::collections::BTreeMap;
@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 impl Book {
     /// Shows the accounts of these slots only, and lets only the reservations lapse that the others decide on. Both
     /// follow from the shard's state, and are told again after a restart.
-    pub fn serve(&mut self, shown: &Slots, deciding: &Slots) {
-        self.accounts.served = Some(Box::new(*shown));
-        self.pendings.decide_for(deciding);
+    pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
+        self.accounts.served = Some(Box::new(*visible));
+        self.pendings.set_owned_slots(deciding);
     }
 
     /// Splits the loans of customers who move from all others: looks at each once.
@@ -35,72 +35,72 @@ impl Book {
             let record = *loans.register.record(slot);
             let moves = moving.holds(accounts.get(record.account).id);
             let leaves = match side {
-                Side::Parent => moves || record.has_left(),
+                Side::Parent => moves || record.has_moved_away(),
                 Side::Child => !moves,
             };
-            if !moves && leaves == record.has_left() {
+            if !moves && leaves == record.has_moved_away() {
                 continue;
             }
-            let (_, unbilled) = loans.standing(slot);
-            let product_id = loans.register.agreed(slot).product_id;
+            let (_, unbilled) = loans.posted_state(slot);
+            let product_id = loans.register.agreement(slot).product_id;
             if moves {
-                moved.entry(product_id).or_default().shift(&Unbilled::default(), &unbilled);
+                moved.entry(product_id).or_default().replace(&Unbilled::default(), &unbilled);
             }
-            if leaves == record.has_left() {
+            if leaves == record.has_moved_away() {
                 continue;
             }
-            loans.register.records.get_mut(wide(slot)).set_left(leaves);
-            let shelf = loans.products.get_mut(&product_id).expect("a loan's product is on the shelf");
-            let nothing = Unbilled::default();
-            let (before, after) = if leaves { (&unbilled, &nothing) } else { (&nothing, &unbilled) };
-            shelf.accruals.shift(before, after);
-            let borrowers = loans.register.follow(slot, &record, accounts);
-            shelf.exposure += loans.register.record(slot).owed() - record.owed();
-            let count = shelf.borrowers.checked_add_signed(borrowers);
-            shelf.borrowers = count.expect("a borrower who goes had come");
+            loans.register.records.get_mut(to_usize(slot)).set_moved_away(leaves);
+            let product_entry = loans.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+            let zero = Unbilled::default();
+            let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
+            product_entry.accruals.replace(before, after);
+            let borrowers = loans.register.update_indexes(slot, &record, accounts);
+            product_entry.exposure += loans.register.record(slot).owed() - record.owed();
+            let count = product_entry.borrowers.checked_add_signed(borrowers);
+            product_entry.borrowers = count.expect("a borrower who goes had come");
         }
-        for (id, shelf) in &mut loans.products {
-            let of_moved = moved.get(id).map_or(Money::ZERO, |accruals| accruals.as_of(today));
-            let accruals = &mut shelf.accruals;
-            let stands = accruals.posted + accruals.apart;
+        for (id, product_entry) in &mut loans.products {
+            let moved_share = moved.get(id).map_or(Money::ZERO, |accruals| accruals.as_of(today));
+            let accruals = &mut product_entry.accruals;
+            let total = accruals.posted + accruals.posted_for_moved_loans;
             accruals.posted = match side {
-                Side::Parent => accruals.posted - of_moved,
-                Side::Child => of_moved,
+                Side::Parent => accruals.posted - moved_share,
+                Side::Child => moved_share,
             };
-            accruals.apart = stands - accruals.posted;
+            accruals.posted_for_moved_loans = total - accruals.posted;
         }
-        self.part_deposits(moving, side);
-        let goes_on = side == Side::Parent;
-        self.receivables.split_discounts(|debtor| moving.holds(debtor), goes_on, today.number());
+        self.split_deposits(moving, side);
+        let is_parent = side == Side::Parent;
+        self.receivables.split_discounts(|debtor| moving.holds(debtor), is_parent, today.number());
     }
 
     /// Parts the deposits of customers who move from all others: what the moving ones have earned goes with them.
-    pub(crate) fn part_deposits(&mut self, moving: &Slots, side: Side) {
+    pub(crate) fn split_deposits(&mut self, moving: &Slots, side: Side) {
         let today = self.loans.today();
         let mut moved: BTreeMap<u32, Accrued> = BTreeMap::new();
-        let places = 0..u32::try_from(self.deposits.records.len()).unwrap_or(u32::MAX);
-        for at in places {
-            let owner = self.accounts.get(self.deposits.record(at).account).id;
-            if moving.holds(owner) && self.deposits.earns_on(at, today) {
-                let group = self.deposits.group_of(at);
-                let (terms, from) = (self.deposits.has_accrued_by(at), self.deposits.accrues_from(at));
+        let indices = 0..u32::try_from(self.deposits.records.len()).unwrap_or(u32::MAX);
+        for index in indices {
+            let owner = self.accounts.get(self.deposits.record(index).account).id;
+            if moving.holds(owner) && self.deposits.earns_on(index, today) {
+                let group = self.deposits.group_of(index);
+                let (terms, from) = (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
                 let earned =
-                    Accruing { terms: &terms }.earned_by(&self.accruing_balances(at, today), from, today);
+                    Accruing { terms: &terms }.earned_by(&self.accruing_balances(index, today), from, today);
                 moved.entry(group).or_default().add(&earned, true);
             }
         }
         let posted = core::mem::take(&mut self.deposits.accruals.posted);
-        let mut stays = BTreeMap::new();
+        let mut retained = BTreeMap::new();
         for (group, (payable, receivable)) in posted {
-            let accruing = Accruing { terms: &self.deposits.accrues_by(group).terms };
-            let of_moved = moved.get(&group).map_or((0, 0), |earned| accruing.in_minor_units(earned));
+            let accruing = Accruing { terms: &self.deposits.accrual_product(group).terms };
+            let moved_share = moved.get(&group).map_or((0, 0), |earned| accruing.in_minor_units(earned));
             let part = match side {
-                Side::Parent => (payable.saturating_sub(of_moved.0), receivable.saturating_sub(of_moved.1)),
-                Side::Child => of_moved,
+                Side::Parent => (payable.saturating_sub(moved_share.0), receivable.saturating_sub(moved_share.1)),
+                Side::Child => moved_share,
             };
-            stays.insert(group, part);
+            retained.insert(group, part);
         }
-        self.deposits.count_anew();
-        self.deposits.accruals.posted = stays;
+        self.deposits.reset_accruals();
+        self.deposits.accruals.posted = retained;
     }
 }

@@ -44,8 +44,8 @@ impl Default for SlotIndex {
 impl SlotIndex {
     /// A table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
-        let wanted = count.saturating_add(count / 3).saturating_add(16);
-        let bits = wanted.next_power_of_two().trailing_zeros().clamp(4, 32);
+        let buckets_min = count.saturating_add(count / 3).saturating_add(16);
+        let bits = buckets_min.next_power_of_two().trailing_zeros().clamp(4, 32);
         Self { entries: vec![0; 1usize << bits], bits, len: 0 }
     }
 
@@ -89,21 +89,21 @@ impl SlotIndex {
 
     /// The slot whose hash is `hash` and for which `is_it` holds.
     #[inline]
-    pub fn find(&self, hash: u32, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
+    pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
         let mask = self.mask();
-        let mut place = self.home(hash);
+        let mut insert_entry = self.home(hash);
         loop {
-            let entry = self.entries[place];
+            let entry = self.entries[insert_entry];
             if entry == 0 {
                 return None;
             }
             if entry >> 32 == u64::from(hash) {
                 let slot = slot_of(entry);
-                if is_it(slot) {
+                if is_match(slot) {
                     return Some(slot);
                 }
             }
-            place = place.wrapping_add(1) & mask;
+            insert_entry = insert_entry.wrapping_add(1) & mask;
         }
     }
 
@@ -113,18 +113,18 @@ impl SlotIndex {
         if self.len.saturating_mul(4) >= self.entries.len().saturating_mul(3) {
             self.double();
         }
-        self.place(entry_of(hash, slot));
+        self.insert_entry(entry_of(hash, slot));
         self.len = self.len.saturating_add(1);
     }
 
     #[inline]
-    fn place(&mut self, entry: u64) {
+    fn insert_entry(&mut self, entry: u64) {
         let mask = self.mask();
-        let mut place = self.home(hash_in(entry));
-        while self.entries[place] != 0 {
-            place = place.wrapping_add(1) & mask;
+        let mut insert_entry = self.home(hash_in(entry));
+        while self.entries[insert_entry] != 0 {
+            insert_entry = insert_entry.wrapping_add(1) & mask;
         }
-        self.entries[place] = entry;
+        self.entries[insert_entry] = entry;
     }
 
     #[cold]
@@ -135,7 +135,7 @@ impl SlotIndex {
         self.entries = vec![0; 1usize << self.bits];
         for entry in old {
             if entry != 0 {
-                self.place(entry);
+                self.insert_entry(entry);
             }
         }
     }
@@ -143,9 +143,9 @@ impl SlotIndex {
     /// Removes a slot that is there.
     pub fn remove(&mut self, hash: u32, slot: u32) {
         let mask = self.mask();
-        let wanted = entry_of(hash, slot);
+        let target = entry_of(hash, slot);
         let mut hole = self.home(hash);
-        while self.entries[hole] != wanted {
+        while self.entries[hole] != target {
             assert!(self.entries[hole] != 0, "only a known id is removed");
             hole = hole.wrapping_add(1) & mask;
         }
@@ -186,7 +186,7 @@ mod tests {
 
     /// Reckoned by another program: no replica may differ.
     #[test]
-    fn a_hash_is_fixed_for_ever() {
+    fn hash_values_are_stable() {
         let hashes = [0, 1, 7 << 64 | 1, u128::MAX].map(hash_of);
         assert_eq!(hashes, [0x5bd3_5cdb, 0x922a_b738, 0xd49a_11fc, 0xcbc0_1e2e]);
     }
@@ -203,7 +203,7 @@ mod tests {
             index.remove(hash_of(*id), u32::try_from(removed).unwrap());
         }
         for (slot, id) in ids.iter().enumerate() {
-            let found = index.find(hash_of(*id), |at| ids[usize::try_from(at).unwrap()] == *id);
+            let found = index.find(hash_of(*id), |position| ids[usize::try_from(position).unwrap()] == *id);
             let expected = (slot % 3 != 0).then(|| u32::try_from(slot).unwrap());
             assert_eq!(found, expected, "id {id}");
         }

@@ -20,7 +20,7 @@ use crate::pages::{PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
 use crate::purpose::register::Purposes;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::RestoredIndex;
 use crate::tail::Tail;
@@ -39,9 +39,9 @@ pub use SNAPSHOT_VERSION as IMAGE_VERSION;
 #[repr(C)]
 pub struct Header {
     /// [`Book::clock`].
-    pub clock: Stamp,
+    pub clock: Timestamp,
     /// The stamp of the newest transfer.
-    pub last_transfer_stamp: Stamp,
+    pub last_transfer_stamp: Timestamp,
     /// How many accounts.
     pub accounts: u64,
     /// How many limits.
@@ -147,8 +147,8 @@ impl Book {
         pages.extend(byte_pages(Table::Decisions, &self.decisions.to_bytes()));
         pages.extend(byte_pages(Table::Receivables, &self.receivables.to_bytes()));
         if self.behaviour() > Behaviour::FIRST {
-            let rules = [self.behaviour().as_bytes(), &self.callers.bytes()].concat();
-            pages.extend(byte_pages(Table::Behaviour, &rules));
+            let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
+            pages.extend(byte_pages(Table::Behaviour, &behaviour_bytes));
         }
         Frozen { header, pages }
     }
@@ -156,14 +156,14 @@ impl Book {
     /// About `pages_max` pages of the last freeze; none at the end.
     pub fn take_frozen(&mut self, pages_max: usize) -> Vec<TablePage> {
         let mut pages = Vec::new();
-        let named = |table| {
+        let to_page = |table| {
             move |copy: crate::pages::PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes }
         };
-        pages.extend(self.accounts.table.take_frozen(pages_max).into_iter().map(named(Table::Accounts)));
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.accounts.limits.take_frozen(rest).into_iter().map(named(Table::Limits)));
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.pendings.table.take_frozen(rest).into_iter().map(named(Table::Pendings)));
+        pages.extend(self.accounts.table.take_frozen(pages_max).into_iter().map(to_page(Table::Accounts)));
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.accounts.limits.take_frozen(remaining).into_iter().map(to_page(Table::Limits)));
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.pendings.table.take_frozen(remaining).into_iter().map(to_page(Table::Pendings)));
         self.loans.register.take_frozen(pages_max, &mut pages);
         self.deposits.take_frozen(pages_max, &mut pages);
         self.decisions.take_frozen(pages_max, &mut pages);
@@ -245,7 +245,7 @@ impl Restore {
 
     fn restore_accounts(&mut self, bytes: &[u8]) {
         self.accounts.restore_page(bytes);
-        self.account_ids.enter(self.accounts.restored_last().map(|(_, account)| account.id.get()));
+        self.account_ids.add_page(self.accounts.last_restored_page().map(|(_, account)| account.id.get()));
     }
 
     /// Takes one page.
@@ -282,8 +282,8 @@ impl Restore {
             Some(Table::Receivables) => self.receivables.bytes.extend_from_slice(bytes),
             Some(Table::Claims) => self.receivables.claims.restore_page(bytes),
             Some(Table::ClaimParts) => self.receivables.parts.restore_page(bytes),
-            Some(Table::Handovers) => self.receivables.handovers.restore_page(bytes),
-            Some(Table::Backers) => self.receivables.backers.restore_page(bytes),
+            Some(Table::Handovers) => self.receivables.assignments.restore_page(bytes),
+            Some(Table::Backers) => self.receivables.guarantors.restore_page(bytes),
             Some(Table::DepositRecords) => self.deposit_records.restore_page(bytes),
             Some(Table::DepositSteps) => self.deposit_steps.restore_page(bytes),
             Some(Table::ValueDays) => self.value_days.restore_page(bytes),
@@ -303,7 +303,7 @@ impl Restore {
     /// # Errors
     /// In words, where header and pages do not fit each other.
     pub fn finish(mut self) -> Result<Book, String> {
-        fn end<T: Record, const N: usize>(
+        fn finish_table<T: Record, const N: usize>(
             name: &str,
             table: &mut PagedTable<T, N>,
             len: u64,
@@ -313,16 +313,16 @@ impl Restore {
             if table.restore_len(len) { Ok(()) } else { Err(format!("the pages do not hold {len} {name}")) }
         }
         let header = self.header;
-        end("accounts", &mut self.accounts, header.accounts)?;
-        end("limits", &mut self.limits, header.limits)?;
-        end("pending transfers", &mut self.pendings, header.pendings)?;
-        end("records", &mut self.records, header.records)?;
-        end("touches", &mut self.touches, header.touches)?;
-        end("part posts", &mut self.part_posts, header.part_posts)?;
+        finish_table("accounts", &mut self.accounts, header.accounts)?;
+        finish_table("limits", &mut self.limits, header.limits)?;
+        finish_table("pending transfers", &mut self.pendings, header.pendings)?;
+        finish_table("records", &mut self.records, header.records)?;
+        finish_table("touches", &mut self.touches, header.touches)?;
+        finish_table("part posts", &mut self.part_posts, header.part_posts)?;
         let loan_bytes = usize::try_from(header.loan_bytes).unwrap_or(usize::MAX);
         let loans = self.loans.get(..loan_bytes);
         let loans = loans.ok_or_else(|| format!("the pages do not hold {loan_bytes} bytes of loans"))?;
-        if !self.loan_tables.end() {
+        if !self.loan_tables.finish() {
             return Err(format!("the pages do not hold {} loans and their orders", header.loans));
         }
         let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish());
@@ -355,10 +355,10 @@ impl Restore {
             callers: self.callers,
             purposes: Purposes::restore(&self.purposes)?,
             decisions: Decisions::restore(&self.decisions, self.decision_records)?,
-            payees_elsewhere: BTreeMap::new(),
-            due_elsewhere: BTreeSet::new(),
+            remote_payees: BTreeMap::new(),
+            remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
-            is_between_shards: false,
+            is_cross_shard: false,
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
                 &self.deposits,
@@ -366,9 +366,9 @@ impl Restore {
                 self.deposit_steps,
                 self.value_days,
             )?,
-            kept_legs: Vec::new(),
+            leg_buffer: Vec::new(),
             clock: header.clock,
-            ended_now: BTreeMap::new(),
+            ended_pendings: BTreeMap::new(),
             day_end_item: None,
         })
     }

@@ -3,7 +3,7 @@
 //! **Invariants.** What was not counted is not given back: a reservation from before the rule or the record, what the bank itself
 //! posts, what is due of a claim. A payment that is taken back was never spent.
 
-use crate::quantity::{AccountId, AccountSlot, LedgerCode, Stamp};
+use crate::quantity::{AccountId, AccountSlot, LedgerCode, Timestamp};
 use fen_terms::Day;
 
 /// See the module.
@@ -16,12 +16,12 @@ pub(crate) struct SpendingChange {
     pub(crate) is_to_others: bool,
     pub(crate) today: Day,
     /// So much is paid or reserved, as one payment more.
-    pub(crate) pays: Option<u128>,
+    pub(crate) paid: Option<u128>,
     /// So much comes back.
-    pub(crate) back: u128,
+    pub(crate) returned: u128,
     /// Whether nothing is left of the payment of which it comes back.
-    pub(crate) ends: bool,
+    pub(crate) is_fully_returned: bool,
     /// When that was counted; zero is never.
-    pub(crate) counted_at: Stamp,
+    pub(crate) counted_at: Timestamp,
     pub(crate) counted_on: Day,
 }

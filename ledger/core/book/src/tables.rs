@@ -109,7 +109,7 @@ impl Table {
     }
 
     pub(crate) fn from_number(number: u16) -> Option<Self> {
-        Self::ALL.iter().find(|(of, _)| *of == number).map(|(_, table)| *table)
+        Self::ALL.iter().find(|(candidate, _)| *candidate == number).map(|(_, table)| *table)
     }
 }
 

@@ -1,6 +1,6 @@
 //! A transfer: 128 bytes, the same in a client's request, in the log, in the journal and in a look-up's answer.
 
-use crate::quantity::{AccountId, Amount, Code, LedgerCode, Stamp, TimeoutSeconds, TransferId};
+use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The code of a late entry: an accountant's transfer that counts on the day in `user_data_32`, which is closed. It is refused once
@@ -99,7 +99,7 @@ pub struct Transfer {
     /// What it does.
     pub flags: TransferFlags,
     /// When it was posted; zero in a request that is not imported.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
 }
 
 const _: () = assert!(size_of::<Transfer>() == 128 && align_of::<Transfer>() == 16);
@@ -107,8 +107,8 @@ const _: () = assert!(size_of::<Transfer>() == 128 && align_of::<Transfer>() == 
 impl Transfer {
     /// Whether this journal record is a transfer and not the mark of a burned id or of an expiry, or a non-money record.
     pub const fn is_transfer(&self) -> bool {
-        let others = TransferFlags::BURNED.with(TransferFlags::EXPIRY).with(TransferFlags::NON_MONEY);
-        !self.flags.intersects(others)
+        let non_transfer = TransferFlags::BURNED.with(TransferFlags::EXPIRY).with(TransferFlags::NON_MONEY);
+        !self.flags.intersects(non_transfer)
     }
 
     /// The pending transfer that this record of the journal ends; zero where it ends none.

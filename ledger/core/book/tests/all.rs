@@ -12,13 +12,13 @@ mod common;
 mod compact;
 mod decisions;
 mod deposits;
-mod door;
+mod admission;
 mod funders;
-mod life_holds;
+mod loan_invariants;
 #[cfg(feature = "planted")]
 mod lists;
-mod lives;
-mod loan_by_day;
+mod published_scenarios;
+mod loan_daily_interest;
 mod loan_corrected;
 mod loan_limits;
 #[path = "loan_model/main.rs"]
@@ -27,10 +27,10 @@ mod loan_products;
 mod loan_rules;
 mod loans;
 mod openings;
-mod own_payments;
+mod payment_restrictions;
 mod purpose;
 #[path = "random_bank/main.rs"]
 mod random_bank;
 mod receivables;
-mod settled_early;
+mod early_settlement;
 mod world;

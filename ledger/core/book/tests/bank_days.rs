@@ -4,7 +4,7 @@
 
 use fen_book::loan::command::LoanCommand;
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
-use fen_book::{Behaviour, Book, BusinessDate, Command, Prefetch, Stamp};
+use fen_book::{Behaviour, Book, BusinessDate, Command, Prefetch, Timestamp};
 use fen_terms::Day;
 
 fn date(text: &str) -> BusinessDate {
@@ -18,7 +18,7 @@ fn checkpoint(days: &[&str]) -> (Header, Vec<TablePage>) {
         let body = LoanCommand::DayEnd { through: date(through), loans_max: 0 }.encode();
         let command = Command::Loans(&body);
         clock += u64::try_from(command.stamp_count()).unwrap();
-        book.apply(&command, Stamp::new(clock), &Prefetch::nothing());
+        book.apply(&command, Timestamp::new(clock), &Prefetch::nothing());
     }
     let frozen = book.freeze();
     let mut pages = frozen.pages;
@@ -37,31 +37,31 @@ fn restore(header: &Header, pages: &[TablePage]) -> Result<Book, String> {
 }
 
 /// Where the line of a day begins: its number, and the last stamp before it.
-fn place_of(bytes: &[u8], day: BusinessDate) -> usize {
+fn offset_of(bytes: &[u8], day: BusinessDate) -> usize {
     bytes.windows(4).rposition(|window| window == day.get().to_le_bytes()).unwrap()
 }
 
 const LINE_BYTES: usize = 12;
 
 #[test]
-fn the_days_of_a_bank_come_back_in_their_order_or_not_at_all() {
+fn restore_rejects_closed_days_out_of_order() {
     let (header, mut pages) = checkpoint(&["2018-09-11", "2018-09-12", "2018-09-13"]);
     let restored = restore(&header, &pages).unwrap();
     assert_eq!(restored.loans().business_date(), Some(date("2018-09-14")));
     let page = pages.iter_mut().find(|page| page.table == Table::Loans).unwrap();
-    let (one, other) = (place_of(&page.bytes, date("2018-09-12")), place_of(&page.bytes, date("2018-09-13")));
-    assert_eq!(other, one + LINE_BYTES);
-    page.bytes[one..other + LINE_BYTES].rotate_left(LINE_BYTES);
+    let (first_offset, second_offset) = (offset_of(&page.bytes, date("2018-09-12")), offset_of(&page.bytes, date("2018-09-13")));
+    assert_eq!(second_offset, first_offset + LINE_BYTES);
+    page.bytes[first_offset..second_offset + LINE_BYTES].rotate_left(LINE_BYTES);
     assert!(restore(&header, &pages).is_err(), "a later day before an earlier one");
     // With the days put right their moments still go back.
     let page = pages.iter_mut().find(|page| page.table == Table::Loans).unwrap();
-    let (before, behind) = page.bytes.split_at_mut(other);
-    before[one..one + 4].swap_with_slice(&mut behind[..4]);
+    let (before, after) = page.bytes.split_at_mut(second_offset);
+    before[first_offset..first_offset + 4].swap_with_slice(&mut after[..4]);
     assert!(restore(&header, &pages).is_err(), "a later day that ended before an earlier one");
 }
 
 #[test]
-fn a_first_day_end_leaves_what_was_booked_today_on_its_day() {
+fn first_day_end_keeps_the_date_of_todays_postings() {
     let today = date("2026-03-02");
     let noon = u64::try_from(today.get()).unwrap() * 86_400_000_000_000 + 43_200_000_000_000;
     for (version, expected) in [(Behaviour::FIFTH, "2026-03-02"), (Behaviour::FOURTH, "2026-03-01")] {
@@ -69,9 +69,9 @@ fn a_first_day_end_leaves_what_was_booked_today_on_its_day() {
         book.behave(version);
         let body = LoanCommand::DayEnd { through: date("2026-03-01"), loans_max: 0 }.encode();
         let command = Command::Loans(&body);
-        let stamp = Stamp::new(noon + u64::try_from(command.stamp_count()).unwrap());
-        book.apply(&command, stamp, &Prefetch::nothing());
+        let timestamp = Timestamp::new(noon + u64::try_from(command.stamp_count()).unwrap());
+        book.apply(&command, timestamp, &Prefetch::nothing());
         assert_eq!(book.loans().business_date(), Some(today));
-        assert_eq!(book.loans().days().day_of(Stamp::new(noon)), date(expected), "{version}");
+        assert_eq!(book.loans().days().day_of(Timestamp::new(noon)), date(expected), "{version}");
     }
 }

@@ -12,7 +12,7 @@ fn file(acceptance: Acceptance) -> BatchFile {
         message_id: "LOANS-2026-03".into(),
         initiator: "Fen Bank 分".into(),
         format: "pain.001.001.09".into(),
-        content: std::array::from_fn(|place| u8::try_from(place * 7).unwrap()),
+        content: std::array::from_fn(|index| u8::try_from(index * 7).unwrap()),
         acceptance,
         items: 1 << 40,
         sum: Amount::new(1 << 100),
@@ -40,7 +40,7 @@ fn instruction(last_on: Option<BusinessDate>, amount: Option<Amount>) -> Instruc
 }
 
 /// One of every kind, and of every choice within it.
-fn orders() -> Vec<BatchOrder> {
+fn commands() -> Vec<BatchOrder> {
     let progress = BatchProgress { position: 9, taken: 7, taken_sum: Amount::new(1 << 70), refused: 2 };
     let report = |next| BatchOrder::Report { key: 5, progress, next };
     let enter = |acceptance| BatchOrder::Enter(Box::new(file(acceptance)));
@@ -63,41 +63,41 @@ fn orders() -> Vec<BatchOrder> {
 }
 
 #[test]
-fn every_order_comes_back_as_it_was() {
-    for order in orders() {
-        assert_eq!(BatchOrder::decode(&order.encode()).as_ref(), Ok(&order));
+fn every_command_round_trips() {
+    for command in commands() {
+        assert_eq!(BatchOrder::decode(&command.encode()).as_ref(), Ok(&command));
     }
 }
 
 #[test]
-fn an_order_that_is_cut_off_or_goes_on_is_refused() {
-    for order in orders() {
-        let bytes = order.encode();
+fn truncated_or_overlong_commands_are_rejected() {
+    for command in commands() {
+        let bytes = command.encode();
         for end in 0..bytes.len() {
-            let told = BatchOrder::decode(&bytes[..end]).unwrap_err();
+            let message = BatchOrder::decode(&bytes[..end]).unwrap_err();
             assert_eq!(
-                told,
+                message,
                 format!("{end} bytes are not an order to the registry of this release"),
-                "{order:?}"
+                "{command:?}"
             );
         }
         let longer: Vec<u8> = bytes.iter().copied().chain([0]).collect();
-        assert!(BatchOrder::decode(&longer).is_err(), "{order:?}");
+        assert!(BatchOrder::decode(&longer).is_err(), "{command:?}");
     }
 }
 
 #[test]
-fn a_kind_or_a_choice_that_no_release_has_is_refused() {
-    for order in orders() {
-        let mut bytes = order.encode();
+fn unknown_kinds_and_variants_are_rejected() {
+    for command in commands() {
+        let mut bytes = command.encode();
         bytes[0] = 200;
-        assert!(BatchOrder::decode(&bytes).is_err(), "{order:?}");
+        assert!(BatchOrder::decode(&bytes).is_err(), "{command:?}");
     }
     // What comes next stands in front of the day, a decision at the end.
     let progress = BatchProgress::default();
     let mut bytes = BatchOrder::Report { key: 5, progress, next: Next::Done }.encode();
-    let place = bytes.len() - 5;
-    bytes[place] = 3;
+    let index = bytes.len() - 5;
+    bytes[index] = 3;
     assert!(BatchOrder::decode(&bytes).is_err());
     let mut bytes = BatchOrder::Decide { key: 5, decision: Decision::Post }.encode();
     *bytes.last_mut().unwrap() = 2;

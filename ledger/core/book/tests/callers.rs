@@ -1,12 +1,12 @@
 //! Who asked for a command is told in front of what it makes, and again from time to time.
 
-use fen_book::callers::TOLD_EVERY;
+use fen_book::callers::CALLER_RECORD_INTERVAL;
 use fen_book::non_money::CALLER_CODE;
-use fen_book::{Account, AccountId, Behaviour, Book, Code, Command, LedgerCode, Prefetch, Stamp};
+use fen_book::{Account, AccountId, Behaviour, Book, Code, Command, LedgerCode, Prefetch, Timestamp};
 use fen_book::{Transfer, TransferId};
 
 fn pay(book: &mut Book, id: u128) {
-    let stamp = Stamp::new(book.clock().get() + 1);
+    let timestamp = Timestamp::new(book.clock().get() + 1);
     let transfer = Transfer {
         id: TransferId::new(id),
         debit_account_id: AccountId::new(1),
@@ -15,7 +15,7 @@ fn pay(book: &mut Book, id: u128) {
         code: Code::new(1),
         ..Transfer::default()
     };
-    book.apply(&Command::CreateTransfers(&[transfer]), stamp, &Prefetch::nothing());
+    book.apply(&Command::CreateTransfers(&[transfer]), timestamp, &Prefetch::nothing());
 }
 
 fn caller(book: &Book, id: u128) -> Option<String> {
@@ -32,29 +32,29 @@ fn the_caller_is_found_near_each_record() {
         code: Code::new(1),
         ..Account::default()
     };
-    book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Stamp::new(2), &Prefetch::nothing());
+    book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Timestamp::new(2), &Prefetch::nothing());
     pay(&mut book, 1);
     assert_eq!(book.callers_told().since, None, "books of the first release tell nobody");
     book.behave(Behaviour::SECOND);
     pay(&mut book, 2);
     assert_eq!((book.tail().next_number().get(), caller(&book, 2)), (2, None), "nobody was named yet");
     book.asked_by("person/clerk-1");
-    for id in 3..=u128::from(TOLD_EVERY) + 10 {
+    for id in 3..=u128::from(CALLER_RECORD_INTERVAL) + 10 {
         pay(&mut book, id);
     }
     book.asked_by("");
     pay(&mut book, 1 << 20);
     assert_eq!(caller(&book, 3).as_deref(), Some("person/clerk-1"));
-    assert_eq!(caller(&book, u128::from(TOLD_EVERY) + 9).as_deref(), Some("person/clerk-1"));
+    assert_eq!(caller(&book, u128::from(CALLER_RECORD_INTERVAL) + 9).as_deref(), Some("person/clerk-1"));
     assert_eq!(caller(&book, 1 << 20).as_deref(), Some(""));
     let non_money_records =
         book.tail().open_chunk().records.iter().filter(|record| record.code.get() == CALLER_CODE);
     assert_eq!(non_money_records.count(), 3, "told, told anew, and told that it is nobody any more");
     book.behave(Behaviour::FIFTH);
-    for id in 0..TOLD_EVERY {
+    for id in 0..CALLER_RECORD_INTERVAL {
         pay(&mut book, (2 << 20) + u128::from(id));
     }
-    assert_eq!(caller(&book, (2 << 20) + u128::from(TOLD_EVERY) - 1).as_deref(), Some(""));
-    let behind = book.tail().next_number().get() - book.callers_told().told_at.get();
-    assert!(behind < TOLD_EVERY, "that nobody is named is told anew, too");
+    assert_eq!(caller(&book, (2 << 20) + u128::from(CALLER_RECORD_INTERVAL) - 1).as_deref(), Some(""));
+    let records_since = book.tail().next_number().get() - book.callers_told().told_at.get();
+    assert!(records_since < CALLER_RECORD_INTERVAL, "that nobody is named is told anew, too");
 }

@@ -2,7 +2,7 @@
 
 use fen_book::snapshot::{Header, Restore, SNAPSHOT_VERSION, TablePage};
 use fen_book::{
-    Account, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, Reply, Stamp, Transfer,
+    Account, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp, Transfer,
     TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
@@ -25,18 +25,18 @@ fn transfer(id: u128, flags: TransferFlags) -> Transfer {
 }
 
 fn apply(book: &mut Book, events: &[Transfer]) -> Reply {
-    let stamp = Stamp::new(book.clock().get() + events.len() as u64);
-    book.apply(&Command::CreateTransfers(events), stamp, &Prefetch::nothing())
+    let timestamp = Timestamp::new(book.clock().get() + events.len() as u64);
+    book.apply(&Command::CreateTransfers(events), timestamp, &Prefetch::nothing())
 }
 
 #[test]
-fn writes_during_a_checkpoint_do_not_show_in_it() {
+fn checkpoint_excludes_concurrent_writes() {
     let mut book = Book::new();
     let accounts = [account(1), account(2), account(3)];
-    book.apply(&Command::CreateAccounts(&accounts), Stamp::new(100), &Prefetch::nothing());
+    book.apply(&Command::CreateAccounts(&accounts), Timestamp::new(100), &Prefetch::nothing());
     apply(&mut book, &[transfer(1, TransferFlags::NONE), transfer(2, TransferFlags::PENDING)]);
     let frozen = book.freeze();
-    let balances_then = book.account(AccountId::new(2));
+    let balances_at_freeze = book.account(AccountId::new(2));
     apply(&mut book, &[transfer(3, TransferFlags::NONE), transfer(4, TransferFlags::PENDING)]);
 
     let mut pages: BTreeMap<(u16, u32), TablePage> = BTreeMap::new();
@@ -45,20 +45,20 @@ fn writes_during_a_checkpoint_do_not_show_in_it() {
     while book.has_frozen() {
         book.take_frozen(1).into_iter().for_each(|page| assert!(add(page).is_none()));
     }
-    let of_another_release = |version| Restore::of(&Header { version, ..frozen.header }).err().unwrap();
-    assert!(of_another_release(SNAPSHOT_VERSION - 1).contains("older"));
-    assert!(of_another_release(SNAPSHOT_VERSION + 1).contains("newer"));
+    let restore_error_for = |version| Restore::of(&Header { version, ..frozen.header }).err().unwrap();
+    assert!(restore_error_for(SNAPSHOT_VERSION - 1).contains("older"));
+    assert!(restore_error_for(SNAPSHOT_VERSION + 1).contains("newer"));
     let mut restore = Restore::of(&frozen.header).unwrap();
     for ((table, page), image) in &pages {
         restore.page(*table, *page, &image.bytes).unwrap();
     }
     let mut restored = restore.finish().unwrap();
 
-    assert_eq!(restored.account(AccountId::new(2)), balances_then);
+    assert_eq!(restored.account(AccountId::new(2)), balances_at_freeze);
     assert_eq!(restored.pendings().len(), 1);
-    let again =
+    let replayed =
         apply(&mut restored, &[transfer(3, TransferFlags::NONE), transfer(4, TransferFlags::PENDING)]);
-    assert!(matches!(again, Reply::Transfers(_)));
+    assert!(matches!(replayed, Reply::Transfers(_)));
     for id in 1..=3 {
         assert_eq!(restored.account(AccountId::new(id)), book.account(AccountId::new(id)));
     }

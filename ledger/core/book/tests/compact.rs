@@ -9,21 +9,21 @@
 
 use crate::common;
 
-use common::{Pages, loans_of};
+use common::{Pages, loan_state_bytes};
 use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
 use fen_book::loan::classes::Class;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::contract::Prepayment;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{Facts, LoanAct, LoanOrder, Opening, Reschedule};
-use fen_book::loan::product::{Funder, Limits, Product, StatedTerms};
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::product::{Funder, Limits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    Prefetch, Reply, Stamp, Transfer, TransferFlags, TransferId,
+    Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::{
     Accrual, Amortisation, Day, DayCount, Money as Units, Percent, Period, PeriodUnit, Rate, Rounding,
@@ -36,9 +36,9 @@ const PRODUCTS: u64 = 3;
 const BORROWERS: u64 = 4;
 
 /// A small generator of its own, so that a seed tells the same life everywhere.
-struct Draws(u64);
+struct Rng(u64);
 
-impl Draws {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -55,8 +55,8 @@ impl Draws {
         self.below(count) == 0
     }
 
-    fn of<T: Clone>(&mut self, all: &[T]) -> T {
-        all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
+    fn choose<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[usize::try_from(self.below(choices.len() as u64)).unwrap()].clone()
     }
 }
 
@@ -65,22 +65,22 @@ fn percent(text: &str) -> Percent {
 }
 
 /// Targets in a random order; the ages mostly oldest first.
-fn allocation(draws: &mut Draws) -> Allocation {
+fn allocation(rng: &mut Rng) -> Allocation {
     let mut listed: Vec<Target> = Target::all().collect();
     for _ in 0..3 {
         for age in 0..3 {
-            let (a, b) = (draws.below(4), draws.below(4));
+            let (a, b) = (rng.below(4), rng.below(4));
             listed.swap(usize::try_from(age * 4 + a).unwrap(), usize::try_from(age * 4 + b).unwrap());
         }
     }
-    if draws.one_in(8) {
+    if rng.one_in(8) {
         listed.rotate_left(4);
     }
-    let direction = if draws.one_in(8) { Direction::Vertical } else { Direction::Horizontal };
+    let direction = if rng.one_in(8) { Direction::Vertical } else { Direction::Horizontal };
     Allocation::new(&listed, direction).unwrap()
 }
 
-fn product(id: u128, draws: &mut Draws) -> Product {
+fn product(id: u128, rng: &mut Rng) -> Product {
     let rates = [
         Rate::daily(percent("0.05")),
         Rate::annual(percent("18")),
@@ -88,61 +88,61 @@ fn product(id: u128, draws: &mut Draws) -> Product {
         Rate::annual(percent("0")),
     ];
     let rounding = Rounding {
-        mode: draws.of(RoundingMode::ALL),
-        to: Units::new(draws.of(&[1, 1, 1, 100])),
-        instalment_to: if draws.one_in(4) { Some(Units::new(100)) } else { None },
+        mode: rng.choose(RoundingMode::ALL),
+        to: Units::new(rng.choose(&[1, 1, 1, 100])),
+        instalment_to: if rng.one_in(4) { Some(Units::new(100)) } else { None },
     };
     let mut product = Product {
         id,
         ledger: CNY,
-        terms: StatedTerms {
-            rate: Some(draws.of(&rates)),
-            period: Some(draws.of(&[
+        terms: SpecifiedTerms {
+            rate: Some(rng.choose(&rates)),
+            period: Some(rng.choose(&[
                 Period { unit: PeriodUnit::Month, every: 1 },
                 Period { unit: PeriodUnit::Week, every: 2 },
                 Period { unit: PeriodUnit::Day, every: 10 },
             ])),
-            amortisation: Some(draws.of(Amortisation::ALL)),
-            accrual: Some(draws.of(Accrual::ALL)),
-            day_count: Some(draws.of(DayCount::ALL)),
+            amortisation: Some(rng.choose(Amortisation::ALL)),
+            accrual: Some(rng.choose(Accrual::ALL)),
+            day_count: Some(rng.choose(DayCount::ALL)),
             rounding: Some(rounding),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
-        allocation: allocation(draws),
-        in_advance: draws.of(&[InAdvance::NextInstalments, InAdvance::NextInstalments, InAdvance::Spread]),
-        prepayment: draws.of(&Prepayment::ALL),
-        penalty_multiple: draws.of(&[None, Some(percent("1.5")), Some(percent("0")), Some(percent("1.3"))]),
-        collects: draws.one_in(2),
+        allocation: allocation(rng),
+        in_advance: rng.choose(&[InAdvance::NextInstalments, InAdvance::NextInstalments, InAdvance::Spread]),
+        prepayment: rng.choose(&Prepayment::ALL),
+        penalty_multiple: rng.choose(&[None, Some(percent("1.5")), Some(percent("0")), Some(percent("1.3"))]),
+        collects: rng.one_in(2),
         ..Product::default()
     };
     product.classes.more_days_than = [0, 20, 40, 70];
     product.classes.stage_days = [10, 30];
     product.classes.non_accrual_days = 25;
-    if draws.one_in(2) {
+    if rng.one_in(2) {
         product.classes.provision = ["1.5", "3", "30", "60", "100"].map(percent);
     }
-    if draws.one_in(3) {
+    if rng.one_in(3) {
         product.limits = Limits { borrowers: Some(2), ..Limits::default() };
     }
-    if draws.one_in(8) {
+    if rng.one_in(8) {
         product.write_off_days = Some(60);
     }
-    if draws.one_in(10) {
+    if rng.one_in(10) {
         product.funders = vec![Funder { id: 1, share: percent("30") }];
     }
     product
 }
 
-struct World {
+struct Fixture {
     book: Book,
     pages: Pages,
     clock: u64,
     loans_max: u32,
 }
 
-impl World {
+impl Fixture {
     fn new(loans_max: u32) -> Self {
-        let mut world = Self { book: Book::new(), pages: Pages::default(), clock: 1_000, loans_max };
+        let mut fixture = Self { book: Book::new(), pages: Pages::default(), clock: 1_000, loans_max };
         let mut accounts: Vec<Account> = (1..=BORROWERS)
             .map(|id| Account {
                 id: AccountId::new(u128::from(id)),
@@ -154,13 +154,13 @@ impl World {
             .collect();
         let bank = Account { id: AccountId::new(BANK), flags: AccountFlags::NONE, ..accounts[0] };
         accounts.push(bank);
-        world.apply(&Command::CreateAccounts(&accounts));
-        world
+        fixture.apply(&Command::CreateAccounts(&accounts));
+        fixture
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.clock += u64::try_from(command.stamp_count()).unwrap();
-        self.book.apply(command, Stamp::new(self.clock), &Prefetch::nothing())
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
     }
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {
@@ -170,20 +170,20 @@ impl World {
         reply
     }
 
-    fn audit(&self, told: &str) {
-        assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new(), "{told}");
+    fn audit(&self, context: &str) {
+        assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new(), "{context}");
     }
 
     fn restart(&mut self) {
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loans_of(&restored), loans_of(&self.book), "a checkpoint holds all there is");
+        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint holds all there is");
         self.book = restored;
         // What is restored is clean; what changes from here on is written again.
         self.audit("restored");
     }
 
-    fn day_end(&mut self, through: BusinessDate, draws: &mut Draws) {
+    fn day_end(&mut self, through: BusinessDate, rng: &mut Rng) {
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: self.loans_max };
             let LoanReply::DayEnd(reply) = self.loans(&command) else { panic!("day-end is answered") };
@@ -192,44 +192,44 @@ impl World {
                 break;
             }
             self.audit("between two chunks");
-            if draws.one_in(4) {
+            if rng.one_in(4) {
                 self.restart();
             }
         }
     }
 
     fn views(&self) -> Vec<Option<LoanView>> {
-        let bare = |view: LoanView| LoanView { effects: Vec::new(), ..view };
-        (1..=40).map(|id| self.book.loans().view(id, self.book.accounts()).map(bare)).collect()
+        let without_effects = |view: LoanView| LoanView { effects: Vec::new(), ..view };
+        (1..=40).map(|id| self.book.loans().view(id, self.book.accounts()).map(without_effects)).collect()
     }
 
     /// The portfolio reads records; here its figures are added up from lives that were folded.
     fn audit_portfolio(&self) {
         let views: Vec<LoanView> = self.views().into_iter().flatten().collect();
         for product in self.book.portfolio().products {
-            let own = || views.iter().filter(|view| view.product_id == product.product_id);
-            let open = || own().filter(|view| is_open(view));
+            let of_product = || views.iter().filter(|view| view.product_id == product.product_id);
+            let open = || of_product().filter(|view| is_open(view));
             let count = |number: usize| u64::try_from(number).unwrap();
             let principal: Money = open().map(|view| view.outstanding.principal).sum();
-            assert_eq!(product.drawn, own().map(|view| view.drawn).sum());
+            assert_eq!(product.drawn, of_product().map(|view| view.drawn).sum());
             if product.given_up.loans > 0 {
                 // A view shows an overpaid loan as overpaid, whether it was charged off or not.
                 continue;
             }
             assert_eq!((product.open.loans, product.open.principal), (count(open().count()), principal));
-            assert_eq!(product.closed, count(own().filter(|view| is_paid(view)).count()));
-            for (class, slice) in Class::ALL.iter().zip(&product.classes) {
+            assert_eq!(product.closed, count(of_product().filter(|view| is_paid(view)).count()));
+            for (class, totals) in Class::ALL.iter().zip(&product.classes) {
                 let of_class = || open().filter(|view| view.standing.class == *class);
                 let owed: Money = of_class().map(|view| view.outstanding.principal).sum();
-                assert_eq!((slice.loans, slice.principal), (count(of_class().count()), owed), "{class:?}");
+                assert_eq!((totals.loans, totals.principal), (count(of_class().count()), owed), "{class:?}");
             }
             let late: Money = open()
                 .filter(|view| view.standing.days_past_due >= 30)
                 .map(|view| view.outstanding.principal)
                 .sum();
-            let told: Money = product.vintages.values().map(|vintage| vintage.principal_past_due_30).sum();
-            assert_eq!(told, late);
-            let first = own().filter(|view| view.facts.is_first_time_borrower && !view.drawn.is_zero());
+            let reported: Money = product.vintages.values().map(|vintage| vintage.principal_past_due_30).sum();
+            assert_eq!(reported, late);
+            let first = of_product().filter(|view| view.facts.is_first_time_borrower && !view.drawn.is_zero());
             assert_eq!(product.first_time_loans, count(first.count()));
         }
     }
@@ -247,8 +247,8 @@ impl World {
 
 /// A loan that is paid counts as paid, though money is owed back of it.
 fn is_paid(view: &LoanView) -> bool {
-    let is_owed_back = view.state == LoanState::Overpaid && !view.outstanding.total().is_positive();
-    is_owed_back || view.state == LoanState::Closed
+    let is_overpaid = view.state == LoanState::Overpaid && !view.outstanding.total().is_positive();
+    is_overpaid || view.state == LoanState::Closed
 }
 
 fn is_open(view: &LoanView) -> bool {
@@ -260,61 +260,61 @@ fn days_before(today: BusinessDate, days: u64) -> BusinessDate {
 }
 
 /// Something that happens to a loan, mostly ordinary.
-fn order(
+fn operation(
     id: u128,
     loans: u64,
     today: BusinessDate,
-    (taken, strange): (&[u128], u64),
-    draws: &mut Draws,
+    (accepted_ids, rarity): (&[u128], u64),
+    rng: &mut Rng,
 ) -> LoanOrder {
-    let back = if draws.one_in(strange / 6) { draws.below(30) } else { 0 };
-    let effective_on = days_before(today, back);
-    let amount = |draws: &mut Draws| {
-        let most = draws.of(&[100_u64, 30_000, 30_000, 30_000, 120_000, 120_000, 1_100_000]);
-        Amount::new(u128::from(1 + draws.below(most)))
+    let days_back = if rng.one_in(rarity / 6) { rng.below(30) } else { 0 };
+    let effective_on = days_before(today, days_back);
+    let amount = |rng: &mut Rng| {
+        let amount_max = rng.choose(&[100_u64, 30_000, 30_000, 30_000, 120_000, 120_000, 1_100_000]);
+        Amount::new(u128::from(1 + rng.below(amount_max)))
     };
     let account_id = AccountId::ZERO;
-    if loans == 0 || draws.one_in(5) {
+    if loans == 0 || rng.one_in(5) {
         let opening = Opening {
-            product_id: 100 + u128::from(draws.below(PRODUCTS)),
-            account_id: AccountId::new(1 + u128::from(draws.below(BORROWERS))),
-            amount: Amount::new(u128::from(1 + draws.below(1_000_000))),
-            terms: StatedTerms { periods: Some(draws.of(&[1, 3, 5, 12])), ..StatedTerms::default() },
-            facts: Facts { decision: u128::from(draws.below(3)), score: 7, ..Facts::default() },
+            product_id: 100 + u128::from(rng.below(PRODUCTS)),
+            account_id: AccountId::new(1 + u128::from(rng.below(BORROWERS))),
+            amount: Amount::new(u128::from(1 + rng.below(1_000_000))),
+            terms: SpecifiedTerms { periods: Some(rng.choose(&[1, 3, 5, 12])), ..SpecifiedTerms::default() },
+            facts: Facts { decision: u128::from(rng.below(3)), score: 7, ..Facts::default() },
         };
-        let act = LoanAct::Disburse(Box::new(opening));
-        return LoanOrder { id, loan_id: u128::from(loans) + 1, effective_on, act };
+        let action = LoanAction::Disburse(Box::new(opening));
+        return LoanOrder { id, loan_id: u128::from(loans) + 1, effective_on, act: action };
     }
-    let loan_id = u128::from(1 + draws.below(loans));
-    let act = match draws.below(strange) {
-        0 => LoanAct::Prepay { account_id, amount: amount(draws) },
-        1 => LoanAct::Charge {
-            kind: draws.of(&ChargeKind::ALL),
+    let loan_id = u128::from(1 + rng.below(loans));
+    let action = match rng.below(rarity) {
+        0 => LoanAction::Prepay { account_id, amount: amount(rng) },
+        1 => LoanAction::Charge {
+            kind: rng.choose(&ChargeKind::ALL),
             amount: Amount::new(500),
             due_on: effective_on,
         },
-        2..=4 if !taken.is_empty() => {
+        2..=4 if !accepted_ids.is_empty() => {
             return LoanOrder {
                 id,
                 loan_id: 0,
                 effective_on,
-                act: LoanAct::Reverse { event_id: draws.of(taken) },
+                act: LoanAction::Reverse { event_id: rng.choose(accepted_ids) },
             };
         }
-        5 => LoanAct::ChargeOff,
-        6 => LoanAct::Refund { account_id, amount: Amount::new(10) },
-        7 => LoanAct::Reschedule(Reschedule { rate: Some(percent("5")), ..Reschedule::default() }),
-        8 => LoanAct::Chargeback { account_id, amount: Amount::new(77) },
-        9 if draws.one_in(3) => LoanAct::WriteOff,
-        _ => LoanAct::Repay {
-            account_id: draws.of(&[
+        5 => LoanAction::ChargeOff,
+        6 => LoanAction::Refund { account_id, amount: Amount::new(10) },
+        7 => LoanAction::Reschedule(Reschedule { rate: Some(percent("5")), ..Reschedule::default() }),
+        8 => LoanAction::Chargeback { account_id, amount: Amount::new(77) },
+        9 if rng.one_in(3) => LoanAction::WriteOff,
+        _ => LoanAction::Repay {
+            account_id: rng.choose(&[
                 AccountId::ZERO,
                 AccountId::ZERO,
                 AccountId::new(1),
                 AccountId::new(BANK),
             ]),
-            amount: amount(draws),
-            in_advance: draws.of(&[
+            amount: amount(rng),
+            in_advance: rng.choose(&[
                 None,
                 None,
                 None,
@@ -323,23 +323,23 @@ fn order(
             ]),
         },
     };
-    LoanOrder { id, loan_id, effective_on, act }
+    LoanOrder { id, loan_id, effective_on, act: action }
 }
 
 /// How many of the loans had a compact state, and how many folded, at the end of a life.
-fn live(seed: u64) -> (usize, usize) {
-    let mut draws = Draws(seed);
+fn run_scenario(seed: u64) -> (usize, usize) {
+    let mut rng = Rng(seed);
     // Strange things happen in some lives often, in most hardly ever.
-    let strange = draws.of(&[40, 400, 4_000]);
-    let mut worlds = [World::new(0), World::new(1 + u32::try_from(draws.below(3)).unwrap())];
-    let rules = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
-    for world in &mut worlds {
-        world.book.behave(rules);
+    let rarity = rng.choose(&[40, 400, 4_000]);
+    let mut fixtures = [Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
+    let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
+    for fixture in &mut fixtures {
+        fixture.book.behave(behaviour);
     }
     let products: Vec<Product> = (100..100 + PRODUCTS)
         .map(|id| {
             loop {
-                let product = product(u128::from(id), &mut draws);
+                let product = product(u128::from(id), &mut rng);
                 if product.first_contradiction().is_none() {
                     return product;
                 }
@@ -347,84 +347,84 @@ fn live(seed: u64) -> (usize, usize) {
         })
         .collect();
     for product in &products {
-        for world in &mut worlds {
-            let reply = world.loans(&LoanCommand::PutProduct(Box::new(product.clone())));
+        for fixture in &mut fixtures {
+            let reply = fixture.loans(&LoanCommand::PutProduct(Box::new(product.clone())));
             assert!(matches!(reply, LoanReply::Product(outcome) if outcome.status == ProductStatus::Created));
         }
     }
     let mut today = BusinessDate::new(Day::from_ymd(2024, 1, 31).unwrap().number());
     let (mut next_id, mut loans) = (1_000_u128, 0_u64);
-    let mut taken: Vec<u128> = Vec::new();
+    let mut accepted_ids: Vec<u128> = Vec::new();
     for _ in 0..60 {
         next_id += 1;
-        if draws.one_in(4) {
-            let through = BusinessDate::new(today.get() + i32::try_from(draws.below(14)).unwrap());
-            for world in &mut worlds {
-                world.day_end(through, &mut draws);
-                world.audit("after day-end");
+        if rng.one_in(4) {
+            let through = BusinessDate::new(today.get() + i32::try_from(rng.below(14)).unwrap());
+            for fixture in &mut fixtures {
+                fixture.day_end(through, &mut rng);
+                fixture.audit("after day-end");
             }
             today = BusinessDate::new(through.get() + 1);
-        } else if draws.one_in(6) {
+        } else if rng.one_in(6) {
             let transfer = Transfer {
                 id: TransferId::new(next_id),
                 debit_account_id: AccountId::new(BANK),
-                credit_account_id: AccountId::new(1 + u128::from(draws.below(BORROWERS))),
-                amount: Amount::new(u128::from(draws.below(100_000))),
+                credit_account_id: AccountId::new(1 + u128::from(rng.below(BORROWERS))),
+                amount: Amount::new(u128::from(rng.below(100_000))),
                 ledger: CNY,
                 code: Code::new(1),
                 flags: TransferFlags::NONE,
                 ..Transfer::default()
             };
-            for world in &mut worlds {
-                world.apply(&Command::CreateTransfers(&[transfer]));
+            for fixture in &mut fixtures {
+                fixture.apply(&Command::CreateTransfers(&[transfer]));
             }
         } else {
-            let order = order(next_id, loans, today, (&taken, strange), &mut draws);
-            let mut answers = Vec::new();
-            for world in &mut worlds {
-                let LoanReply::Orders(outcomes) = world.loans(&LoanCommand::Orders(vec![order.clone()]))
+            let operation = operation(next_id, loans, today, (&accepted_ids, rarity), &mut rng);
+            let mut statuses = Vec::new();
+            for fixture in &mut fixtures {
+                let LoanReply::Orders(outcomes) = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]))
                 else {
                     panic!("orders are answered")
                 };
-                let again = world.loans(&LoanCommand::Orders(vec![order.clone()]));
+                let retry = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]));
                 if outcomes[0].status == LoanStatus::Created {
-                    let mut same = outcomes.clone();
-                    same[0].status = LoanStatus::Exists;
-                    assert_eq!(again, LoanReply::Orders(same), "{order:?}");
+                    let mut expected = outcomes.clone();
+                    expected[0].status = LoanStatus::Exists;
+                    assert_eq!(retry, LoanReply::Orders(expected), "{operation:?}");
                 }
-                answers.push(outcomes[0].status);
+                statuses.push(outcomes[0].status);
             }
-            assert_eq!(answers[0], answers[1], "{order:?}");
-            if answers[0] == LoanStatus::Created {
-                taken.push(order.id);
-                loans += u64::from(order.loan_id == u128::from(loans) + 1);
+            assert_eq!(statuses[0], statuses[1], "{operation:?}");
+            if statuses[0] == LoanStatus::Created {
+                accepted_ids.push(operation.id);
+                loans += u64::from(operation.loan_id == u128::from(loans) + 1);
             }
-            for world in &worlds {
-                world.audit(&format!("{order:?} as of {today}"));
+            for fixture in &fixtures {
+                fixture.audit(&format!("{operation:?} as of {today}"));
             }
         }
-        if draws.one_in(8) {
-            worlds[1].restart();
+        if rng.one_in(8) {
+            fixtures[1].restart();
         }
     }
-    assert_eq!(worlds[0].views(), worlds[1].views());
-    assert_eq!(worlds[0].balances(), worlds[1].balances());
-    worlds[0].audit_portfolio();
-    let folded = worlds[0].book.loans().folded_count();
-    (worlds[0].book.loans().len() - folded, folded)
+    assert_eq!(fixtures[0].views(), fixtures[1].views());
+    assert_eq!(fixtures[0].balances(), fixtures[1].balances());
+    fixtures[0].audit_portfolio();
+    let folded = fixtures[0].book.loans().folded_count();
+    (fixtures[0].book.loans().len() - folded, folded)
 }
 
 #[test]
-fn ordinary_courses_are_what_the_fold_says() {
+fn compact_state_matches_the_fold() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("FEN_LIVES_SEED").unwrap_or(1);
     let cases = number("FEN_LIVES_CASES").unwrap_or(25);
     let (mut compact, mut folded) = (0, 0);
     for seed in first..first + cases {
         println!("seed {seed}");
-        let (some, others) = live(seed);
-        compact += some;
-        folded += others;
+        let (compact_count, folded_count) = run_scenario(seed);
+        compact += compact_count;
+        folded += folded_count;
     }
     println!("{compact} compact loans, {folded} folded");
     assert!(compact * 2 > folded && folded > 0, "both kinds are told: {compact} compact, {folded} folded");

@@ -3,17 +3,17 @@
 
 use crate::world;
 
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::decision::{
     CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
 };
-use fen_book::loan::order::{Facts, LoanAct, LoanOrder};
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder};
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Stamp};
+use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp};
 use fen_terms::Day;
 use world::{ANNA, BOB, World, date, microloan, opening};
 
@@ -39,45 +39,45 @@ fn decision(id: u128, score: &str) -> CreditDecision {
 }
 
 /// What the book answers to a command.
-fn statuses(world: &mut World, command: &AgreementCommand) -> Vec<Status> {
+fn statuses(fixture: &mut World, command: &AgreementCommand) -> Vec<Status> {
     assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(command));
     let body = command.encode();
     let command = Command::Agreements(&body);
-    world.clock += u64::try_from(command.stamp_count()).unwrap();
-    let reply = world.book.apply(&command, Stamp::new(world.clock), &Prefetch::nothing());
+    fixture.clock += u64::try_from(command.stamp_count()).unwrap();
+    let reply = fixture.book.apply(&command, Timestamp::new(fixture.clock), &Prefetch::nothing());
     let Reply::Agreements(outcomes) = reply else { panic!("another answer: {reply:?}") };
     outcomes.into_iter().map(|outcome| outcome.status).collect()
 }
 
-fn agree(world: &mut World, account_id: AccountId, act: AgreementAct) -> Status {
-    let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
-    statuses(world, &AgreementCommand::Orders(vec![order]))[0]
+fn apply_agreement(fixture: &mut World, account_id: AccountId, action: AgreementAction) -> Status {
+    let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+    statuses(fixture, &AgreementCommand::Orders(vec![operation]))[0]
 }
 
-fn decide(world: &mut World, decision: &CreditDecision) -> Status {
-    agree(world, ANNA, AgreementAct::Decide(Box::new(decision.clone())))
+fn decide(fixture: &mut World, decision: &CreditDecision) -> Status {
+    apply_agreement(fixture, ANNA, AgreementAction::Decide(Box::new(decision.clone())))
 }
 
 #[test]
-fn a_case_is_decided_once() {
-    let mut world = World::new(&microloan());
+fn case_is_decided_once() {
+    let mut fixture = World::new(&microloan());
     let first = decision(17, "440");
-    assert_eq!(decide(&mut world, &first), Status::Created);
-    assert_eq!(decide(&mut world, &first), Status::Exists);
+    assert_eq!(decide(&mut fixture, &first), Status::Created);
+    assert_eq!(decide(&mut fixture, &first), Status::Exists);
     let other = CreditDecision { hash: [9; 32], outcome: DecisionOutcome::Refuse, ..first.clone() };
-    assert_eq!(decide(&mut world, &other), Status::ExistsWithDifferentDecision);
+    assert_eq!(decide(&mut fixture, &other), Status::ExistsWithDifferentDecision);
     assert_eq!(
-        agree(&mut world, BOB, AgreementAct::Decide(Box::new(first.clone()))),
+        apply_agreement(&mut fixture, BOB, AgreementAction::Decide(Box::new(first.clone()))),
         Status::ExistsWithDifferentDecision
     );
-    let view = world.book.decisions().get(17).unwrap();
+    let view = fixture.book.decisions().get(17).unwrap();
     assert_eq!((view.account_id, view.outcome, view.score), (ANNA, first.outcome, first.score));
     assert_eq!((view.model, view.policy, view.features, view.hash), ([1; 32], [2; 32], [3; 32], first.hash));
     for (id, status) in [(0, Status::IdMustNotBeZero), (u128::MAX, Status::IdMustNotBeIntMax)] {
-        assert_eq!(decide(&mut world, &CreditDecision { id, ..first.clone() }), status);
+        assert_eq!(decide(&mut fixture, &CreditDecision { id, ..first.clone() }), status);
     }
     let above = CreditDecision { id: 18, amount: Amount::new(2_000_001), ..first };
-    assert_eq!(decide(&mut world, &above), Status::ApprovalExceedsItsLimit);
+    assert_eq!(decide(&mut fixture, &above), Status::ApprovalExceedsItsLimit);
 }
 
 /// A loan of 1,000,000 on a decision.
@@ -85,66 +85,66 @@ fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     let mut draw = opening(1_000_000);
     draw.facts.decision = decision.id;
     let (id, loan_id) = (900 + decision.id, 800 + decision.id);
-    let act = LoanAct::Disburse(Box::new(draw));
-    DecidedLoan { decision, order: LoanOrder { id, loan_id, effective_on: BusinessDate::default(), act } }
+    let action = LoanAction::Disburse(Box::new(draw));
+    DecidedLoan { decision, order: LoanOrder { id, loan_id, effective_on: BusinessDate::default(), act: action } }
 }
 
-fn lend(world: &mut World, loans: &[DecidedLoan]) -> Vec<Status> {
-    let statuses = statuses(world, &AgreementCommand::Lend(loans.to_vec()));
-    assert_eq!(world.book.loans().audit(world.book.accounts()), Vec::<String>::new());
+fn lend(fixture: &mut World, loans: &[DecidedLoan]) -> Vec<Status> {
+    let statuses = statuses(fixture, &AgreementCommand::Lend(loans.to_vec()));
+    assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     statuses
 }
 
 #[test]
-fn a_loan_is_paid_out_on_the_decision_that_comes_with_it() {
-    let mut world = World::new(&microloan());
-    world.lend("2018-09-11", 300_000);
+fn loan_is_disbursed_with_its_decision() {
+    let mut fixture = World::new(&microloan());
+    fixture.lend("2018-09-11", 300_000);
     let loans = [17, 18].map(|id| decided_loan(decision(id, "440")));
     let [created, exists] = [LoanStatus::Created, LoanStatus::Exists].map(Status::Loan);
-    assert_eq!(lend(&mut world, &loans), [created, created]);
-    assert_eq!(lend(&mut world, &loans), [exists, exists], "asked again, it is paid out once");
-    assert_eq!(world.held(ANNA), -2_300_000);
-    assert_eq!(world.book.decisions().get(17).map(|known| known.account_id), Some(ANNA));
-    let loan = world.book.loans().view(817, world.book.accounts()).unwrap();
+    assert_eq!(lend(&mut fixture, &loans), [created, created]);
+    assert_eq!(lend(&mut fixture, &loans), [exists, exists], "asked again, it is paid out once");
+    assert_eq!(fixture.debit_balance(ANNA), -2_300_000);
+    assert_eq!(fixture.book.decisions().get(17).map(|existing| existing.account_id), Some(ANNA));
+    let loan = fixture.book.loans().view(817, fixture.book.accounts()).unwrap();
     assert_eq!((loan.facts.decision, loan.drawn.get()), (17, 1_000_000));
 
-    let (known, new) = (decision(17, "440"), decision(19, "440"));
-    let refused = CreditDecision { outcome: DecisionOutcome::Refuse, ..new.clone() };
+    let (existing, new) = (decision(17, "440"), decision(19, "440"));
+    let rejected = CreditDecision { outcome: DecisionOutcome::Refuse, ..new.clone() };
     let smaller = CreditDecision { amount: Amount::new(999_999), ..new.clone() };
     let sandbox = Some(Sandbox { approvals: 2, amount: Amount::MAX, last_day: None });
     let another = DecidedLoan { decision: decision(20, "440"), ..decided_loan(new.clone()) };
     for (loan, status) in [
-        (decided_loan(CreditDecision { hash: [9; 32], ..known }), Status::ExistsWithDifferentDecision),
-        (decided_loan(refused), Status::LoanIsNotAsDecided),
+        (decided_loan(CreditDecision { hash: [9; 32], ..existing }), Status::ExistsWithDifferentDecision),
+        (decided_loan(rejected), Status::LoanIsNotAsDecided),
         (decided_loan(smaller), Status::LoanIsNotAsDecided),
         (another, Status::LoanIsNotAsDecided),
         (decided_loan(CreditDecision { sandbox, ..new.clone() }), Status::ExceedsSandbox),
     ] {
-        assert_eq!(lend(&mut world, &[loan]), [status]);
+        assert_eq!(lend(&mut fixture, &[loan]), [status]);
     }
-    assert_eq!((world.held(ANNA), world.book.decisions().get(19)), (-2_300_000, None), "nothing half done");
+    assert_eq!((fixture.debit_balance(ANNA), fixture.book.decisions().get(19)), (-2_300_000, None), "nothing half done");
 
-    world.put(&Product { is_stopped: true, ..microloan() });
+    fixture.put(&Product { is_stopped: true, ..microloan() });
     let stopped = Status::Loan(LoanStatus::ProductStopped);
-    assert_eq!(lend(&mut world, &[decided_loan(new)]), [stopped]);
-    assert!(world.book.decisions().get(19).is_some(), "it was decided all the same");
+    assert_eq!(lend(&mut fixture, &[decided_loan(new)]), [stopped]);
+    assert!(fixture.book.decisions().get(19).is_some(), "it was decided all the same");
 }
 
 #[test]
-fn a_withdrawn_consent_covers_no_later_decision() {
-    let mut world = World::new(&microloan());
+fn withdrawn_consent_rejects_later_decisions() {
+    let mut fixture = World::new(&microloan());
     let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
-    let of = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
-    assert_eq!(decide(&mut world, &of(1)), Status::Created);
-    assert_eq!(agree(&mut world, ANNA, AgreementAct::WithdrawConsent { consent: 5 }), Status::Created);
-    assert_eq!(agree(&mut world, ANNA, AgreementAct::WithdrawConsent { consent: 5 }), Status::Exists);
-    assert_eq!(decide(&mut world, &of(2)), Status::ConsentWithdrawn);
-    assert_eq!(decide(&mut world, &of(1)), Status::Exists, "what was decided before stands");
-    assert_eq!(world.book.decisions().get(5), None, "a consent is no decision");
+    let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
+    assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created);
+    assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Created);
+    assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Exists);
+    assert_eq!(decide(&mut fixture, &decision_with(2)), Status::ConsentWithdrawn);
+    assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "what was decided before stands");
+    assert_eq!(fixture.book.decisions().get(5), None, "a consent is no decision");
 }
 
 #[test]
-fn nothing_is_decided_from_shared_facts_about_a_customer_who_shares_none() {
+fn shared_data_requires_customer_opt_in() {
     let record = |shares_facts| CustomerRecord {
         state: CustomerState::Active,
         level: 1,
@@ -157,66 +157,66 @@ fn nothing_is_decided_from_shared_facts_about_a_customer_who_shares_none() {
         reference: 0,
     };
     let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
-    let of = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
-    for (version, refused) in
+    let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
+    for (version, rejected) in
         [(Behaviour::THIRD, Status::Created), (Behaviour::FOURTH, Status::CustomerSharesNoFacts)]
     {
-        let mut world = World::new(&microloan());
-        world.book.behave(version);
-        assert_eq!(decide(&mut world, &of(1)), Status::Created, "nothing is known of the customer");
-        agree(&mut world, ANNA, AgreementAct::SetCustomer(Box::new(record(false))));
-        assert_eq!(decide(&mut world, &of(2)), refused);
-        assert_eq!(decide(&mut world, &of(1)), Status::Exists, "what was decided before stands");
+        let mut fixture = World::new(&microloan());
+        fixture.book.behave(version);
+        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "nothing is known of the customer");
+        apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
+        assert_eq!(decide(&mut fixture, &decision_with(2)), rejected);
+        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "what was decided before stands");
         assert_eq!(
-            decide(&mut world, &decision(3, "440")),
+            decide(&mut fixture, &decision(3, "440")),
             Status::Created,
             "from the lender's own features"
         );
-        agree(&mut world, ANNA, AgreementAct::SetCustomer(Box::new(record(true))));
-        assert_eq!(decide(&mut world, &of(4)), Status::Created);
+        apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(true))));
+        assert_eq!(decide(&mut fixture, &decision_with(4)), Status::Created);
     }
 }
 
 #[test]
-fn a_model_on_trial_approves_no_more_than_it_may() {
-    let mut world = World::new(&microloan());
-    world.lend("2018-09-11", 1_000_000);
-    let of = |id, sandbox| CreditDecision { sandbox: Some(sandbox), ..decision(id, "440") };
-    let room = Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
-    assert_eq!(decide(&mut world, &of(1, room)), Status::Created);
-    assert_eq!(decide(&mut world, &of(2, room)), Status::Created);
-    assert_eq!(decide(&mut world, &of(3, room)), Status::ExceedsSandbox, "1,000,000 more than 500,000");
-    let referred = CreditDecision { outcome: DecisionOutcome::Refer, ..of(3, room) };
-    assert_eq!(decide(&mut world, &referred), Status::Created, "a person may go on");
-    let wider = Sandbox { approvals: 2, amount: Amount::MAX, ..room };
-    assert_eq!(decide(&mut world, &of(4, wider)), Status::ExceedsSandbox, "two approvals were all");
+fn sandbox_limits_approvals() {
+    let mut fixture = World::new(&microloan());
+    fixture.lend("2018-09-11", 1_000_000);
+    let decision_with = |id, sandbox| CreditDecision { sandbox: Some(sandbox), ..decision(id, "440") };
+    let sandbox = Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
+    assert_eq!(decide(&mut fixture, &decision_with(1, sandbox)), Status::Created);
+    assert_eq!(decide(&mut fixture, &decision_with(2, sandbox)), Status::Created);
+    assert_eq!(decide(&mut fixture, &decision_with(3, sandbox)), Status::ExceedsSandbox, "1,000,000 more than 500,000");
+    let referred = CreditDecision { outcome: DecisionOutcome::Refer, ..decision_with(3, sandbox) };
+    assert_eq!(decide(&mut fixture, &referred), Status::Created, "a person may go on");
+    let wider = Sandbox { approvals: 2, amount: Amount::MAX, ..sandbox };
+    assert_eq!(decide(&mut fixture, &decision_with(4, wider)), Status::ExceedsSandbox, "two approvals were all");
     let open = Sandbox { approvals: 3, ..wider };
-    world.day_end("2018-09-11");
-    assert_eq!(decide(&mut world, &of(4, open)), Status::ExceedsSandbox, "its last day is over");
-    assert_eq!(decide(&mut world, &of(4, Sandbox { last_day: None, ..open })), Status::Created);
+    fixture.day_end("2018-09-11");
+    assert_eq!(decide(&mut fixture, &decision_with(4, open)), Status::ExceedsSandbox, "its last day is over");
+    assert_eq!(decide(&mut fixture, &decision_with(4, Sandbox { last_day: None, ..open })), Status::Created);
 }
 
 #[test]
-fn models_are_told_with_what_became_of_their_loans_also_after_a_restart() {
-    let mut world = World::new(&microloan());
-    world.lend("2018-09-11", 300_000);
+fn model_performance_is_reported_and_survives_restart() {
+    let mut fixture = World::new(&microloan());
+    fixture.lend("2018-09-11", 300_000);
     for (id, score) in [(1, "440"), (2, "455.5"), (3, "300")] {
         let outcome = if id == 3 { DecisionOutcome::Refuse } else { DecisionOutcome::Approve };
-        assert_eq!(decide(&mut world, &CreditDecision { outcome, ..decision(id, score) }), Status::Created);
+        assert_eq!(decide(&mut fixture, &CreditDecision { outcome, ..decision(id, score) }), Status::Created);
     }
     for (id, amount) in [(1, 500_000), (2, 700_000)] {
         let mut draw = opening(amount);
         draw.facts = Facts { decision: id, is_first_time_borrower: id == 2, ..Facts::default() };
-        let order = LoanOrder {
+        let operation = LoanOrder {
             id: 900 + id,
             loan_id: 800 + id,
             effective_on: date("2018-09-11"),
-            act: LoanAct::Disburse(Box::new(draw)),
+            act: LoanAction::Disburse(Box::new(draw)),
         };
-        assert_eq!(world.order(order), LoanStatus::Created);
+        assert_eq!(fixture.submit(operation), LoanStatus::Created);
     }
-    world.day_end("2019-02-28");
-    let models = world.book.model_performance();
+    fixture.day_end("2019-02-28");
+    let models = fixture.book.model_performance();
     let [model] = &models[..] else { panic!("one model: {models:?}") };
     assert_eq!((model.model, model.scale), ([1; 32], ScoreScale::Points));
     let month = &model.months[&(2018, 9)];
@@ -226,8 +226,8 @@ fn models_are_told_with_what_became_of_their_loans_also_after_a_restart() {
     assert!(band.bad.get() > 0 && band.bad.get() <= 1_200_000, "{band:?}");
     assert_eq!((model.first_time.loans, model.first_time.drawn.get()), (1, 700_000));
 
-    world.pages.checkpoint(&mut world.book, 1);
-    let restored = world.pages.restore();
+    fixture.pages.checkpoint(&mut fixture.book, 1);
+    let restored = fixture.pages.restore();
     assert_eq!(restored.model_performance(), models);
-    assert_eq!(restored.decisions().get(2), world.book.decisions().get(2));
+    assert_eq!(restored.decisions().get(2), fixture.book.decisions().get(2));
 }

@@ -2,10 +2,10 @@
 //! at once, and over checkpoints.
 
 mod certificates;
-mod lives;
-mod own_postings;
+mod scenarios;
+mod bank_postings;
 
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{Charges, DepositProduct, DepositRole, deposit_control_account};
 use fen_book::deposit::sweep::Sweep;
@@ -13,7 +13,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::snapshot::Restore;
 use fen_book::{
     Account, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply,
-    Stamp, Transfer, TransferId,
+    Timestamp, Transfer, TransferId,
 };
 use fen_deposits::{
     AnnualRate, BalanceRule, Booked, Compounding, Counting, Deposit, DepositTerms, Early, EarlyWay, Movement,
@@ -51,11 +51,11 @@ fn date(day: Day) -> BusinessDate {
 impl Bank {
     /// With a cash account and one that can become a deposit.
     fn new() -> Self {
-        Self::under(Behaviour::NEWEST)
+        Self::with_behaviour(Behaviour::NEWEST)
     }
 
     /// By the rules of a version.
-    fn under(version: Behaviour) -> Self {
+    fn with_behaviour(version: Behaviour) -> Self {
         let mut book = Book::new();
         book.behave(version);
         let mut bank = Self {
@@ -72,8 +72,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let stamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Stamp::new(stamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
     }
 
     fn deposit(&mut self, command: &AgreementCommand) -> Status {
@@ -91,19 +91,19 @@ impl Bank {
     }
 
     fn open(&mut self, on: Day, renews: bool) -> Status {
-        let act = AgreementAct::OpenDeposit { product_id: 5, renews };
-        let order = AgreementOrder { account_id: SAVINGS, effective_on: date(on), act };
-        self.deposit(&AgreementCommand::Orders(vec![order]))
+        let action = AgreementAction::OpenDeposit { product_id: 5, renews };
+        let operation = AgreementOrder { account_id: SAVINGS, effective_on: date(on), act: action };
+        self.deposit(&AgreementCommand::Orders(vec![operation]))
     }
 
     /// Agrees on something on the bank's day.
-    fn agree(&mut self, account_id: AccountId, act: AgreementAct) -> Status {
-        let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
-        self.deposit(&AgreementCommand::Orders(vec![order]))
+    fn apply_agreement(&mut self, account_id: AccountId, action: AgreementAction) -> Status {
+        let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+        self.deposit(&AgreementCommand::Orders(vec![operation]))
     }
 
     fn close(&mut self) -> Status {
-        self.agree(SAVINGS, AgreementAct::CloseDeposit)
+        self.apply_agreement(SAVINGS, AgreementAction::CloseDeposit)
     }
 
     /// Pays in, or out.
@@ -133,7 +133,7 @@ impl Bank {
     }
 
     /// Takes back a payment that brought the deposit an amount, or took it.
-    fn take_back(&mut self, payment: u128, amount: i128) {
+    fn reverse(&mut self, payment: u128, amount: i128) {
         let (debit, credit) = if amount > 0 { (SAVINGS, CASH) } else { (CASH, SAVINGS) };
         let transfer = Transfer {
             id: fen_book::reversal::reversal_id(TransferId::new(payment)),
@@ -147,7 +147,7 @@ impl Bank {
     }
 
     /// Closes all days before this one.
-    fn move_on_to(&mut self, today: Day) {
+    fn advance_to(&mut self, today: Day) {
         let through = date(today.plus_days(-1).unwrap());
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: self.chunk }.encode();
@@ -185,14 +185,14 @@ impl Bank {
             restore.page(*table, *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(told(&book), told(&self.book), "a checkpoint keeps all of a deposit");
+        assert_eq!(deposit_state_bytes(&book), deposit_state_bytes(&self.book), "a checkpoint keeps all of a deposit");
         Self { book, ..self }
     }
 }
 
-fn told(book: &Book) -> Vec<u8> {
+fn deposit_state_bytes(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
-    book.deposits().feed(&mut |more| bytes.extend_from_slice(more));
+    book.deposits().feed(&mut |chunk| bytes.extend_from_slice(chunk));
     bytes
 }
 
@@ -227,7 +227,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_book_posts_what_the_whole_life_says(
+    fn postings_match_lifetime_calculation(
         every in 0_usize..4,
         compounding in 0_usize..3,
         moves in proptest::collection::vec((1_i64..70, 1_i128..500_000), 1..12),
@@ -252,7 +252,7 @@ proptest! {
                 bank = bank.restored();
             }
             today = today.plus_days(days).unwrap();
-            bank.move_on_to(today);
+            bank.advance_to(today);
             let (interest, tax) = expected(&terms, opened_on, &movements, today);
             prop_assert_eq!(bank.earned(), (interest, tax), "{} before {}", every, today);
             let paid: i128 = movements.iter().map(|(_, amount)| amount).sum();
@@ -262,15 +262,15 @@ proptest! {
         let (expense, accrued) = (role(DepositRole::InterestExpense), role(DepositRole::InterestPayable));
         prop_assert_eq!((-expense - accrued, role(DepositRole::TaxPayable)), bank.earned());
         // Nothing was paid since the last day was closed, so what is shown is what was accrued, but for what compounds.
-        let shown = bank.book.deposit(SAVINGS).unwrap().accrued;
-        prop_assert!((accrued - shown).abs() <= 1 + shown / 50, "{} is accrued, {} is shown", accrued, shown);
+        let reported = bank.book.deposit(SAVINGS).unwrap().accrued;
+        prop_assert!((accrued - reported).abs() <= 1 + reported / 50, "{} is accrued, {} is shown", accrued, reported);
         prop_assert_eq!(bank.close(), Status::Created);
         prop_assert_eq!(bank.close(), Status::Exists);
     }
 }
 
 #[test]
-fn days_closed_at_once_post_the_same_as_day_by_day() {
+fn multi_day_close_matches_daily_close() {
     let run = |step: i64| {
         let mut bank = Bank::new();
         bank.put(&terms(PostingEvery::Quarter, Compounding::WhenPosted));
@@ -279,7 +279,7 @@ fn days_closed_at_once_post_the_same_as_day_by_day() {
         let (mut today, last) = (day("2026-01-01"), day("2027-01-01"));
         while today < last {
             today = today.plus_days(step).unwrap().min(last);
-            bank.move_on_to(today);
+            bank.advance_to(today);
         }
         (bank.earned(), bank.balance(SAVINGS))
     };
@@ -290,7 +290,7 @@ fn days_closed_at_once_post_the_same_as_day_by_day() {
 }
 
 #[test]
-fn what_is_earned_and_not_posted_stands_in_the_general_ledger() {
+fn accrued_interest_appears_in_general_ledger() {
     let change = |on, annual_rate: &str, above| fen_deposits::RateChange {
         on: day(on),
         tiers: vec![fen_deposits::Tier {
@@ -310,32 +310,32 @@ fn what_is_earned_and_not_posted_stands_in_the_general_ledger() {
     bank.open(day("2026-01-01"), false);
     bank.pay(1_000_000);
     let ledger = |bank: &Bank| DepositRole::ALL.map(|role| bank.balance(deposit_control_account(5, role)));
-    bank.move_on_to(day("2026-01-11"));
+    bank.advance_to(day("2026-01-11"));
     // Interest expense, income, tax, interest payable and receivable: 10,000.00 at 3.65 % for ten days.
     assert_eq!(ledger(&bank), [-1_000, 0, 0, 1_000, 0, 0]);
     // A new rate from a day on, and from another with a tier that begins higher: seen by savings at once.
     let doubled = DepositTerms { changes: vec![change("2026-01-21", "7.3", 0)], ..savings.clone() };
     assert_eq!(bank.put(&doubled), Status::Created);
-    bank.move_on_to(day("2026-01-31"));
+    bank.advance_to(day("2026-01-31"));
     assert_eq!(ledger(&bank)[3], 1_000 + 1_000 + 2_000);
     let mut bank = bank.restored();
     let changes = vec![change("2026-01-21", "7.3", 0), change("2026-02-10", "7.3", 1_000_000)];
     assert_eq!(bank.put(&DepositTerms { changes, ..savings }), Status::Created);
-    bank.move_on_to(day("2026-02-10"));
+    bank.advance_to(day("2026-02-10"));
     assert_eq!(ledger(&bank)[3], 6_000);
-    bank.move_on_to(day("2026-02-20"));
+    bank.advance_to(day("2026-02-20"));
     assert_eq!(ledger(&bank)[3], 6_000, "from the 10th on this balance has no tier");
     // Overdrawn by 10,000.00 for ten days.
     bank.pay(-2_000_000);
-    bank.move_on_to(day("2026-03-02"));
+    bank.advance_to(day("2026-03-02"));
     assert_eq!(ledger(&bank), [-6_000, 10_000, 0, 6_000, -10_000, 0]);
-    bank.move_on_to(day("2026-04-01"));
+    bank.advance_to(day("2026-04-01"));
     assert_eq!(ledger(&bank)[3..], [0, 0, 0], "posted to the account");
     assert_eq!(bank.earned().0, 6_000 - 40_000);
 }
 
 #[test]
-fn an_account_costs_what_its_product_says() {
+fn account_is_charged_its_product_fees() {
     let amount = Amount::new;
     let charges = Charges {
         opening: amount(500),
@@ -353,17 +353,17 @@ fn an_account_costs_what_its_product_says() {
     assert_eq!(bank.open(day("2026-01-15"), false), Status::Created);
     bank.pay(10_000);
     (0..3).for_each(|_| bank.pay(-100));
-    bank.move_on_to(day("2026-02-01"));
+    bank.advance_to(day("2026-02-01"));
     // Opened, a month, and two payments beyond the free one.
     assert_eq!(bank.balance(SAVINGS), 9_700 - 500 - 100 - 40);
     bank.pay(-9_000);
-    bank.move_on_to(day("2026-03-01"));
+    bank.advance_to(day("2026-03-01"));
     assert_eq!(bank.balance(SAVINGS), 0, "60 were left of the month's 100");
     assert_eq!(bank.balance(deposit_control_account(5, DepositRole::FeeIncome)), 700);
 }
 
 #[test]
-fn savings_that_are_closed_within_a_period_are_settled_as_at_its_end() {
+fn closing_mid_period_settles_like_period_end() {
     let charges = Charges {
         monthly: Amount::new(100),
         payment: Amount::new(20),
@@ -371,25 +371,25 @@ fn savings_that_are_closed_within_a_period_are_settled_as_at_its_end() {
         ..Charges::default()
     };
     let plain = terms(PostingEvery::Quarter, Compounding::None);
-    let dearer = RateChange {
+    let higher_rate = RateChange {
         on: day("2026-02-01"),
         tiers: DepositTerms::simple(AnnualRate::parse("36.5").unwrap()).tiers,
     };
-    let dearer = DepositTerms { changes: vec![dearer], ..plain.clone() };
+    let higher_rate = DepositTerms { changes: vec![higher_rate], ..plain.clone() };
     // 31 days at 3.65 % are 31.00, ten more at 36.5 % are 100.00; two months cost 2.00, and three payments the 0.20 of one.
     for (version, interest, fees) in [(Behaviour::THIRD, 4_100, 0), (Behaviour::FOURTH, 13_100, 220)] {
-        let mut bank = Bank { charges, ..Bank::under(version) };
+        let mut bank = Bank { charges, ..Bank::with_behaviour(version) };
         assert_eq!(bank.put(&plain), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
         bank.pay(1_000_000);
-        bank.move_on_to(day("2026-01-20"));
-        assert_eq!(bank.put(&dearer), Status::Created);
-        bank.move_on_to(day("2026-02-11"));
+        bank.advance_to(day("2026-01-20"));
+        assert_eq!(bank.put(&higher_rate), Status::Created);
+        bank.advance_to(day("2026-02-11"));
         (0..3).for_each(|_| bank.pay(-1));
         assert_eq!(bank.close(), Status::Created);
         assert_eq!(bank.earned().0, interest, "{version}");
         assert_eq!(bank.balance(SAVINGS), 1_000_000 - 3 + interest - fees, "{version}");
-        bank.move_on_to(day("2026-05-01"));
+        bank.advance_to(day("2026-05-01"));
         let accrued = [DepositRole::InterestPayable, DepositRole::FeeIncome];
         assert_eq!(accrued.map(|role| bank.balance(deposit_control_account(5, role))), [0, fees]);
     }
@@ -401,7 +401,7 @@ fn savings_that_are_closed_within_a_period_are_settled_as_at_its_end() {
     assert_eq!(bank.close(), Status::Created);
     assert_eq!(bank.balance(SAVINGS), 10_000);
     assert_eq!(bank.open(day("2026-01-02"), false), Status::Created);
-    bank.move_on_to(day("2026-04-01"));
+    bank.advance_to(day("2026-04-01"));
     let before = bank.balance(SAVINGS);
     bank.pay(-1);
     assert_eq!(bank.close(), Status::Created);
@@ -409,7 +409,7 @@ fn savings_that_are_closed_within_a_period_are_settled_as_at_its_end() {
 }
 
 #[test]
-fn a_half_month_earns_on_what_lasts_through_it() {
+fn half_month_earns_on_its_lowest_balance() {
     let half_months = |booked| DepositTerms {
         tiers: DepositTerms::simple(AnnualRate::parse("24").unwrap()).tiers,
         balance: BalanceRule::HalfMonths,
@@ -417,16 +417,16 @@ fn a_half_month_earns_on_what_lasts_through_it() {
         posting: Posting { every: PostingEvery::Month, last_day: None, booked: Some(booked) },
         ..terms(PostingEvery::Month, Compounding::WhenPosted)
     };
-    let earned = |version, booked, passing| {
-        let mut bank = Bank::under(version);
+    let earned = |version, booked, temporary| {
+        let mut bank = Bank::with_behaviour(version);
         assert_eq!(bank.put(&half_months(booked)), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
         bank.pay(1_000_000);
-        bank.move_on_to(day("2026-02-03"));
-        bank.pay(passing);
-        bank.move_on_to(day("2026-02-10"));
-        bank.pay(-passing);
-        bank.move_on_to(day("2026-03-02"));
+        bank.advance_to(day("2026-02-03"));
+        bank.pay(temporary);
+        bank.advance_to(day("2026-02-10"));
+        bank.pay(-temporary);
+        bank.advance_to(day("2026-03-02"));
         bank.earned().0
     };
     // 1 % for the second half of January, and for each half of February.
@@ -439,7 +439,7 @@ fn a_half_month_earns_on_what_lasts_through_it() {
 }
 
 #[test]
-fn an_overdraft_costs_by_the_day_and_pays_charges_as_far_as_it_goes() {
+fn overdraft_is_charged_daily_and_covers_fees() {
     let charges = Charges {
         monthly: Amount::new(500),
         overdraft_day: Amount::new(100),
@@ -457,98 +457,98 @@ fn an_overdraft_costs_by_the_day_and_pays_charges_as_far_as_it_goes() {
     let mut bank = Bank { charges, ..Bank::new() };
     assert_eq!(bank.put(&free), Status::Created);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
-    bank.move_on_to(day("2026-01-27"));
+    bank.advance_to(day("2026-01-27"));
     bank.pay(-10_001);
     let mut bank = bank.restored();
-    bank.move_on_to(day("2026-03-05"));
+    bank.advance_to(day("2026-03-05"));
     bank.pay(1);
-    bank.move_on_to(day("2026-04-01"));
+    bank.advance_to(day("2026-04-01"));
     // Three months; five days of January, as much as February can cost, four days of March.
     assert_eq!(bank.balance(SAVINGS), -10_000 - 1_500 - 500 - 1_200 - 400);
 }
 
 /// Two accounts of one customer whose money moves by chance, with a sweep between them. Gives what the books hold in the end.
-fn swept(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
+fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
     let mut bank = Bank { chunk, dormant_after: 1, ..Bank::new() };
     assert_eq!(bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
     let mut today = day("2026-01-01");
     assert_eq!(bank.open(today, false), Status::Created);
     assert_eq!(
-        bank.agree(RESERVE, AgreementAct::OpenDeposit { product_id: 5, renews: false }),
+        bank.apply_agreement(RESERVE, AgreementAction::OpenDeposit { product_id: 5, renews: false }),
         Status::Created
     );
     let sweep = Sweep { to: RESERVE, ceiling: Some(Amount::new(5_000)), floor: Some(Amount::new(1_000)) };
-    assert_eq!(bank.agree(SAVINGS, AgreementAct::SetSweep(sweep)), Status::Created);
-    assert_eq!(bank.agree(SAVINGS, AgreementAct::SetSweep(sweep)), Status::Exists);
-    let mut dice = 88_172_645_463_325_252_u64;
+    assert_eq!(bank.apply_agreement(SAVINGS, AgreementAction::SetSweep(sweep)), Status::Created);
+    assert_eq!(bank.apply_agreement(SAVINGS, AgreementAction::SetSweep(sweep)), Status::Exists);
+    let mut rng = 88_172_645_463_325_252_u64;
     for _ in 0..200 {
-        (dice, today) = (dice ^ dice << 13, today.plus_days(1).unwrap());
-        dice ^= dice >> 7;
-        dice ^= dice << 17;
+        (rng, today) = (rng ^ rng << 13, today.plus_days(1).unwrap());
+        rng ^= rng >> 7;
+        rng ^= rng << 17;
         let (account, amount) =
-            ([SAVINGS, RESERVE][usize::from(dice.is_multiple_of(5))], i128::from(dice % 9_000) - 3_500);
-        if dice.is_multiple_of(3) && amount != 0 {
+            ([SAVINGS, RESERVE][usize::from(rng.is_multiple_of(5))], i128::from(rng % 9_000) - 3_500);
+        if rng.is_multiple_of(3) && amount != 0 {
             bank.try_to_pay(account, amount);
         }
-        if is_restored && dice.is_multiple_of(7) {
+        if is_restored && rng.is_multiple_of(7) {
             bank = bank.restored();
         }
-        bank.move_on_to(today);
-        let [own, reserve] = [SAVINGS, RESERVE].map(|id| bank.balance(id));
+        bank.advance_to(today);
+        let [savings, reserve] = [SAVINGS, RESERVE].map(|id| bank.balance(id));
         // Interest is posted behind the sweeps of a day.
-        assert!(own <= 5_100, "{own} on {today}");
-        assert!(own >= 1_000 || reserve <= 100, "{own} and {reserve} on {today}");
+        assert!(savings <= 5_100, "{savings} on {today}");
+        assert!(savings >= 1_000 || reserve <= 100, "{savings} and {reserve} on {today}");
     }
-    (told(&bank.book), [SAVINGS, RESERVE].map(|id| bank.balance(id)))
+    (deposit_state_bytes(&bank.book), [SAVINGS, RESERVE].map(|id| bank.balance(id)))
 }
 
 #[test]
-fn sweeps_come_out_the_same_over_chunks_and_checkpoints() {
-    let whole = swept(0, false);
-    assert!(whole.1[1] > 0, "savings are there in the end: {:?}", whole.1);
+fn sweeps_are_independent_of_chunks_and_checkpoints() {
+    let baseline = run_sweep_scenario(0, false);
+    assert!(baseline.1[1] > 0, "savings are there in the end: {:?}", baseline.1);
     for (chunk, is_restored) in [(1, false), (0, true), (3, true)] {
-        let (told, balances) = swept(chunk, is_restored);
+        let (state, balances) = run_sweep_scenario(chunk, is_restored);
         assert_eq!(
-            (balances, told == whole.0),
-            (whole.1, true),
+            (balances, state == baseline.0),
+            (baseline.1, true),
             "chunks of {chunk}, restored: {is_restored}"
         );
     }
 }
 
 #[test]
-fn an_account_that_nobody_moves_pays_nothing_before_its_customer_shows_up() {
+fn dormant_account_rejects_debits_until_reactivated() {
     let mut bank = Bank { dormant_after: 3, ..Bank::new() };
     bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted));
     bank.open(day("2026-01-15"), false);
     bank.pay(1_000_000);
-    bank.move_on_to(day("2026-02-10"));
+    bank.advance_to(day("2026-02-10"));
     bank.pay(-1);
     // Interest is posted each month and moves nothing of his own.
     let mut bank = bank.restored();
-    bank.move_on_to(day("2026-05-09"));
+    bank.advance_to(day("2026-05-09"));
     let since = |bank: &Bank| bank.book.deposit(SAVINGS).unwrap().dormant_since;
     assert_eq!((since(&bank), bank.try_to_pay(SAVINGS, -1)), (None, "created"));
-    bank.move_on_to(day("2026-08-10"));
+    bank.advance_to(day("2026-08-10"));
     let mut bank = bank.restored();
     assert_eq!(since(&bank), Some(day("2026-08-09")));
     assert_eq!(bank.try_to_pay(SAVINGS, 1), "created");
     assert_eq!(bank.try_to_pay(SAVINGS, -1), "debit_account_is_dormant");
     assert_eq!(bank.close(), Status::DepositIsDormant);
-    assert_eq!(bank.agree(SAVINGS, AgreementAct::Reactivate), Status::Created);
-    assert_eq!(bank.agree(SAVINGS, AgreementAct::Reactivate), Status::Exists);
+    assert_eq!(bank.apply_agreement(SAVINGS, AgreementAction::Reactivate), Status::Created);
+    assert_eq!(bank.apply_agreement(SAVINGS, AgreementAction::Reactivate), Status::Exists);
     assert_eq!((since(&bank), bank.try_to_pay(SAVINGS, -1)), (None, "created"));
 }
 
 #[test]
-fn a_transfer_counts_from_the_day_that_is_said() {
+fn transfer_earns_from_its_value_date() {
     let value = |bank: &mut Bank, transfer, on: &str| {
         let transfer_id = TransferId::new(transfer);
-        let act = AgreementAct::ValueTransfer { transfer_id, value_on: day(on), correction: None };
-        let order = AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act };
-        bank.deposit(&AgreementCommand::Orders(vec![order]))
+        let action = AgreementAction::ValueTransfer { transfer_id, value_on: day(on), correction: None };
+        let operation = AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
+        bank.deposit(&AgreementCommand::Orders(vec![operation]))
     };
-    let begun = |rest: &[&str]| {
+    let start_bank = |dates: &[&str]| {
         let mut bank = Bank::new();
         // A rate that changes later keeps each sum's interest its own.
         let terms = terms(PostingEvery::Month, Compounding::WhenPosted);
@@ -556,30 +556,30 @@ fn a_transfer_counts_from_the_day_that_is_said() {
         bank.put(&DepositTerms { changes: vec![later], ..terms });
         bank.open(day("2026-01-01"), false);
         bank.pay(1_000_000);
-        for today in rest {
-            bank.move_on_to(day(today));
+        for today in dates {
+            bank.advance_to(day(today));
         }
         bank
     };
     // 10,000.00 more, booked on 21 January, count from the 11th: ten days at 1.00.
-    let mut bank = begun(&["2026-01-21"]);
+    let mut bank = start_bank(&["2026-01-21"]);
     bank.pay(1_000_000);
     assert_eq!(value(&mut bank, 2, "2026-01-11"), Status::Created);
     assert_eq!(value(&mut bank, 2, "2026-01-11"), Status::Exists);
     let mut bank = bank.restored();
-    bank.move_on_to(day("2026-02-01"));
+    bank.advance_to(day("2026-02-01"));
     assert_eq!(bank.earned().0, 3_100 + 1_100 + 1_000);
     // Another day holds instead; January is posted, so the difference is posted at once.
     assert_eq!(value(&mut bank, 2, "2026-01-16"), Status::Created);
     assert_eq!(bank.earned().0, 3_100 + 1_100 + 500);
     // A wrong entry of January is taken back in February, as if it had never been.
-    let mut bank = begun(&["2026-01-11"]);
+    let mut bank = start_bank(&["2026-01-11"]);
     bank.pay(500_000);
-    bank.move_on_to(day("2026-02-11"));
+    bank.advance_to(day("2026-02-11"));
     bank.pay(-500_000);
     assert_eq!(value(&mut bank, 3, "2026-01-11"), Status::Created);
-    bank.move_on_to(day("2026-03-01"));
-    let plain = begun(&["2026-03-01"]);
+    bank.advance_to(day("2026-03-01"));
+    let plain = start_bank(&["2026-03-01"]);
     assert_eq!((bank.earned(), bank.balance(SAVINGS)), (plain.earned(), plain.balance(SAVINGS)));
     for (transfer, on, status) in
         [(9, "2026-02-20", Status::TransferNotFound), (1, "2025-12-31", Status::DateOutOfRange)]
@@ -589,7 +589,7 @@ fn a_transfer_counts_from_the_day_that_is_said() {
 }
 
 #[test]
-fn each_refusal_names_its_reason() {
+fn each_rejection_has_a_specific_status() {
     let mut bank = Bank::new();
     let plain = terms(PostingEvery::Quarter, Compounding::WhenPosted);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::ProductNotFound);
@@ -606,11 +606,11 @@ fn each_refusal_names_its_reason() {
 }
 
 #[test]
-fn a_payment_that_is_taken_back_costs_nothing() {
+fn reversed_payment_is_not_charged() {
     let current = terms(PostingEvery::Month, Compounding::WhenPosted);
     let quarterly = terms(PostingEvery::Quarter, Compounding::WhenPosted);
     // Three payments in January, of which one is free, and none later; two of them are taken back on a day. What they have cost by April.
-    for (terms, back_on, cost) in [
+    for (terms, reversed_on, cost) in [
         (&current, "2026-01-31", 0),
         (&current, "2026-02-01", 0),
         (&current, "2026-02-28", 0),
@@ -625,17 +625,17 @@ fn a_payment_that_is_taken_back_costs_nothing() {
         let first = bank.transfers + 1;
         (0..3).for_each(|_| bank.pay(-100));
         let mut bank = bank.restored();
-        bank.move_on_to(day(back_on));
-        bank.take_back(first, -100);
-        bank.take_back(first + 2, -100);
+        bank.advance_to(day(reversed_on));
+        bank.reverse(first, -100);
+        bank.reverse(first + 2, -100);
         let mut bank = bank.restored();
-        bank.move_on_to(day("2026-04-01"));
-        assert_eq!(bank.balance(SAVINGS), 1_000_000 - 100 - cost * 50, "taken back on {back_on}");
+        bank.advance_to(day("2026-04-01"));
+        assert_eq!(bank.balance(SAVINGS), 1_000_000 - 100 - cost * 50, "taken back on {reversed_on}");
     }
 }
 
 #[test]
-fn payments_cost_something_from_when_their_product_says_so() {
+fn payment_fees_apply_from_the_product_change() {
     let savings = terms(PostingEvery::Month, Compounding::WhenPosted);
     let mut bank = Bank::new();
     bank.put(&savings);
@@ -646,23 +646,23 @@ fn payments_cost_something_from_when_their_product_says_so() {
     assert_eq!(bank.put(&savings), Status::Created);
     (0..2).for_each(|_| bank.pay(-100));
     let (before, earned) = (bank.balance(SAVINGS), bank.earned().0);
-    bank.move_on_to(day("2026-02-01"));
+    bank.advance_to(day("2026-02-01"));
     assert_eq!(bank.balance(SAVINGS), before + bank.earned().0 - earned - 2 * 50);
 }
 
 /// What a book keeps in mind of a day's payments is no part of it.
 #[test]
-fn a_book_that_was_opened_between_two_payments_of_a_day_is_the_same() {
-    let live = |opened_again: bool| {
+fn restart_between_payments_does_not_change_state() {
+    let run_scenario = |restarts: bool| {
         let mut bank = Bank::new();
         bank.dormant_after = 6;
         bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted));
         bank.open(day("2026-01-01"), false);
         for today in ["2026-01-02", "2026-01-03", "2026-02-05"] {
-            bank.move_on_to(day(today));
+            bank.advance_to(day(today));
             for amount in [5_000, -300, 20, -20] {
                 bank.pay(amount);
-                if opened_again {
+                if restarts {
                     bank = bank.restored();
                 }
             }
@@ -670,5 +670,5 @@ fn a_book_that_was_opened_between_two_payments_of_a_day_is_the_same() {
         // All pages of a book that has just been opened are new.
         bank.restored().restored().pages
     };
-    assert_eq!(live(false), live(true));
+    assert_eq!(run_scenario(false), run_scenario(true));
 }

@@ -6,11 +6,11 @@
 use crate::world;
 
 use fen_book::loan::control::{Role, control_account};
-use fen_book::loan::order::LoanAct;
+use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::{Funder, Product};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, Reply, Stamp, Transfer,
+    AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, Reply, Timestamp, Transfer,
     TransferId,
 };
 use world::{CASH, CNY, MICROLOAN, World, microloan, percent};
@@ -19,18 +19,18 @@ const FUNDER: Role = Role::Funder0;
 
 fn funded(behaviour: Behaviour) -> World {
     let funders = vec![Funder { id: 1, share: percent("50") }];
-    let mut world = World::new(&Product { funders, ..microloan() });
-    world.book.behave(behaviour);
-    assert_eq!(world.lend("2018-09-11", 1_000_000), LoanStatus::Created);
-    world
+    let mut fixture = World::new(&Product { funders, ..microloan() });
+    fixture.book.behave(behaviour);
+    assert_eq!(fixture.lend("2018-09-11", 1_000_000), LoanStatus::Created);
+    fixture
 }
 
 /// What a client's transfer between two accounts comes to.
-fn pay(world: &mut World, (debit, credit): (AccountId, AccountId), amount: u128) -> CreateTransferStatus {
-    world.next_id += 1;
-    world.clock += 1;
+fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u128) -> CreateTransferStatus {
+    fixture.next_id += 1;
+    fixture.clock += 1;
     let transfer = Transfer {
-        id: TransferId::new(world.next_id),
+        id: TransferId::new(fixture.next_id),
         debit_account_id: debit,
         credit_account_id: credit,
         amount: Amount::new(amount),
@@ -38,9 +38,9 @@ fn pay(world: &mut World, (debit, credit): (AccountId, AccountId), amount: u128)
         code: Code::new(1),
         ..Transfer::default()
     };
-    let reply = world.book.apply(
+    let reply = fixture.book.apply(
         &Command::CreateTransfers(&[transfer]),
-        Stamp::new(world.clock),
+        Timestamp::new(fixture.clock),
         &Prefetch::nothing(),
     );
     let Reply::Transfers(outcomes) = reply else { panic!("transfers are answered as such") };
@@ -48,76 +48,76 @@ fn pay(world: &mut World, (debit, credit): (AccountId, AccountId), amount: u128)
 }
 
 #[test]
-fn interest_is_income_for_the_banks_own_part() {
-    let mut world = funded(Behaviour::FIFTH);
-    world.day_end("2018-09-20");
-    assert_eq!((world.control(Role::InterestAccrued), world.control(Role::InterestIncome)), (2_500, -2_500));
-    world.day_end("2018-10-10");
+fn only_the_banks_share_of_interest_is_income() {
+    let mut fixture = funded(Behaviour::FIFTH);
+    fixture.day_end("2018-09-20");
+    assert_eq!((fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)), (2_500, -2_500));
+    fixture.day_end("2018-10-10");
     // 30 days are billed: 150.00.
     assert_eq!(
-        (world.control(Role::InterestReceivable), world.control(Role::InterestIncome)),
+        (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
         (7_500, -7_500)
     );
-    assert_eq!(world.control(FUNDER), 500_000, "what the funder lent, and nothing of what nobody paid");
-    assert_eq!(world.repay("2018-10-11", 215_000), LoanStatus::Created);
-    assert_eq!((world.control(Role::InterestReceivable), world.control(Role::InterestIncome)), (0, -7_500));
-    assert_eq!(world.control(FUNDER), 400_000 - 7_500);
+    assert_eq!(fixture.control_balance(FUNDER), 500_000, "what the funder lent, and nothing of what nobody paid");
+    assert_eq!(fixture.repay("2018-10-11", 215_000), LoanStatus::Created);
+    assert_eq!((fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)), (0, -7_500));
+    assert_eq!(fixture.control_balance(FUNDER), 400_000 - 7_500);
 }
 
 #[test]
-fn a_funder_bears_what_he_lent_and_no_interest_that_nobody_paid() {
-    let mut world = funded(Behaviour::FIFTH);
-    world.day_end("2018-10-10");
-    assert_eq!(world.act("2018-10-11", LoanAct::WriteOff), LoanStatus::Created);
-    assert_eq!(world.control(FUNDER), 500_000);
-    assert_eq!(world.control(Role::WrittenOff), 500_000 + 7_500, "our half, and the interest that was ours");
+fn funder_loses_principal_but_not_unpaid_interest() {
+    let mut fixture = funded(Behaviour::FIFTH);
+    fixture.day_end("2018-10-10");
+    assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
+    assert_eq!(fixture.control_balance(FUNDER), 500_000);
+    assert_eq!(fixture.control_balance(Role::WrittenOff), 500_000 + 7_500, "our half, and the interest that was ours");
     // All of it comes back: each has what is his.
-    world.book_money(15_000);
-    let recover = LoanAct::Recover { account_id: AccountId::ZERO, amount: Amount::new(1_015_000) };
-    assert_eq!(world.act("2018-10-11", recover), LoanStatus::Created);
-    assert_eq!(world.control(FUNDER), -7_500, "his half of the interest");
-    assert_eq!(world.control(Role::Recovery), -507_500);
+    fixture.fund_anna(15_000);
+    let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(1_015_000) };
+    assert_eq!(fixture.apply_action("2018-10-11", recover), LoanStatus::Created);
+    assert_eq!(fixture.control_balance(FUNDER), -7_500, "his half of the interest");
+    assert_eq!(fixture.control_balance(Role::Recovery), -507_500);
 }
 
 #[test]
-fn what_a_funder_owes_and_is_owed_is_settled_by_money() {
-    let mut world = funded(Behaviour::FIFTH);
+fn funder_balance_is_settled_by_transfers() {
+    let mut fixture = funded(Behaviour::FIFTH);
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(
-        pay(&mut world, (CASH, funder), 500_000),
+        pay(&mut fixture, (CASH, funder), 500_000),
         CreateTransferStatus::Created,
         "he pays in his half"
     );
-    assert_eq!(world.control(FUNDER), 0);
-    world.day_end("2018-09-20");
-    world.book_money(5_000);
-    let settle = LoanAct::Prepay { account_id: AccountId::ZERO, amount: Amount::new(1_005_000) };
-    assert_eq!(world.act("2018-09-21", settle), LoanStatus::Created);
-    assert_eq!(world.control(FUNDER), -502_500);
-    assert_eq!(pay(&mut world, (funder, CASH), 502_500), CreateTransferStatus::Created);
+    assert_eq!(fixture.control_balance(FUNDER), 0);
+    fixture.day_end("2018-09-20");
+    fixture.fund_anna(5_000);
+    let settle = LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(1_005_000) };
+    assert_eq!(fixture.apply_action("2018-09-21", settle), LoanStatus::Created);
+    assert_eq!(fixture.control_balance(FUNDER), -502_500);
+    assert_eq!(pay(&mut fixture, (funder, CASH), 502_500), CreateTransferStatus::Created);
     // The audit and a checkpoint know of it.
-    world.day_end("2018-09-30");
+    fixture.day_end("2018-09-30");
     for role in Role::ALL.iter().filter(|role| **role != Role::InterestIncome) {
-        assert_eq!(world.control(*role), 0, "{}: nothing is left standing once all is paid", role.name());
+        assert_eq!(fixture.control_balance(*role), 0, "{}: nothing is left standing once all is paid", role.name());
     }
     let principal = control_account(MICROLOAN, Role::Principal);
-    assert_eq!(pay(&mut world, (CASH, principal), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
+    assert_eq!(pay(&mut fixture, (CASH, principal), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
 }
 
 #[test]
-fn loans_of_before_are_shared_by_the_new_rule_from_the_next_day_on() {
-    let mut world = funded(Behaviour::FOURTH);
-    world.day_end("2018-10-10");
+fn existing_loans_use_new_sharing_rule_from_next_day() {
+    let mut fixture = funded(Behaviour::FOURTH);
+    fixture.day_end("2018-10-10");
     assert_eq!(
-        (world.control(Role::InterestReceivable), world.control(Role::InterestIncome)),
+        (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
         (15_000, -15_000)
     );
     let funder = control_account(MICROLOAN, FUNDER);
-    assert_eq!(pay(&mut world, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
-    world.book.behave(Behaviour::FIFTH);
-    assert_eq!(world.book.loans().audit(world.book.accounts()), Vec::<String>::new());
-    world.day_end("2018-10-11");
-    assert_eq!(world.control(Role::InterestReceivable), 7_500);
+    assert_eq!(pay(&mut fixture, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
+    fixture.book.behave(Behaviour::FIFTH);
+    assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
+    fixture.day_end("2018-10-11");
+    assert_eq!(fixture.control_balance(Role::InterestReceivable), 7_500);
     // And a day of 8,000.00, which are not due yet.
-    assert_eq!(world.control(Role::InterestIncome), -7_500 - 200);
+    assert_eq!(fixture.control_balance(Role::InterestIncome), -7_500 - 200);
 }

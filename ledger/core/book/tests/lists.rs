@@ -1,22 +1,22 @@
 //! The audit finds borrowers whose loans are not on one list.
 
 use crate::world::{World, date, microloan, opening};
-use fen_book::loan::order::{LoanAct, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::loan::status::LoanStatus;
 use fen_book::planted::plant_lists;
 
 #[test]
-fn a_borrower_whose_loans_are_not_on_one_list_is_found() {
-    let mut world = World::new(&microloan());
+fn audit_detects_broken_borrower_list() {
+    let mut fixture = World::new(&microloan());
     for loan_id in [91, 92] {
-        let act = LoanAct::Disburse(Box::new(opening(100_000)));
-        let order = LoanOrder { id: loan_id, loan_id, effective_on: date("2026-01-11"), act };
-        assert_eq!(world.order(order), LoanStatus::Created);
+        let action = LoanAction::Disburse(Box::new(opening(100_000)));
+        let operation = LoanOrder { id: loan_id, loan_id, effective_on: date("2026-01-11"), act: action };
+        assert_eq!(fixture.submit(operation), LoanStatus::Created);
     }
     let product = microloan().id;
-    for (listed, apart) in [(&[1][..], false), (&[0, 1], true), (&[], false)] {
-        plant_lists(&mut world.book, listed, apart);
-        let faults = world.book.loans().audit_sums(world.book.accounts());
-        assert_eq!(faults, [format!("product {product}: the exposure is not that of its loans")]);
+    for (listed, is_split) in [(&[1][..], false), (&[0, 1], true), (&[], false)] {
+        plant_lists(&mut fixture.book, listed, is_split);
+        let errors = fixture.book.loans().audit_sums(fixture.book.accounts());
+        assert_eq!(errors, [format!("product {product}: the exposure is not that of its loans")]);
     }
 }

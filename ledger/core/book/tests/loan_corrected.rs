@@ -10,8 +10,8 @@ use fen_book::loan::contract::{InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::control::Role;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening, Reschedule};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::Subsidy;
 use fen_book::loan::view::LoanState;
@@ -27,14 +27,14 @@ fn world(product: &Product, behaviour: Behaviour) -> World {
 }
 
 /// A draw of a loan over three months, all draws spread over the whole term.
-fn whole_term(amount: u128, rate: Rate) -> LoanAct {
-    let terms = StatedTerms {
+fn whole_term(amount: u128, rate: Rate) -> LoanAction {
+    let terms = SpecifiedTerms {
         rate: Some(rate),
         periods: Some(3),
         later_draws: Some(LaterDraws::WholeTerm),
-        ..StatedTerms::default()
+        ..SpecifiedTerms::default()
     };
-    LoanAct::Disburse(Box::new(Opening { terms, ..opening(amount) }))
+    LoanAction::Disburse(Box::new(Opening { terms, ..opening(amount) }))
 }
 
 fn principal(world: &World) -> Vec<i128> {
@@ -42,17 +42,17 @@ fn principal(world: &World) -> Vec<i128> {
 }
 
 #[test]
-fn a_later_draw_leaves_instalments_that_were_due_as_they_were() {
+fn later_draw_keeps_past_instalments_unchanged() {
     for (behaviour, expected, late) in
         [(Behaviour::SECOND, [30_000, 60_000, 90_000], 0), (Behaviour::FIRST, [60_000, 60_000, 60_000], 14)]
     {
         let mut world = world(&microloan(), behaviour);
         let free = Rate::annual(Percent::ZERO);
-        assert_eq!(world.act("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
         assert_eq!(world.day_end("2026-01-31"), LoanStatus::Created);
         assert_eq!(world.repay("2026-02-01", 30_000), LoanStatus::Created);
         assert_eq!(world.day_end("2026-02-14"), LoanStatus::Created);
-        assert_eq!(world.act("2026-02-15", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-02-15", whole_term(90_000, free)), LoanStatus::Created);
         assert_eq!(principal(&world), expected, "{behaviour}");
         assert_eq!(world.view().standing.days_past_due, late, "{behaviour}");
     }
@@ -61,7 +61,7 @@ fn a_later_draw_leaves_instalments_that_were_due_as_they_were() {
 proptest! {
     /// Whatever the terms, a draw changes nothing that was due by its day, and all principal comes back.
     #[test]
-    fn a_later_draw_changes_only_what_is_to_come(
+    fn later_draw_changes_only_future_instalments(
         first in 50_000_u128..10_000_000,
         second in 1_u128..10_000_000,
         day in 1_i64..90,
@@ -70,17 +70,17 @@ proptest! {
         interest in proptest::sample::select(vec![InterestMethod::Declining, InterestMethod::Flat]),
         interest_on in proptest::sample::select(vec![InterestOn::Schedule, InterestOn::Balance]),
     ) {
-        let terms = StatedTerms { amortisation: Some(amortisation), interest: Some(interest), ..microloan().terms };
+        let terms = SpecifiedTerms { amortisation: Some(amortisation), interest: Some(interest), ..microloan().terms };
         let mut world = world(&Product { terms, interest_on, ..microloan() }, Behaviour::SECOND);
         let rate = Rate::annual(Percent::new(rate, 1).unwrap());
         let start = Day::parse("2026-01-01").unwrap();
         let on = start.plus_days(day).unwrap();
-        prop_assert_eq!(world.act("2026-01-01", whole_term(first, rate)), LoanStatus::Created);
+        prop_assert_eq!(world.apply_action("2026-01-01", whole_term(first, rate)), LoanStatus::Created);
         // Each instalment is paid on its day.
         for due in ["2026-02-01", "2026-03-01", "2026-04-01"] {
             if Day::parse(due).unwrap() <= on {
                 world.day_end(&Day::parse(due).unwrap().plus_days(-1).unwrap().to_string());
-                world.book_money(20_000_000);
+                world.fund_anna(20_000_000);
                 let owed = world.view().rows.iter().filter(|row| row.due_on.to_string() == due).map(|row| row.outstanding().total().get()).sum::<i128>();
                 if owed > 0 {
                     prop_assert_eq!(world.repay(due, owed.unsigned_abs()), LoanStatus::Created);
@@ -92,7 +92,7 @@ proptest! {
             world.view().rows.iter().filter(|row| row.due_on <= on).map(|row| (row.due_on, row.due)).collect()
         };
         let before = due(&world);
-        prop_assert_eq!(world.act(&on.to_string(), whole_term(second, rate)), LoanStatus::Created);
+        prop_assert_eq!(world.apply_action(&on.to_string(), whole_term(second, rate)), LoanStatus::Created);
         prop_assert_eq!(due(&world), before);
         prop_assert_eq!(world.view().overdue.total().get(), 0, "a punctual borrower is not past due");
         let all = principal(&world).iter().sum::<i128>();
@@ -101,15 +101,15 @@ proptest! {
 }
 
 /// Lent in January, late since February, spread anew in June.
-fn spread_anew(product: &Product, behaviour: Behaviour) -> World {
+fn restructured(product: &Product, behaviour: Behaviour) -> World {
     let mut world = world(product, behaviour);
     assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
     world.day_end("2026-05-31");
     assert_eq!(world.view().standing.class, Class::Substandard);
     let change =
         Reschedule { first_due_on: Some(date("2026-07-01")), periods: Some(24), ..Reschedule::default() };
-    assert_eq!(world.act("2026-06-01", LoanAct::Reschedule(change)), LoanStatus::Created);
-    world.book_money(10_000_000);
+    assert_eq!(world.apply_action("2026-06-01", LoanAction::Reschedule(change)), LoanStatus::Created);
+    world.fund_anna(10_000_000);
     world
 }
 
@@ -131,48 +131,48 @@ fn pay_until(world: &mut World, last: &str) {
 }
 
 #[test]
-fn a_further_draw_counts_into_the_instalment_of_its_day() {
+fn draw_on_a_due_date_is_included_in_that_instalment() {
     let free = Rate::annual(Percent::ZERO);
-    let drawn = |behaviour, on| {
+    let principal_after_draw = |behaviour, on| {
         let mut world = world(&microloan(), behaviour);
-        assert_eq!(world.act("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
         world.day_end(&Day::parse(on).unwrap().plus_days(-1).unwrap().to_string());
-        assert_eq!(world.act(on, whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action(on, whole_term(90_000, free)), LoanStatus::Created);
         principal(&world)
     };
-    assert_eq!(drawn(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
-    assert_eq!(drawn(Behaviour::FOURTH, "2026-02-01"), [30_000, 60_000, 90_000]);
-    assert_eq!(drawn(Behaviour::FIRST, "2026-02-01"), [60_000, 60_000, 60_000]);
-    assert_eq!(drawn(Behaviour::FIFTH, "2026-03-01"), [30_000, 60_000, 90_000], "what was due before stays");
+    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
+    assert_eq!(principal_after_draw(Behaviour::FOURTH, "2026-02-01"), [30_000, 60_000, 90_000]);
+    assert_eq!(principal_after_draw(Behaviour::FIRST, "2026-02-01"), [60_000, 60_000, 60_000]);
+    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-03-01"), [30_000, 60_000, 90_000], "what was due before stays");
 }
 
 #[test]
-fn a_loan_that_is_spread_anew_is_watched_for_a_year() {
+fn restructured_loan_is_under_observation_for_a_year() {
     let provision = [percent("1"), percent("2"), percent("25"), percent("50"), percent("100")];
     let product = Product {
         classes: fen_book::loan::classes::Classes { provision, ..microloan().classes },
         ..microloan()
     };
-    let mut world = spread_anew(&product, Behaviour::SECOND);
+    let mut world = restructured(&product, Behaviour::SECOND);
     let standing = world.view().standing;
     assert_eq!(
         (standing.days_past_due, standing.class, standing.stage),
         (0, Class::Substandard, 3),
         "no sounder than it was"
     );
-    assert_eq!(world.control(Role::Provision), -250_000, "a quarter of 10,000.00");
+    assert_eq!(world.control_balance(Role::Provision), -250_000, "a quarter of 10,000.00");
     pay_until(&mut world, "2027-05-01");
     world.day_end("2027-05-31");
     assert_eq!(world.view().standing.class, Class::Normal, "a year of good payment");
     assert_eq!(world.view().watched_until, None);
 
-    let old = spread_anew(&product, Behaviour::FIRST);
+    let old = restructured(&product, Behaviour::FIRST);
     assert_eq!(old.view().standing.class, Class::Normal, "loans of the first rules know no watch");
 }
 
 #[test]
-fn lateness_begins_the_watch_anew_and_a_product_states_its_own() {
-    let mut world = spread_anew(&microloan(), Behaviour::SECOND);
+fn arrears_restart_observation_and_product_can_override_it() {
+    let mut world = restructured(&microloan(), Behaviour::SECOND);
     assert_eq!(world.view().watched_until, Day::parse("2027-06-01"));
     world.day_end("2026-07-10");
     let late = world.view().overdue.total().get().unsigned_abs();
@@ -181,7 +181,7 @@ fn lateness_begins_the_watch_anew_and_a_product_states_its_own() {
     assert_eq!(world.view().watched_until, Day::parse("2027-07-11"), "a year from the last late day");
 
     // Since the fifth rules it begins with the next repayment date, and lasts to the end of the second at least.
-    let mut world = spread_anew(&microloan(), Behaviour::FIFTH);
+    let mut world = restructured(&microloan(), Behaviour::FIFTH);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-01"));
     world.day_end("2026-07-10");
     assert_eq!(world.repay("2026-07-11", late), LoanStatus::Created);
@@ -192,62 +192,62 @@ fn lateness_begins_the_watch_anew_and_a_product_states_its_own() {
         period: Some(Period { unit: PeriodUnit::Month, every: 12 }),
         ..Reschedule::default()
     };
-    assert_eq!(world.act("2026-07-11", LoanAct::Reschedule(yearly)), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-07-11", LoanAction::Reschedule(yearly)), LoanStatus::Created);
     assert_eq!(world.view().watched_until, Day::parse("2027-12-02"));
 
     let watch = Some(Watch { months: 0, ..Watch::default() });
-    let world = spread_anew(&Product { watch, ..microloan() }, Behaviour::SECOND);
+    let world = restructured(&Product { watch, ..microloan() }, Behaviour::SECOND);
     assert_eq!(world.view().standing.class, Class::Normal);
 }
 
 #[test]
-fn what_comes_after_the_last_payment_is_owed_to_who_paid_it() {
+fn payment_after_closure_is_a_refundable_overpayment() {
     let mut world = world(&microloan(), Behaviour::SECOND);
-    world.book_money(1_000_000);
+    world.fund_anna(1_000_000);
     assert_eq!(world.lend("2026-01-01", 100_000), LoanStatus::Created);
-    let settle = LoanAct::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) };
-    assert_eq!(world.act("2026-01-01", settle), LoanStatus::Created);
+    let settle = LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) };
+    assert_eq!(world.apply_action("2026-01-01", settle), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
     assert_eq!(world.repay("2026-01-01", 5_000), LoanStatus::Created);
     let view = world.view();
     assert_eq!((view.state, view.overpaid.get(), view.payoff.get()), (LoanState::Overpaid, 5_000, 0));
-    assert_eq!(world.control(Role::Overpaid), -5_000, "the bank owes it");
+    assert_eq!(world.control_balance(Role::Overpaid), -5_000, "the bank owes it");
     let product = &world.book.portfolio().products[0];
     assert_eq!((product.open.loans, product.closed), (0, 1), "nothing is lent any more");
-    let refund = LoanAct::Refund { account_id: AccountId::ZERO, amount: Amount::new(5_000) };
-    assert_eq!(world.act("2026-01-01", refund), LoanStatus::Created);
+    let refund = LoanAction::Refund { account_id: AccountId::ZERO, amount: Amount::new(5_000) };
+    assert_eq!(world.apply_action("2026-01-01", refund), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
 
     let mut old = self::world(&microloan(), Behaviour::FIRST);
-    old.book_money(1_000_000);
+    old.fund_anna(1_000_000);
     old.lend("2026-01-01", 100_000);
-    old.act("2026-01-01", LoanAct::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) });
+    old.apply_action("2026-01-01", LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) });
     assert_eq!(old.repay("2026-01-01", 5_000), LoanStatus::LoanClosed);
 }
 
 /// 10,000.00 at 0.05 % a day over five months, of which 4,000.00 come back on the very day, for instalments to come.
 #[test]
-fn who_settles_early_gets_back_what_he_paid_for_days_to_come() {
-    for (behaviour, is_given_back) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
+fn early_settlement_refunds_prepaid_interest() {
+    for (behaviour, is_refunded) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
         let mut world = world(&microloan(), behaviour);
         world.lend("2026-01-01", 1_000_000);
-        world.book_money(100_000);
+        world.fund_anna(100_000);
         assert_eq!(world.repay("2026-01-01", 400_000), LoanStatus::Created);
-        let (payoff, kept) = (world.view().payoff, world.view().paid.interest);
-        assert!(kept.is_positive(), "the instalments that were paid have their interest");
-        assert_eq!(payoff == Money::new(600_000), is_given_back);
+        let (payoff, interest_paid) = (world.view().payoff, world.view().paid.interest);
+        assert!(interest_paid.is_positive(), "the instalments that were paid have their interest");
+        assert_eq!(payoff == Money::new(600_000), is_refunded);
         let amount = payoff.to_amount();
-        let settles = LoanAct::Prepay { account_id: AccountId::ZERO, amount };
-        assert_eq!(world.act("2026-01-01", settles), LoanStatus::Created);
+        let settlement = LoanAction::Prepay { account_id: AccountId::ZERO, amount };
+        assert_eq!(world.apply_action("2026-01-01", settlement), LoanStatus::Created);
         assert_eq!(world.view().state, LoanState::Closed);
-        assert_eq!(world.control(Role::InterestIncome) == 0, is_given_back);
+        assert_eq!(world.control_balance(Role::InterestIncome) == 0, is_refunded);
         assert_eq!(world.view().paid.principal, Money::new(1_000_000));
     }
 }
 
 /// 0.05 % a day of 10,000.00 are 5.00. From 1 January to 10 February there are 40 days.
 #[test]
-fn a_day_bears_interest_once_where_a_debt_is_spread_anew_on_it() {
+fn restructuring_day_accrues_interest_once() {
     for (behaviour, days) in [(Behaviour::FIFTH, 40), (Behaviour::FOURTH, 41)] {
         let product = Product { settlement_day: SettlementDay::BearsInterest, ..microloan() };
         let mut world = world(&product, behaviour);
@@ -255,8 +255,8 @@ fn a_day_bears_interest_once_where_a_debt_is_spread_anew_on_it() {
         world.day_end("2026-01-09");
         let before = world.view().payoff;
         let first_due_on = Some(date("2026-02-10"));
-        let anew = Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() };
-        assert_eq!(world.act("2026-01-10", LoanAct::Reschedule(anew)), LoanStatus::Created);
+        let restructure = Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() };
+        assert_eq!(world.apply_action("2026-01-10", LoanAction::Reschedule(restructure)), LoanStatus::Created);
         assert_eq!(world.view().payoff == before, behaviour == Behaviour::FIFTH, "{behaviour}");
         let due = Day::parse("2026-02-10").unwrap();
         let rows = world.view().rows;
@@ -266,7 +266,7 @@ fn a_day_bears_interest_once_where_a_debt_is_spread_anew_on_it() {
 }
 
 #[test]
-fn others_bear_their_part_of_the_interest_of_a_longer_term_too() {
+fn subsidy_covers_an_extended_term() {
     let subsidy = Subsidy {
         party: 9,
         points: percent("1"),
@@ -274,18 +274,18 @@ fn others_bear_their_part_of_the_interest_of_a_longer_term_too() {
         borrower_max: Some(Money::new(300_000)),
     };
     let product = Product { subsidy: Some(subsidy), ..microloan() };
-    let borne = |periods: u16, longer: Option<u16>| {
+    let subsidised = |periods: u16, longer: Option<u16>| {
         let mut world = world(&product, Behaviour::FIFTH);
-        let terms = StatedTerms { periods: Some(periods), ..opening(1).terms };
+        let terms = SpecifiedTerms { periods: Some(periods), ..opening(1).terms };
         let opening = Opening { terms, ..opening(1_000_000) };
-        assert_eq!(world.act("2026-01-01", LoanAct::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
         if longer.is_some() {
             let change = Reschedule { periods: longer, ..Reschedule::default() };
-            assert_eq!(world.act("2026-01-01", LoanAct::Reschedule(change)), LoanStatus::Created);
+            assert_eq!(world.apply_action("2026-01-01", LoanAction::Reschedule(change)), LoanStatus::Created);
         }
         world.view().rows.iter().map(|row| row.subsidised).collect::<Vec<Money>>()
     };
-    assert_eq!(borne(3, Some(12)), borne(12, None));
+    assert_eq!(subsidised(3, Some(12)), subsidised(12, None));
 }
 
 #[test]
@@ -295,74 +295,74 @@ fn nothing_is_billed_on_a_loan_that_was_written_off() {
     let mut world =
         world(&Product { fees, interest_on: InterestOn::Balance, ..microloan() }, Behaviour::FIFTH);
     world.lend("2026-01-31", 9_000_000);
-    world.book_money(1_000_000);
+    world.fund_anna(1_000_000);
     world.day_end("2026-02-21");
-    assert_eq!(world.act("2026-02-22", LoanAct::WriteOff), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-02-22", LoanAction::WriteOff), LoanStatus::Created);
     let write_off = world.next_id;
-    let recover = |amount| LoanAct::Recover { account_id: AccountId::ZERO, amount: Amount::new(amount) };
+    let recover = |amount| LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(amount) };
     for (through, on, amount) in [("2026-04-05", "2026-04-06", 90_000), ("2026-05-26", "2026-05-27", 50_000)]
     {
         world.day_end(through);
-        assert_eq!(world.act(on, recover(amount)), LoanStatus::Created);
+        assert_eq!(world.apply_action(on, recover(amount)), LoanStatus::Created);
     }
     let second = world.next_id;
     world.day_end("2026-06-20");
-    assert_eq!(world.act("2026-06-21", LoanAct::Reverse { event_id: second }), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-06-21", LoanAction::Reverse { event_id: second }), LoanStatus::Created);
     world.day_end("2026-06-30");
-    assert_eq!([Role::FeeReceivable, Role::FeeIncome].map(|role| world.control(role)), [0, 0]);
+    assert_eq!([Role::FeeReceivable, Role::FeeIncome].map(|role| world.control_balance(role)), [0, 0]);
     assert_eq!(world.view().outstanding.total(), Money::ZERO);
     // The first recovery rests on the write-off.
-    let undone = LoanAct::Reverse { event_id: write_off };
-    assert_eq!(world.act("2026-07-01", undone), LoanStatus::LaterEventsRestOnIt);
+    let reversal = LoanAction::Reverse { event_id: write_off };
+    assert_eq!(world.apply_action("2026-07-01", reversal), LoanStatus::LaterEventsRestOnIt);
 }
 
-fn prepay(amount: Money) -> LoanAct {
-    LoanAct::Prepay { account_id: AccountId::ZERO, amount: amount.to_amount() }
+fn prepay(amount: Money) -> LoanAction {
+    LoanAction::Prepay { account_id: AccountId::ZERO, amount: amount.to_amount() }
 }
 
 /// What Anna has: her account, what is owed to her on the loan, less what settles it.
-fn wealth(world: &World) -> i128 {
+fn net_worth(world: &World) -> i128 {
     let view = world.view();
-    view.overpaid.get() - view.payoff.get() - world.held(ANNA)
+    view.overpaid.get() - view.payoff.get() - world.debit_balance(ANNA)
 }
 
 /// 10,000.00 at 0.05 % a day are 5.00 a day: 85.00 for the 17 days until they come back.
 #[test]
-fn a_bullet_that_is_settled_bears_nothing_from_then_on() {
-    let terms = StatedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
+fn settled_bullet_stops_accruing() {
+    let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
     let product = Product { terms, interest_on: InterestOn::Balance, ..microloan() };
-    for (too_much, state) in [(0, LoanState::Closed), (7_000, LoanState::Overpaid)] {
+    for (excess, state) in [(0, LoanState::Closed), (7_000, LoanState::Overpaid)] {
         let mut world = world(&product, Behaviour::FIFTH);
         world.lend("2026-01-01", 1_000_000);
-        world.book_money(100_000);
+        world.fund_anna(100_000);
         world.day_end("2026-01-17");
         assert_eq!(world.view().payoff, Money::new(1_008_500));
-        assert_eq!(world.repay("2026-01-18", 1_008_500 + too_much), LoanStatus::Created);
+        assert_eq!(world.repay("2026-01-18", 1_008_500 + excess), LoanStatus::Created);
         for through in ["2026-01-18", "2026-07-31"] {
             world.day_end(through);
             let view = world.view();
-            assert_eq!((view.state, view.overpaid.to_amount().get()), (state, too_much));
+            assert_eq!((view.state, view.overpaid.to_amount().get()), (state, excess));
             assert_eq!(view.outstanding.total(), Money::ZERO);
-            assert_eq!(world.control(Role::InterestIncome), -8_500);
+            assert_eq!(world.control_balance(Role::InterestIncome), -8_500);
         }
     }
 }
 
 /// On the tenth day after the payout, 10,000.00 and 50.00 of interest are owed.
 #[test]
-fn who_repays_more_than_he_owes_pays_no_interest_of_days_to_come() {
+fn overpayment_is_not_charged_future_interest() {
     for (behaviour, is_settled) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
-        for too_much in [0, 100_000] {
+        for excess in [0, 100_000] {
             let mut world = world(&microloan(), behaviour);
             world.lend("2026-01-01", 1_000_000);
-            world.book_money(200_000);
+            world.fund_anna(200_000);
             world.day_end("2026-01-10");
-            assert_eq!(world.repay("2026-01-11", 1_005_000 + too_much), LoanStatus::Created);
+            assert_eq!(world.repay("2026-01-11", 1_005_000 + excess), LoanStatus::Created);
             let view = world.view();
-            let is_right = view.overpaid.to_amount().get() == too_much
+            let is_exact = view.overpaid.to_amount().get() == excess
                 && view.outstanding.total().is_zero()
-                && world.control(Role::InterestIncome) == -5_000;
-            assert_eq!(is_right, is_settled, "{behaviour}, {too_much}");
+                && world.control_balance(Role::InterestIncome) == -5_000;
+            assert_eq!(is_exact, is_settled, "{behaviour}, {excess}");
         }
     }
 }
@@ -372,17 +372,17 @@ fn a_draw_on_an_overpaid_loan_costs_nothing_on_its_day() {
     for drawn in [60_000, 100_000, 250_000] {
         let mut world = world(&microloan(), Behaviour::FIFTH);
         world.lend("2026-01-01", 1_000_000);
-        world.book_money(500_000);
+        world.fund_anna(500_000);
         assert_eq!(world.repay("2026-01-01", 1_100_000), LoanStatus::Created);
-        let before = wealth(&world);
+        let before = net_worth(&world);
         assert_eq!(world.lend("2026-01-01", drawn), LoanStatus::Created);
-        assert_eq!(wealth(&world), before, "{drawn}");
+        assert_eq!(net_worth(&world), before, "{drawn}");
     }
 }
 
 /// On 1 February an instalment of 2,000.00 is due, with 31 days' interest on 10,000.00. Once it is paid, the day bears 4.00.
 #[test]
-fn what_is_due_bears_no_interest_for_the_day_of_a_settlement() {
+fn due_principal_accrues_nothing_on_settlement_day() {
     let product = Product {
         interest_on: InterestOn::Balance,
         settlement_day: SettlementDay::BearsInterest,
@@ -391,41 +391,41 @@ fn what_is_due_bears_no_interest_for_the_day_of_a_settlement() {
     for (behaviour, owed) in [(Behaviour::FIFTH, 1_015_900), (Behaviour::FOURTH, 1_016_000)] {
         let mut world = world(&product, behaviour);
         world.lend("2026-01-01", 1_000_000);
-        world.book_money(100_000);
+        world.fund_anna(100_000);
         world.day_end("2026-01-31");
         assert_eq!(world.view().payoff, Money::new(owed), "{behaviour}");
     }
     for through in ["2026-01-20", "2026-01-31", "2026-02-10", "2026-03-15"] {
         let mut world = world(&product, Behaviour::FIFTH);
         world.lend("2026-01-01", 1_000_000);
-        world.book_money(200_000);
+        world.fund_anna(200_000);
         world.day_end(through);
         let on = Day::parse(through).unwrap().plus_days(1).unwrap().to_string();
-        assert_eq!(world.act(&on, prepay(world.view().payoff)), LoanStatus::Created);
+        assert_eq!(world.apply_action(&on, prepay(world.view().payoff)), LoanStatus::Created);
         assert_eq!(world.view().state, LoanState::Closed, "{on}");
     }
 }
 
 #[test]
-fn a_bullet_of_another_term_is_as_if_it_had_been_agreed_at_the_outset() {
+fn bullet_term_change_matches_loan_opened_with_that_term() {
     let dues = |accrual, periods: u16, other: Option<u16>| {
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             amortisation: Some(Amortisation::Bullet),
             accrual: Some(accrual),
             ..microloan().terms
         };
         let mut world = world(&Product { terms, ..microloan() }, Behaviour::FIFTH);
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             rate: Some(Rate::annual(percent("12"))),
             periods: Some(periods),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         };
         let opening = Opening { terms, ..opening(1_000_000) };
-        assert_eq!(world.act("2026-01-31", LoanAct::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-31", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
         world.day_end("2026-04-09");
         if other.is_some() {
-            let change = LoanAct::Reschedule(Reschedule { periods: other, ..Reschedule::default() });
-            assert_eq!(world.act("2026-04-10", change), LoanStatus::Created);
+            let change = LoanAction::Reschedule(Reschedule { periods: other, ..Reschedule::default() });
+            assert_eq!(world.apply_action("2026-04-10", change), LoanStatus::Created);
         }
         world.view().rows.iter().map(|row| (row.due_on, row.due)).collect::<Vec<_>>()
     };
@@ -439,18 +439,18 @@ fn a_bullet_of_another_term_is_as_if_it_had_been_agreed_at_the_outset() {
 
 /// Half of 10,000.00 comes back after 90 days, with 450.00 of interest; the other half bears 2.50 on each of the 153 days until 1 September.
 #[test]
-fn a_prepaid_bullet_of_another_term_bears_on_what_is_left() {
-    let terms = StatedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
+fn prepaid_bullet_with_new_term_accrues_on_the_remainder() {
+    let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
     let product = Product { terms, prepayment: Prepayment::ShortenTerm, ..microloan() };
     let mut world = world(&product, Behaviour::FIFTH);
-    let terms = StatedTerms { periods: Some(12), ..opening(1).terms };
+    let terms = SpecifiedTerms { periods: Some(12), ..opening(1).terms };
     let opening = Opening { terms, ..opening(1_000_000) };
-    assert_eq!(world.act("2026-01-01", LoanAct::Disburse(Box::new(opening))), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
     world.day_end("2026-03-31");
-    assert_eq!(world.act("2026-04-01", prepay(Money::new(545_000))), LoanStatus::Created);
-    let term = |periods| LoanAct::Reschedule(Reschedule { periods: Some(periods), ..Reschedule::default() });
-    assert_eq!(world.act("2026-04-01", term(2)), LoanStatus::PeriodsMustExceedPast);
-    assert_eq!(world.act("2026-04-01", term(8)), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-04-01", prepay(Money::new(545_000))), LoanStatus::Created);
+    let term = |periods| LoanAction::Reschedule(Reschedule { periods: Some(periods), ..Reschedule::default() });
+    assert_eq!(world.apply_action("2026-04-01", term(2)), LoanStatus::PeriodsMustExceedPast);
+    assert_eq!(world.apply_action("2026-04-01", term(8)), LoanStatus::Created);
     let rows = world.view().rows;
     let last = rows.last().unwrap();
     assert_eq!((last.due_on.to_string().as_str(), rows.len()), ("2026-09-01", 2));
@@ -459,7 +459,7 @@ fn a_prepaid_bullet_of_another_term_bears_on_what_is_left() {
 
 /// Others bear 25.01 of the interest of 10,000.00 over five months, and 30.00 for each borrower at most.
 #[test]
-fn a_loan_holds_no_more_of_its_borrowers_subsidy_than_it_uses() {
+fn loan_reserves_only_the_subsidy_it_uses() {
     let subsidy = Subsidy {
         party: 9,
         points: percent("1"),
@@ -470,20 +470,20 @@ fn a_loan_holds_no_more_of_its_borrowers_subsidy_than_it_uses() {
     let mut act = |loan_id, act| {
         world.next_id += 1;
         let order = LoanOrder { id: world.next_id, loan_id, effective_on: date("2018-09-11"), act };
-        assert_eq!(world.order(order), LoanStatus::Created);
-        let borne = |loan| -> i128 {
+        assert_eq!(world.submit(order), LoanStatus::Created);
+        let subsidised = |loan| -> i128 {
             let view = world.book.loans().view(loan, world.book.accounts());
             view.map_or(0, |view| view.rows.iter().map(|row| row.subsidised.get()).sum())
         };
-        (world.next_id, [1, 2, 3].map(borne))
+        (world.next_id, [1, 2, 3].map(subsidised))
     };
-    let lend = || LoanAct::Disburse(Box::new(opening(1_000_000)));
-    let (mistake, borne) = act(1, lend());
-    assert_eq!(borne, [2_501, 0, 0]);
-    act(1, LoanAct::Reverse { event_id: mistake });
+    let lend = || LoanAction::Disburse(Box::new(opening(1_000_000)));
+    let (mistake, subsidised) = act(1, lend());
+    assert_eq!(subsidised, [2_501, 0, 0]);
+    act(1, LoanAction::Reverse { event_id: mistake });
     assert_eq!(act(2, lend()).1, [0, 2_501, 0], "what was taken back used nothing");
     let (settled, _) = act(2, prepay(Money::new(1_000_000)));
     assert_eq!(act(3, lend()).1, [0, 0, 2_501], "nor did a loan of no days");
-    let (_, borne) = act(2, LoanAct::Reverse { event_id: settled });
-    assert_eq!(borne, [0, 499, 2_501], "a loan that goes on has what the other one leaves");
+    let (_, subsidised) = act(2, LoanAction::Reverse { event_id: settled });
+    assert_eq!(subsidised, [0, 499, 2_501], "a loan that goes on has what the other one leaves");
 }

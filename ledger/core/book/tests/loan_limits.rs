@@ -6,12 +6,12 @@ use crate::world;
 
 use fen_book::loan::control::Role;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Amount, Code, Command, LimitChange, Prefetch, Stamp, Transfer, TransferFlags, TransferId};
+use fen_book::{Amount, Code, Command, LimitChange, Prefetch, Timestamp, Transfer, TransferFlags, TransferId};
 use world::{ANNA, CASH, CNY, World, microloan};
 
 fn apply(world: &mut World, command: &Command<'_>) {
     world.clock += u64::try_from(command.stamp_count()).unwrap();
-    world.book.apply(command, Stamp::new(world.clock), &Prefetch::nothing());
+    world.book.apply(command, Timestamp::new(world.clock), &Prefetch::nothing());
 }
 
 fn spend(world: &mut World, amount: u128, flags: TransferFlags) -> TransferId {
@@ -31,23 +31,23 @@ fn spend(world: &mut World, amount: u128, flags: TransferFlags) -> TransferId {
 }
 
 #[test]
-fn a_repayment_goes_to_the_limit_and_not_beyond() {
+fn repayment_respects_the_overdraft_limit() {
     let mut world = World::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     spend(&mut world, 1_000_000, TransferFlags::NONE);
-    assert_eq!(world.held(ANNA), 0);
+    assert_eq!(world.debit_balance(ANNA), 0);
     assert_eq!(world.repay("2018-09-11", 1), LoanStatus::ExceedsCredits);
     let change = LimitChange { account_id: ANNA, limit: Amount::new(50_000) };
     apply(&mut world, &Command::SetLimits(&[change]));
     assert_eq!(world.repay("2018-09-11", 50_001), LoanStatus::ExceedsCredits);
     assert_eq!(world.repay("2018-09-11", 50_000), LoanStatus::Created);
-    assert_eq!(world.held(ANNA), 50_000, "as far below nothing as she may go");
+    assert_eq!(world.debit_balance(ANNA), 50_000, "as far below nothing as she may go");
     assert_eq!(world.repay("2018-09-11", 1), LoanStatus::ExceedsCredits);
-    assert_eq!(world.control(Role::Principal), 965_000, "15,000 are the first interest, in advance");
+    assert_eq!(world.control_balance(Role::Principal), 965_000, "15,000 are the first interest, in advance");
 }
 
 #[test]
-fn a_repayment_does_not_take_what_is_reserved() {
+fn repayment_cannot_use_reserved_funds() {
     let mut world = World::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     let hold = spend(&mut world, 900_000, TransferFlags::PENDING);

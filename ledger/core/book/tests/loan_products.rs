@@ -7,8 +7,8 @@ use crate::world;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::contract::InterestOn;
 use fen_book::loan::holidays::Holidays;
-use fen_book::loan::order::LoanAct;
-use fen_book::loan::product::{Band, Product, StatedTerms};
+use fen_book::loan::order::LoanAction;
+use fen_book::loan::product::{Band, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_terms::{Day, DayCount, Percent, Rate, RateBasis};
@@ -20,7 +20,7 @@ use world::{World, microloan, opening, percent};
 fn lend(product: &Product, rate: Rate) -> LoanStatus {
     let mut opening = opening(100_000);
     opening.terms.rate = Some(rate);
-    World::new(product).act("2026-03-02", LoanAct::Disburse(Box::new(opening)))
+    World::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
 }
 
 fn banded(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
@@ -28,7 +28,7 @@ fn banded(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
 }
 
 #[test]
-fn a_band_holds_for_rates_by_the_year_and_by_the_day_alike() {
+fn rate_band_applies_to_annual_and_daily_rates() {
     let by_year = banded("4", "24", Some(RateBasis::Annual));
     for (rate, status) in [
         (Rate::annual(percent("24")), LoanStatus::Created),
@@ -48,7 +48,7 @@ fn a_band_holds_for_rates_by_the_year_and_by_the_day_alike() {
 }
 
 #[test]
-fn a_loan_has_as_many_instalments_as_its_product_allows() {
+fn instalment_count_must_be_within_the_product_band() {
     let product = Product { periods: Band { min: Some(3), max: Some(12) }, ..microloan() };
     for (periods, status) in [
         (2, LoanStatus::PeriodsOutsideProduct),
@@ -58,14 +58,14 @@ fn a_loan_has_as_many_instalments_as_its_product_allows() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(periods);
-        let lent = World::new(&product).act("2026-03-02", LoanAct::Disburse(Box::new(opening)));
-        assert_eq!(lent, status, "{periods} instalments");
+        let actual = World::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+        assert_eq!(actual, status, "{periods} instalments");
     }
 }
 
 /// Loans that run as most do are kept in few bytes; one that asks for more is folded from its events each time.
 #[test]
-fn a_loan_that_asks_for_more_is_folded() {
+fn loan_with_extra_features_is_folded() {
     let days_off = Holidays { days_off: vec![Day::parse("2026-10-01").unwrap()], ..Holidays::default() };
     for (product, folded) in [
         (microloan(), 0),
@@ -75,14 +75,14 @@ fn a_loan_that_asks_for_more_is_folded() {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(6);
         let mut world = World::new(&product);
-        assert_eq!(world.act("2026-03-02", LoanAct::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
         assert_eq!(world.book.loans().folded_count(), folded);
     }
 }
 
 #[test]
-fn a_count_that_the_product_fixes_is_no_loans_to_state() {
-    let fixed = StatedTerms { periods: Some(6), ..microloan().terms };
+fn loan_cannot_override_a_fixed_instalment_count() {
+    let fixed = SpecifiedTerms { periods: Some(6), ..microloan().terms };
     let product = Product { terms: fixed, ..microloan() };
     for (periods, status) in [
         (None, LoanStatus::Created),
@@ -91,28 +91,28 @@ fn a_count_that_the_product_fixes_is_no_loans_to_state() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = periods;
-        let lent = World::new(&product).act("2026-03-02", LoanAct::Disburse(Box::new(opening)));
-        assert_eq!(lent, status, "{periods:?} instalments");
+        let actual = World::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+        assert_eq!(actual, status, "{periods:?} instalments");
     }
 }
 
 #[test]
-fn without_its_meaning_a_band_is_held_against_the_bare_figure_as_released() {
+fn band_without_basis_compares_the_raw_rate_as_released() {
     let bare = banded("4", "24", None);
     assert_eq!(lend(&bare, Rate::daily(percent("12"))), LoanStatus::Created);
     assert_eq!(lend(&bare, Rate::annual(percent("3"))), LoanStatus::RateOutsideProduct);
 }
 
 #[test]
-fn a_rate_that_a_product_fixes_must_lie_in_its_band_by_the_same_measure() {
-    let terms = StatedTerms {
+fn fixed_rate_must_be_within_the_band_on_the_same_basis() {
+    let terms = SpecifiedTerms {
         rate: Some(Rate::daily(percent("0.05"))),
         day_count: Some(DayCount::Actual360),
         ..microloan().terms
     };
-    let of = |max: &str| Product { terms: terms.clone(), ..banded("4", max, Some(RateBasis::Annual)) };
-    assert_eq!(of("18").first_contradiction(), None, "360 days at 0.05 %");
-    assert_eq!(of("17.99").first_contradiction(), Some(ProductStatus::RateOutsideBand));
+    let with_max = |max: &str| Product { terms: terms.clone(), ..banded("4", max, Some(RateBasis::Annual)) };
+    assert_eq!(with_max("18").first_contradiction(), None, "360 days at 0.05 %");
+    assert_eq!(with_max("17.99").first_contradiction(), Some(ProductStatus::RateOutsideBand));
 }
 
 fn bytes(product: &Product) -> Vec<u8> {
@@ -120,17 +120,17 @@ fn bytes(product: &Product) -> Vec<u8> {
 }
 
 #[test]
-fn a_product_without_later_fields_has_the_bytes_of_the_first_release() {
+fn product_without_newer_fields_encodes_as_in_first_release() {
     let plain = bytes(&banded("4", "24", None));
     assert_eq!(plain.last(), Some(&0), "the last field of the first release: whether it collects in full");
     let in_full = Product { collects_in_full: true, ..banded("4", "24", None) };
     assert_eq!(bytes(&in_full).last(), Some(&1));
-    let stated = bytes(&banded("4", "24", Some(RateBasis::Annual)));
-    assert_eq!(stated[..plain.len() - 1], plain[..plain.len() - 1]);
-    assert_eq!(stated[plain.len() - 1..], [2, 1, 0, 1], "later fields follow: this one, by the year");
-    for wrong in [[2, 0, 0, 1], [2, 1, 0, 9], [4, 1, 0, 1], [0, 1, 0, 1]] {
-        let wrong = [&plain[..plain.len() - 1], &wrong[..]].concat();
-        assert!(LoanCommand::decode(&wrong).is_err(), "{wrong:?}");
+    let with_basis = bytes(&banded("4", "24", Some(RateBasis::Annual)));
+    assert_eq!(with_basis[..plain.len() - 1], plain[..plain.len() - 1]);
+    assert_eq!(with_basis[plain.len() - 1..], [2, 1, 0, 1], "later fields follow: this one, by the year");
+    for invalid in [[2, 0, 0, 1], [2, 1, 0, 9], [4, 1, 0, 1], [0, 1, 0, 1]] {
+        let invalid = [&plain[..plain.len() - 1], &invalid[..]].concat();
+        assert!(LoanCommand::decode(&invalid).is_err(), "{invalid:?}");
     }
 }
 
@@ -142,7 +142,7 @@ proptest! {
         is_daily: bool,
         day_count in proptest::sample::select(DayCount::ALL.to_vec()),
     ) {
-        let percent = |above, below| Percent::new(above, below).filter(|percent| !percent.exceeds_hundred());
+        let percent = |numerator, denominator| Percent::new(numerator, denominator).filter(|percent| !percent.exceeds_hundred());
         let (Some(percent), Some(max)) = (percent(rate, rate_over), percent(bound, bound_over)) else {
             return Ok(());
         };

@@ -3,7 +3,7 @@
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, Book, ChainEnd, ChainOutcome, Code,
     Command, CreateAccountStatus, CreateTransferStatus, LedgerCode, LimitChange, OpeningStatus, Prefetch,
-    Reply, SetLimitStatus, Stamp, Transfer, TransferFlags, TransferId,
+    Reply, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
 };
 
 fn account(id: u128, flags: AccountFlags) -> Account {
@@ -30,8 +30,8 @@ fn transfer(id: u128, amount: u128, flags: TransferFlags) -> Transfer {
 }
 
 fn apply(book: &mut Book, command: &Command<'_>) -> Reply {
-    let stamp = Stamp::new(book.clock().get() + command.stamp_count() as u64);
-    book.apply(command, stamp, &Prefetch::nothing())
+    let timestamp = Timestamp::new(book.clock().get() + command.stamp_count() as u64);
+    book.apply(command, timestamp, &Prefetch::nothing())
 }
 
 fn open(book: &mut Book, openings: &[AccountOpening]) -> Vec<OpeningStatus> {
@@ -40,7 +40,7 @@ fn open(book: &mut Book, openings: &[AccountOpening]) -> Vec<OpeningStatus> {
 }
 
 /// Anna's account, with 50 on it and an overdraft of 30.
-fn of_anna() -> AccountOpening {
+fn anna_opening() -> AccountOpening {
     AccountOpening {
         account: account(2, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
         limit: Amount::new(30),
@@ -52,15 +52,15 @@ fn of_anna() -> AccountOpening {
 }
 
 /// The bank's cash, and Anna's account.
-fn anna() -> Book {
-    anna_under(Behaviour::FIRST)
+fn book_with_anna() -> Book {
+    book_with_anna_at_version(Behaviour::FIRST)
 }
 
-fn anna_under(version: Behaviour) -> Book {
+fn book_with_anna_at_version(version: Behaviour) -> Book {
     let mut book = Book::new();
     book.behave(version);
     apply(&mut book, &Command::CreateAccounts(&[account(1, AccountFlags::NONE)]));
-    let opening = of_anna();
+    let opening = anna_opening();
     let created = OpeningStatus { account: CreateAccountStatus::Created, transfer: None };
     assert_eq!(open(&mut book, &[opening]), [created]);
     let exists = OpeningStatus { account: CreateAccountStatus::Exists, transfer: None };
@@ -69,36 +69,36 @@ fn anna_under(version: Behaviour) -> Book {
 }
 
 #[test]
-fn an_account_exists_only_as_it_was_opened() {
+fn retried_opening_must_match_the_original() {
     use CreateAccountStatus::{Exists, ExistsWithDifferentLimit, ExistsWithDifferentOpeningBalance};
-    let base = of_anna();
-    let (nothing, amount) = (Amount::ZERO, Amount::new);
+    let base = anna_opening();
+    let (zero, amount) = (Amount::ZERO, Amount::new);
     let cases = [
         (base, Exists),
         (AccountOpening { limit: amount(31), ..base }, ExistsWithDifferentLimit),
         (AccountOpening { opening_credit: amount(51), ..base }, ExistsWithDifferentOpeningBalance),
         (
-            AccountOpening { opening_credit: nothing, opening_debit: amount(50), ..base },
+            AccountOpening { opening_credit: zero, opening_debit: amount(50), ..base },
             ExistsWithDifferentOpeningBalance,
         ),
         (AccountOpening { opening_debit: amount(50), ..base }, ExistsWithDifferentOpeningBalance),
         (AccountOpening { transfer_id: TransferId::new(101), ..base }, ExistsWithDifferentOpeningBalance),
         (AccountOpening { contra_account_id: AccountId::new(9), ..base }, ExistsWithDifferentOpeningBalance),
         // What is not asked for is not compared.
-        (AccountOpening { limit: nothing, opening_credit: nothing, ..base }, Exists),
+        (AccountOpening { limit: zero, opening_credit: zero, ..base }, Exists),
     ];
-    let mut book = anna_under(Behaviour::FIFTH);
-    let mut before = anna_under(Behaviour::FOURTH);
+    let mut book = book_with_anna_at_version(Behaviour::FIFTH);
+    let mut version_4_book = book_with_anna_at_version(Behaviour::FOURTH);
     for (opening, expected) in cases {
         assert_eq!(open(&mut book, &[opening])[0].account, expected, "{opening:?}");
-        assert_eq!(open(&mut before, &[opening])[0].account, Exists);
+        assert_eq!(open(&mut version_4_book, &[opening])[0].account, Exists);
     }
     // Whatever came since, an opening that is sent again is the same.
     let change = LimitChange { account_id: AccountId::new(2), limit: amount(40) };
     apply(&mut book, &Command::SetLimits(&[change]));
     assert_eq!(pay(&mut book, &[transfer(1, 80, TransferFlags::NONE)]), [CreateTransferStatus::Created]);
     assert_eq!(open(&mut book, &[base])[0].account, Exists);
-    assert_eq!(book.account(AccountId::new(2)).map(|anna| anna.credits_posted), Some(amount(50)));
+    assert_eq!(book.account(AccountId::new(2)).map(|anna_account| anna_account.credits_posted), Some(amount(50)));
 }
 
 fn pay(book: &mut Book, events: &[Transfer]) -> Vec<CreateTransferStatus> {
@@ -113,8 +113,8 @@ fn pay(book: &mut Book, events: &[Transfer]) -> Vec<CreateTransferStatus> {
 }
 
 #[test]
-fn an_overdraft_bears_its_limit_and_no_more() {
-    let mut book = anna();
+fn overdraft_is_capped_at_its_limit() {
+    let mut book = book_with_anna();
     let none = TransferFlags::NONE;
     let statuses = pay(&mut book, &[transfer(1, 80, none), transfer(2, 1, none)]);
     assert_eq!(statuses, [CreateTransferStatus::Created, CreateTransferStatus::ExceedsCredits]);
@@ -131,8 +131,8 @@ fn an_overdraft_bears_its_limit_and_no_more() {
 }
 
 #[test]
-fn an_opening_is_made_whole_or_not_at_all() {
-    let mut book = anna();
+fn opening_is_atomic() {
+    let mut book = book_with_anna();
     let accounts_before = book.accounts().len();
     let base = AccountOpening {
         account: account(3, AccountFlags::NONE),
@@ -141,30 +141,30 @@ fn an_opening_is_made_whole_or_not_at_all() {
         ..AccountOpening::default()
     };
     let amount = Amount::new(5);
-    let refused = [
+    let invalid = [
         AccountOpening { limit: amount, ..base },
         AccountOpening { opening_debit: amount, opening_credit: amount, ..base },
         AccountOpening { opening_debit: amount, ..base },
         AccountOpening { opening_debit: amount, contra_account_id: AccountId::new(1), ..base },
     ];
-    let only = |account| OpeningStatus { account, transfer: None };
-    let because = |transfer| OpeningStatus {
+    let account_status = |account| OpeningStatus { account, transfer: None };
+    let rejected_because = |transfer| OpeningStatus {
         account: CreateAccountStatus::OpeningBalanceRefused,
         transfer: Some(transfer),
     };
     let expected = [
-        only(CreateAccountStatus::LimitNeedsALimitingFlag),
-        only(CreateAccountStatus::OpeningBalanceHasTwoSides),
-        because(CreateTransferStatus::CreditAccountNotFound),
-        because(CreateTransferStatus::IdAlreadyFailed),
+        account_status(CreateAccountStatus::LimitNeedsALimitingFlag),
+        account_status(CreateAccountStatus::OpeningBalanceHasTwoSides),
+        rejected_because(CreateTransferStatus::CreditAccountNotFound),
+        rejected_because(CreateTransferStatus::IdAlreadyFailed),
     ];
-    assert_eq!(open(&mut book, &refused), expected);
+    assert_eq!(open(&mut book, &invalid), expected);
     assert_eq!(book.accounts().len(), accounts_before);
 }
 
 #[test]
-fn a_chain_of_reservations_ends_as_one() {
-    let mut book = anna();
+fn pending_chain_resolves_atomically() {
+    let mut book = book_with_anna();
     let linked = TransferFlags::PENDING.with(TransferFlags::LINKED);
     let reserved =
         [transfer(11, 10, linked), transfer(12, 20, linked), transfer(13, 30, TransferFlags::PENDING)];
@@ -175,14 +175,14 @@ fn a_chain_of_reservations_ends_as_one() {
         flags: TransferFlags::POST_PENDING_TRANSFER,
         ..ChainEnd::default()
     };
-    let mut ended = |events: &[ChainEnd]| -> Vec<(CreateTransferStatus, u32)> {
+    let mut end_chains = |events: &[ChainEnd]| -> Vec<(CreateTransferStatus, u32)> {
         let Reply::ChainEnds(outcomes) = apply(&mut book, &Command::EndChains(events)) else {
             panic!("chain ends")
         };
         outcomes.iter().map(|ChainOutcome { outcome, members }| (outcome.status, *members)).collect()
     };
-    let both = ChainEnd { flags: TransferFlags::NONE, ..end(20, 12) };
-    let first = ended(&[both, end(20, 99), end(21, 12), end(21, 13), end(21, 100), end(30, 12)]);
+    let without_flags = ChainEnd { flags: TransferFlags::NONE, ..end(20, 12) };
+    let outcomes_seen = end_chains(&[without_flags, end(20, 99), end(21, 12), end(21, 13), end(21, 100), end(30, 12)]);
     let expected = [
         (CreateTransferStatus::FlagsAreMutuallyExclusive, 0),
         (CreateTransferStatus::PendingTransferNotFound, 0),
@@ -191,7 +191,7 @@ fn a_chain_of_reservations_ends_as_one() {
         (CreateTransferStatus::ExistsWithDifferentPendingId, 0),
         (CreateTransferStatus::PendingTransferAlreadyPosted, 0),
     ];
-    assert_eq!(first, expected);
+    assert_eq!(outcomes_seen, expected);
     assert!(book.pendings().is_empty());
-    assert_eq!(book.account(AccountId::new(2)).map(|anna| anna.debits_posted), Some(Amount::new(60)));
+    assert_eq!(book.account(AccountId::new(2)).map(|anna_account| anna_account.debits_posted), Some(Amount::new(60)));
 }

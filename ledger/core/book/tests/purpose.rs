@@ -1,6 +1,6 @@
 //! Money with a purpose: what a rule lets through, and what it refuses by name.
 
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::LoanCommand;
@@ -8,7 +8,7 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::snapshot::Restore;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command,
-    CreateTransferStatus as Paid, LedgerCode, Prefetch, Reply, Stamp, Transfer, TransferFlags, TransferId,
+    CreateTransferStatus as Paid, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Day;
 
@@ -40,14 +40,14 @@ impl Bank {
         let mut bank = Self { book, transfers: 0 };
         let account =
             |id, code, flags| Account { id, ledger: LedgerCode::new(156), code, flags, ..Account::default() };
-        let own = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let (bank_code, plain) = (Code::new(1), Code::new(2));
         bank.apply(&Command::CreateAccounts(&[
             account(BANK, bank_code, AccountFlags::NONE),
-            account(FUND, plain, own),
-            account(SUPPLIER, plain, own),
-            account(CASINO, plain, own),
-            account(STAFF, WAGES, own),
+            account(FUND, plain, no_overdraft),
+            account(SUPPLIER, plain, no_overdraft),
+            account(CASINO, plain, no_overdraft),
+            account(STAFF, WAGES, no_overdraft),
         ]));
         bank.close_through(day("2026-03-01"));
         assert_eq!(bank.pay(BANK, FUND, 100_000), Paid::Created);
@@ -55,8 +55,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let stamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Stamp::new(stamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
     }
 
     fn close_through(&mut self, last: Day) {
@@ -64,8 +64,8 @@ impl Bank {
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
     }
 
-    fn agree(&mut self, act: AgreementAct) -> Status {
-        let order = AgreementOrder { account_id: FUND, effective_on: BusinessDate::default(), act };
+    fn agree(&mut self, action: AgreementAction) -> Status {
+        let order = AgreementOrder { account_id: FUND, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
@@ -75,7 +75,7 @@ impl Bank {
     }
 
     fn rule(&mut self, rule: SpendingRule) -> Status {
-        self.agree(AgreementAct::SetRule(Box::new(rule)))
+        self.agree(AgreementAction::SetRule(Box::new(rule)))
     }
 
     fn send(&mut self, transfers: &[Transfer]) -> Vec<Paid> {
@@ -126,7 +126,7 @@ impl Bank {
 }
 
 #[test]
-fn a_special_fund_pays_wages_and_listed_suppliers_and_the_rest_goes_back() {
+fn special_fund_pays_listed_payees_and_returns_the_remainder() {
     let mut bank = Bank::new();
     let fund = SpendingRule {
         payees: vec![SUPPLIER],
@@ -154,28 +154,28 @@ fn a_special_fund_pays_wages_and_listed_suppliers_and_the_rest_goes_back() {
     assert_eq!((bank.balance(FUND), bank.balance(STAFF)), (0, 30_000), "the rest went back");
     assert_eq!(bank.pay(BANK, FUND, 5), Paid::Created);
     assert_eq!(bank.pay(FUND, STAFF, 5), Paid::OutsideDatesOfRule);
-    assert_eq!(bank.agree(AgreementAct::EndRule), Status::Created);
+    assert_eq!(bank.agree(AgreementAction::EndRule), Status::Created);
     assert_eq!(bank.pay(FUND, CASINO, 5), Paid::Created);
-    assert_eq!(bank.agree(AgreementAct::EndRule), Status::RuleNotFound);
+    assert_eq!(bank.agree(AgreementAction::EndRule), Status::RuleNotFound);
 }
 
 #[test]
-fn what_is_held_does_not_go_with_the_rest_but_once_it_is_released() {
-    for (version, left) in [(Behaviour::THIRD, 0), (Behaviour::FOURTH, 60_000)] {
+fn held_funds_join_the_remainder_only_after_release() {
+    for (version, remaining) in [(Behaviour::THIRD, 0), (Behaviour::FOURTH, 60_000)] {
         let mut bank = Bank::of(version);
         let until = Some(day("2026-12-31"));
         let rule = SpendingRule { until, rest_to: Some(BANK), ..SpendingRule::default() };
         assert_eq!(bank.rule(rule), Status::Created);
-        let hold = AgreementAct::Hold { reference: 5, amount: Amount::new(60_000), released_by: vec![] };
+        let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(60_000), released_by: vec![] };
         assert_eq!(bank.agree(hold), Status::Created);
         bank.close_through(day("2026-12-31"));
-        assert_eq!(bank.balance(FUND), left);
+        assert_eq!(bank.balance(FUND), remaining);
         let mut bank = bank.restored();
         bank.close_through(day("2027-01-05"));
-        assert_eq!(bank.balance(FUND), left);
+        assert_eq!(bank.balance(FUND), remaining);
         assert_eq!(bank.agree(release(5, 20_000, None)), Status::Created);
         bank.close_through(day("2027-01-06"));
-        assert_eq!(bank.balance(FUND), left.min(20_000));
+        assert_eq!(bank.balance(FUND), remaining.min(20_000));
         assert_eq!(bank.agree(release(5, 0, None)), Status::Created);
         bank.close_through(day("2027-01-07"));
         assert_eq!(bank.balance(FUND), 0);
@@ -186,7 +186,7 @@ fn what_is_held_does_not_go_with_the_rest_but_once_it_is_released() {
 }
 
 #[test]
-fn reservations_and_chains_count_as_they_are_made_and_given_back() {
+fn reservations_and_chains_count_as_spending_until_released() {
     let mut bank = Bank::new();
     let card = SpendingRule {
         total_max: Some(Amount::new(1_000)),
@@ -215,17 +215,17 @@ fn reservations_and_chains_count_as_they_are_made_and_given_back() {
 }
 
 #[test]
-fn what_a_court_holds_cannot_be_spent_and_comes_in_all_the_same() {
+fn hold_blocks_debits_but_not_credits() {
     let mut bank = Bank::new();
     let hold =
-        |amount| AgreementAct::Hold { reference: 5, amount: Amount::new(amount), released_by: Vec::new() };
+        |amount| AgreementAction::Hold { reference: 5, amount: Amount::new(amount), released_by: Vec::new() };
     assert_eq!(bank.agree(hold(99_000)), Status::Created);
     assert_eq!(bank.agree(hold(99_000)), Status::Exists);
     assert_eq!(bank.agree(hold(1)), Status::ExistsWithDifferentAmount);
     assert_eq!(bank.pay(FUND, STAFF, 1_001), Paid::ExceedsHolds);
     assert_eq!(bank.pay(FUND, STAFF, 1_000), Paid::Created);
     assert_eq!(
-        bank.agree(AgreementAct::Hold { reference: 6, amount: Amount::MAX, released_by: Vec::new() }),
+        bank.agree(AgreementAction::Hold { reference: 6, amount: Amount::MAX, released_by: Vec::new() }),
         Status::Created
     );
     assert_eq!(bank.pay(BANK, FUND, 500), Paid::Created);
@@ -239,16 +239,16 @@ fn what_a_court_holds_cannot_be_spent_and_comes_in_all_the_same() {
     assert_eq!(bank.book.purposes().get(slot), None, "nothing is left beside the account");
 }
 
-fn release(reference: u128, left: u128, by: Option<AccountId>) -> AgreementAct {
-    AgreementAct::Release { reference, left: Amount::new(left), by }
+fn release(reference: u128, remaining: u128, by: Option<AccountId>) -> AgreementAction {
+    AgreementAction::Release { reference, left: Amount::new(remaining), by }
 }
 
 #[test]
-fn a_hold_that_two_release_waits_until_both_say_the_same() {
+fn joint_hold_needs_matching_approvals() {
     let mut bank = Bank::new();
     let (tenant, landlord) = (Some(STAFF), Some(SUPPLIER));
     let released_by = vec![STAFF, SUPPLIER];
-    let hold = AgreementAct::Hold { reference: 5, amount: Amount::new(90_000), released_by };
+    let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(90_000), released_by };
     assert_eq!(bank.agree(hold), Status::Created);
     assert_eq!(bank.agree(release(5, 0, None)), Status::ReleaseNeedsAName);
     assert_eq!(bank.agree(release(5, 0, Some(CASINO))), Status::NotForThisPartyToRelease);
@@ -274,23 +274,23 @@ fn a_hold_that_two_release_waits_until_both_say_the_same() {
 }
 
 #[test]
-fn a_rule_that_allows_nothing_is_refused() {
+fn unsatisfiable_rule_is_rejected() {
     let mut bank = Bank::new();
-    let free = SpendingRule::default;
-    let wrong = [
-        SpendingRule { from: Some(day("2026-05-01")), until: Some(day("2026-04-30")), ..free() },
-        SpendingRule { until: Some(day("2026-03-01")), ..free() },
-        SpendingRule { day_max: Some(Amount::ZERO), ..free() },
-        SpendingRule { payments_max: Some(0), ..free() },
-        SpendingRule { rest_to: Some(BANK), ..free() },
+    let unrestricted = SpendingRule::default;
+    let invalid_rules = [
+        SpendingRule { from: Some(day("2026-05-01")), until: Some(day("2026-04-30")), ..unrestricted() },
+        SpendingRule { until: Some(day("2026-03-01")), ..unrestricted() },
+        SpendingRule { day_max: Some(Amount::ZERO), ..unrestricted() },
+        SpendingRule { payments_max: Some(0), ..unrestricted() },
+        SpendingRule { rest_to: Some(BANK), ..unrestricted() },
     ];
-    for rule in wrong {
+    for rule in invalid_rules {
         assert_eq!(bank.rule(rule.clone()), Status::RuleContradictsItself, "{rule:?}");
     }
     let until = Some(day("2026-04-30"));
     for rest_to in [FUND, AccountId::new(404)] {
         assert_eq!(
-            bank.rule(SpendingRule { until, rest_to: Some(rest_to), ..free() }),
+            bank.rule(SpendingRule { until, rest_to: Some(rest_to), ..unrestricted() }),
             Status::RestAccountNotFound
         );
     }
@@ -311,9 +311,9 @@ fn record() -> CustomerRecord {
 }
 
 #[test]
-fn a_customers_record_limits_all_of_his_accounts() {
+fn customer_limits_apply_to_all_accounts() {
     let mut bank = Bank::new();
-    let set = |bank: &mut Bank, record| bank.agree(AgreementAct::SetCustomer(Box::new(record)));
+    let set = |bank: &mut Bank, record| bank.agree(AgreementAction::SetCustomer(Box::new(record)));
     assert_eq!(set(&mut bank, record()), Status::Created);
     assert_eq!(set(&mut bank, record()), Status::Exists);
     // An account that is opened later is his, too, and may be overdrawn.
@@ -349,20 +349,20 @@ fn a_customers_record_limits_all_of_his_accounts() {
     assert_eq!(set(&mut bank, closed.clone()), Status::CustomerHasABalance);
     assert_eq!(set(&mut bank, CustomerRecord { day_max: None, year_max: None, ..record() }), Status::Created);
     for account in [FUND, second] {
-        let there = bank.balance(account);
-        assert_eq!(bank.pay(account, SUPPLIER, there), Paid::Created);
+        let balance = bank.balance(account);
+        assert_eq!(bank.pay(account, SUPPLIER, balance), Paid::Created);
     }
     assert_eq!(set(&mut bank, closed.clone()), Status::Created);
     assert_eq!(bank.pay(BANK, FUND, 1), Paid::CustomerIsClosed);
-    let (_, found) = bank.book.agreed_on(second).unwrap();
-    assert_eq!(found.unwrap().spent_on(day("2026-03-04")).1, 20_000 + 150_000);
+    let (_, customer) = bank.book.agreed_on(second).unwrap();
+    assert_eq!(customer.unwrap().spent_on(day("2026-03-04")).1, 20_000 + 150_000);
 }
 
 #[test]
-fn a_period_is_closed_once_it_is_over_and_reopened() {
+fn ended_period_can_be_closed_and_reopened() {
     let mut bank = Bank::new();
-    let close = |bank: &mut Bank, through| bank.agree(AgreementAct::ClosePeriod { through: day(through) });
-    let reopen = |bank: &mut Bank, from| bank.agree(AgreementAct::ReopenPeriod { from: day(from) });
+    let close = |bank: &mut Bank, through| bank.agree(AgreementAction::ClosePeriod { through: day(through) });
+    let reopen = |bank: &mut Bank, from| bank.agree(AgreementAction::ReopenPeriod { from: day(from) });
     assert_eq!(close(&mut bank, "2026-03-31"), Status::PeriodIsNotOver);
     assert_eq!(reopen(&mut bank, "2026-02-01"), Status::PeriodIsNotClosed);
     assert_eq!(close(&mut bank, "2026-02-28"), Status::Created);

@@ -1,14 +1,14 @@
 //! Receivables in the book against a simple model: who holds how much of which claim, and what everyone has in money.
 
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAct, ReceivableOrder};
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus as Status;
 use fen_book::snapshot::{Restore, Table};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command,
-    CreateTransferStatus, LedgerCode, Prefetch, Reply, Stamp, Transfer, TransferId,
+    CreateTransferStatus, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_terms::Day;
 use proptest::prelude::*;
@@ -27,7 +27,7 @@ fn day(text: &str) -> Day {
 
 struct Bank {
     book: Book,
-    ids: u128,
+    last_id: u128,
     /// What is agreed of the claims that are confirmed next.
     late: LateTerms,
     /// Of the last checkpoint.
@@ -39,12 +39,12 @@ impl Bank {
     fn new() -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
-        let mut bank = Self { book, ids: 0, late: LateTerms::default(), pages: BTreeMap::new() };
+        let mut bank = Self { book, last_id: 0, late: LateTerms::default(), pages: BTreeMap::new() };
         let account =
             |id, flags| Account { id, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
-        let own = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-        let firms = FIRMS.map(|firm| account(firm, own));
-        bank.apply(&Command::CreateAccounts(&[account(CASH, AccountFlags::NONE), account(BUYER, own)]));
+        let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        let firms = FIRMS.map(|firm| account(firm, no_overdraft));
+        bank.apply(&Command::CreateAccounts(&[account(CASH, AccountFlags::NONE), account(BUYER, no_overdraft)]));
         bank.apply(&Command::CreateAccounts(&firms));
         bank.close_through(day("2026-03-31"));
         for firm in FIRMS {
@@ -54,8 +54,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let stamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Stamp::new(stamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
     }
 
     fn close_through(&mut self, last: Day) {
@@ -72,9 +72,9 @@ impl Bank {
     }
 
     fn pay_in(&mut self, to: AccountId, amount: u128) {
-        self.ids += 1;
+        self.last_id += 1;
         let transfer = Transfer {
-            id: TransferId::new(self.ids),
+            id: TransferId::new(self.last_id),
             debit_account_id: CASH,
             credit_account_id: to,
             amount: Amount::new(amount),
@@ -85,10 +85,10 @@ impl Bank {
         self.apply(&Command::CreateTransfers(&[transfer]));
     }
 
-    fn order(&mut self, debtor: AccountId, receivable_id: u128, act: ReceivableAct) -> AgreementStatus {
-        let act = AgreementAct::Receivable(ReceivableOrder { receivable_id, act });
-        let order = AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act };
-        let command = AgreementCommand::Orders(vec![order]);
+    fn submit(&mut self, debtor: AccountId, receivable_id: u128, action: ReceivableAction) -> AgreementStatus {
+        let action = AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action });
+        let submit = AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
+        let command = AgreementCommand::Orders(vec![submit]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
             panic!("another answer")
@@ -98,19 +98,19 @@ impl Bank {
 
     fn confirm(&mut self, claim: u128, amount: u128, due_on: Day) {
         let amount = Amount::new(amount);
-        let act = ReceivableAct::Confirm {
+        let action = ReceivableAction::Confirm {
             supplier: FIRMS[0],
             amount,
             due_on,
             is_elsewhere: false,
             late: self.late,
         };
-        assert_eq!(self.order(BUYER, claim, act), AgreementStatus::Receivable(Status::Created));
+        assert_eq!(self.submit(BUYER, claim, action), AgreementStatus::Receivable(Status::Created));
     }
 
-    fn passing(&mut self, from: AccountId, to: AccountId, amount: u128) -> Passing {
-        self.ids += 1;
-        let (id, amount) = (self.ids, Amount::new(amount));
+    fn assignment(&mut self, from: AccountId, to: AccountId, amount: u128) -> Passing {
+        self.last_id += 1;
+        let (id, amount) = (self.last_id, Amount::new(amount));
         Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false }
     }
 
@@ -120,12 +120,12 @@ impl Bank {
         account.credits_posted.get() - account.debits_posted.get()
     }
 
-    fn held(&self, claim: u128) -> BTreeMap<AccountId, u128> {
-        let mut held = BTreeMap::new();
+    fn holdings(&self, claim: u128) -> BTreeMap<AccountId, u128> {
+        let mut holdings = BTreeMap::new();
         for holding in self.book.receivable(claim).unwrap().holdings {
-            *held.entry(holding.account_id).or_default() += holding.amount.get();
+            *holdings.entry(holding.account_id).or_default() += holding.amount.get();
         }
-        held
+        holdings
     }
 
     /// The same book from its checkpoint, which has the pages that did not change from the one before.
@@ -142,14 +142,14 @@ impl Bank {
             restore.page(table.number(), *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(told(&book), told(&self.book), "a checkpoint keeps all of a receivable");
+        assert_eq!(serialized_receivables(&book), serialized_receivables(&self.book), "a checkpoint keeps all of a receivable");
         Self { book, ..self }
     }
 }
 
-fn told(book: &Book) -> Vec<u8> {
+fn serialized_receivables(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
-    book.receivables().feed(&mut |more| bytes.extend_from_slice(more));
+    book.receivables().feed(&mut |chunk| bytes.extend_from_slice(chunk));
     bytes
 }
 
@@ -160,19 +160,19 @@ struct Model {
 }
 
 impl Model {
-    fn give(&mut self, claim: u128, (from, to): (AccountId, AccountId), amount: u128) -> bool {
-        let held = self.parts.entry((claim, from)).or_default();
-        if amount == 0 || amount > *held {
+    fn assign(&mut self, claim: u128, (from, to): (AccountId, AccountId), amount: u128) -> bool {
+        let holdings = self.parts.entry((claim, from)).or_default();
+        if amount == 0 || amount > *holdings {
             return false;
         }
-        *held -= amount;
+        *holdings -= amount;
         *self.parts.entry((claim, to)).or_default() += amount;
         true
     }
 
-    fn held(&self, claim: u128) -> BTreeMap<AccountId, u128> {
-        let of_claim = self.parts.iter().filter(|((of, _), amount)| *of == claim && **amount > 0);
-        of_claim.map(|((_, holder), amount)| (*holder, *amount)).collect()
+    fn holdings(&self, claim: u128) -> BTreeMap<AccountId, u128> {
+        let claim_parts = self.parts.iter().filter(|((claim_id, _), amount)| *claim_id == claim && **amount > 0);
+        claim_parts.map(|((_, holder), amount)| (*holder, *amount)).collect()
     }
 }
 
@@ -180,9 +180,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
     #[test]
-    fn parts_change_hands_as_in_the_model_and_are_paid(
+    fn assignments_and_payments_match_the_model(
         amounts in proptest::collection::vec(1_u128..90_000, 1..4),
-        acts in proptest::collection::vec((0_usize..4, 0_usize..4, 0_usize..4, 0_u128..60_000, 0_u128..4), 0..40),
+        actions in proptest::collection::vec((0_usize..4, 0_usize..4, 0_usize..4, 0_u128..60_000, 0_u128..4), 0..40),
         funded in 0_u128..200_000,
     ) {
         let mut bank = Bank::new();
@@ -193,32 +193,32 @@ proptest! {
             model.parts.insert((claim, FIRMS[0]), *amount);
         }
         let count = u128::try_from(amounts.len()).unwrap();
-        for (number, (claim, from, to, amount, price)) in acts.into_iter().enumerate() {
+        for (number, (claim, from, to, amount, price)) in actions.into_iter().enumerate() {
             let claim = u128::try_from(claim).unwrap() % count + 1;
             let (from, to) = (FIRMS[from], FIRMS[to]);
-            let passing = Passing { with_recourse: number % 3 == 0, ..bank.passing(from, to, amount) };
+            let assignment = Passing { with_recourse: number % 3 == 0, ..bank.assignment(from, to, amount) };
             // A price of nothing is passing on; else a quarter, a half or three quarters of the amount.
             let price = amount * price / 4;
             let is_sale = price > 0;
-            let act = if is_sale {
-                ReceivableAct::Sell { passing, price: Amount::new(price) }
+            let action = if is_sale {
+                ReceivableAction::Sell { passing: assignment, price: Amount::new(price) }
             } else {
-                ReceivableAct::Pass(passing)
+                ReceivableAction::Pass(assignment)
             };
-            let expected = from != to && (!is_sale || model.money[&to] >= price) && model.give(claim, (from, to), amount);
+            let expected = from != to && (!is_sale || model.money[&to] >= price) && model.assign(claim, (from, to), amount);
             if expected && is_sale {
                 *model.money.get_mut(&to).unwrap() -= price;
                 *model.money.get_mut(&from).unwrap() += price;
             }
-            let status = bank.order(AccountId::ZERO, claim, act.clone());
+            let status = bank.submit(AccountId::ZERO, claim, action.clone());
             prop_assert_eq!(status == AgreementStatus::Receivable(Status::Created), expected, "{}", status);
             if expected {
-                prop_assert_eq!(bank.order(BUYER, claim, act).name(), "exists");
+                prop_assert_eq!(bank.submit(BUYER, claim, action).name(), "exists");
             }
             if number % 8 == 5 {
                 bank = bank.restored();
             }
-            prop_assert_eq!(bank.held(claim), model.held(claim));
+            prop_assert_eq!(bank.holdings(claim), model.holdings(claim));
             prop_assert_eq!(bank.book.receivables().faults(), Vec::<String>::new());
         }
         for firm in FIRMS {
@@ -230,66 +230,66 @@ proptest! {
         let owed: u128 = amounts.iter().sum();
         let after: u128 = FIRMS.iter().map(|firm| bank.balance(*firm)).sum();
         prop_assert_eq!(after - before, funded.min(owed), "the buyer pays what it has, and nobody else loses any");
-        let left: u128 = (1..=count).map(|claim| bank.book.receivable(claim).unwrap().outstanding.get()).sum();
-        prop_assert_eq!(left, owed - funded.min(owed));
+        let outstanding: u128 = (1..=count).map(|claim| bank.book.receivable(claim).unwrap().outstanding.get()).sum();
+        prop_assert_eq!(outstanding, owed - funded.min(owed));
         prop_assert_eq!(bank.book.receivables().faults(), Vec::<String>::new());
         bank = bank.restored();
-        bank.pay_in(BUYER, left);
+        bank.pay_in(BUYER, outstanding);
         bank.close_through(day("2026-05-02"));
         for claim in 1..=count {
             let view = bank.book.receivable(claim).unwrap();
             prop_assert_eq!((view.outstanding.get(), view.holdings.len()), (0, 0), "all is paid in the end");
         }
-        prop_assert_eq!(bank.balance(BUYER), funded + left - owed);
+        prop_assert_eq!(bank.balance(BUYER), funded + outstanding - owed);
     }
 }
 
 /// Two gateways pay at once: one hears a refusal and says so first, the other one's payment has arrived.
 #[test]
-fn who_has_paid_for_a_part_has_it_whatever_was_heard_first() {
+fn paid_part_is_assigned_even_if_a_rejection_was_reported_first() {
     let mut bank = Bank::new();
-    let there = AccountId::new(99);
+    let remote = AccountId::new(99);
     bank.confirm(1, 50_000, day("2026-04-30"));
-    let sold = Passing { is_elsewhere: true, ..bank.passing(FIRMS[0], there, 20_000) };
-    let act = ReceivableAct::Sell { passing: sold, price: Amount::new(19_000) };
-    assert_eq!(bank.order(BUYER, 1, act).name(), "created");
-    let settle = |is_paid| ReceivableAct::Settle { id: sold.id, is_paid };
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(false)).name(), "created");
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[0], 50_000)]));
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(true)).name(), "created");
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[0], 30_000), (there, 20_000)]));
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(true)).name(), "exists");
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(false)).name(), "nothing_under_way");
+    let sold = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    let action = ReceivableAction::Sell { passing: sold, price: Amount::new(19_000) };
+    assert_eq!(bank.submit(BUYER, 1, action).name(), "created");
+    let settle = |is_paid| ReceivableAction::Settle { id: sold.id, is_paid };
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(false)).name(), "created");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 50_000)]));
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(true)).name(), "created");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 30_000), (remote, 20_000)]));
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(true)).name(), "exists");
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(false)).name(), "nothing_under_way");
 }
 
 #[test]
-fn a_payment_over_shards_sets_the_part_aside_until_it_has_arrived() {
+fn cross_shard_sale_reserves_the_part_until_paid() {
     let mut bank = Bank::new();
-    let there = AccountId::new(99);
+    let remote = AccountId::new(99);
     bank.confirm(1, 50_000, day("2026-04-30"));
-    let sell = |passing| ReceivableAct::Sell { passing, price: Amount::new(19_000) };
-    let unknown = bank.passing(FIRMS[0], there, 20_000);
-    assert_eq!(bank.order(BUYER, 1, sell(unknown)).name(), "holder_account_not_found");
-    let first = Passing { is_elsewhere: true, ..bank.passing(FIRMS[0], there, 20_000) };
-    assert_eq!(bank.order(BUYER, 1, sell(first)).name(), "created");
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[0], 50_000)]), "no claim without money");
-    let more = bank.passing(FIRMS[0], FIRMS[1], 30_001);
-    assert_eq!(bank.order(BUYER, 1, ReceivableAct::Pass(more)).name(), "exceeds_holding");
+    let sell = |assignment| ReceivableAction::Sell { passing: assignment, price: Amount::new(19_000) };
+    let unknown = bank.assignment(FIRMS[0], remote, 20_000);
+    assert_eq!(bank.submit(BUYER, 1, sell(unknown)).name(), "holder_account_not_found");
+    let first = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "created");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 50_000)]), "no claim without money");
+    let too_large = bank.assignment(FIRMS[0], FIRMS[1], 30_001);
+    assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(too_large)).name(), "exceeds_holding");
     let due = bank.book.receivable_payments(9);
     assert_eq!(
         (due[0].id, due[0].debit_account_id, due[0].credit_account_id),
-        (TransferId::new(first.id), there, FIRMS[0])
+        (TransferId::new(first.id), remote, FIRMS[0])
     );
     assert_eq!((due[0].amount, due[0].user_data_128, due.len()), (Amount::new(19_000), 1, 1));
-    let settle = |id, is_paid| ReceivableAct::Settle { id, is_paid };
+    let settle = |id, is_paid| ReceivableAction::Settle { id, is_paid };
     let mut bank = bank.restored();
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(first.id, false)).name(), "created");
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(first.id, false)).name(), "exists");
-    assert_eq!(bank.order(BUYER, 1, sell(first)).name(), "id_already_failed");
-    let second = Passing { is_elsewhere: true, ..bank.passing(FIRMS[0], there, 20_000) };
-    assert_eq!(bank.order(BUYER, 1, sell(second)).name(), "created");
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(second.id, true)).name(), "created");
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[0], 30_000), (there, 20_000)]));
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(first.id, false)).name(), "created");
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(first.id, false)).name(), "exists");
+    assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "id_already_failed");
+    let second = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    assert_eq!(bank.submit(BUYER, 1, sell(second)).name(), "created");
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(second.id, true)).name(), "created");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 30_000), (remote, 20_000)]));
 
     // On the due day the holder here is paid at once, the one elsewhere by a payment that has an id of its own.
     bank.pay_in(BUYER, 50_000);
@@ -298,34 +298,34 @@ fn a_payment_over_shards_sets_the_part_aside_until_it_has_arrived() {
     let due = bank.book.receivable_payments(9)[0];
     assert_eq!(
         (due.debit_account_id, due.credit_account_id, due.amount),
-        (BUYER, there, Amount::new(20_000))
+        (BUYER, remote, Amount::new(20_000))
     );
     assert!(due.id.get() >> 127 == 0 && bank.book.receivable(1).unwrap().outstanding.get() == 20_000);
-    assert_eq!(bank.order(AccountId::ZERO, 1, settle(due.id.get(), true)).name(), "created");
+    assert_eq!(bank.submit(AccountId::ZERO, 1, settle(due.id.get(), true)).name(), "created");
     assert_eq!(bank.book.receivable(1).unwrap().outstanding, Amount::ZERO);
 }
 
 #[test]
-fn recourse_goes_back_along_those_who_passed_the_part_on() {
+fn recourse_follows_the_assignment_chain() {
     let mut bank = Bank::new();
     bank.confirm(1, 9_000, day("2026-04-30"));
     for (from, to) in [(0, 1), (1, 2)] {
-        let passing = Passing { with_recourse: true, ..bank.passing(FIRMS[from], FIRMS[to], 9_000) };
-        assert_eq!(bank.order(BUYER, 1, ReceivableAct::Pass(passing)).name(), "created");
+        let assignment = Passing { with_recourse: true, ..bank.assignment(FIRMS[from], FIRMS[to], 9_000) };
+        assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(assignment)).name(), "created");
     }
     assert_eq!(bank.book.receivable(1).unwrap().holdings[0].recourse_to, [FIRMS[1], FIRMS[0]]);
     bank.close_through(day("2026-04-30"));
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[1], 9_000)]));
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[1], 9_000)]));
     assert_eq!((bank.balance(FIRMS[2]), bank.balance(FIRMS[1])), (109_000, 91_000));
     bank.close_through(day("2026-05-02"));
-    assert_eq!(bank.held(1), BTreeMap::from([(FIRMS[0], 9_000)]), "nobody answers to the supplier");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 9_000)]), "nobody answers to the supplier");
     let view = bank.book.receivable(1).unwrap();
     assert_eq!((view.days_past_due, view.class.name()), (3, "special_mention"));
     assert_eq!(bank.balance(FIRMS[0]), 91_000);
 }
 
 #[test]
-fn every_status_has_a_number_of_its_own() {
+fn status_numbers_round_trip() {
     for status in Status::ALL {
         let status = AgreementStatus::Receivable(*status);
         assert_eq!(AgreementStatus::from_number(status.number()), Some(status));
@@ -337,13 +337,13 @@ fn every_status_has_a_number_of_its_own() {
 }
 
 #[test]
-fn what_is_paid_late_bears_the_penalty_interest_agreed() {
+fn late_payment_incurs_agreed_penalty_interest() {
     let mut bank = Bank::new();
     // 18 % a year: 5 fen a day on 100.00.
     bank.late = LateTerms { penalty_rate: 180_000, product_id: 0 };
     bank.confirm(1, 10_000, day("2026-04-30"));
-    let part = bank.passing(FIRMS[0], FIRMS[1], 3_333);
-    assert_eq!(bank.order(BUYER, 1, ReceivableAct::Pass(part)).name(), "created");
+    let part = bank.assignment(FIRMS[0], FIRMS[1], 3_333);
+    assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(part)).name(), "created");
     bank.pay_in(BUYER, 1_000);
     bank.close_through(day("2026-04-30"));
     assert_eq!(
@@ -364,17 +364,17 @@ fn what_is_paid_late_bears_the_penalty_interest_agreed() {
     bank.pay_in(BUYER, 10_000);
     bank.close_through(day("2026-05-20"));
     assert_eq!((bank.book.receivable(1).unwrap().outstanding.get(), bank.balance(BUYER)), (0, 5_953));
-    let again = LateTerms { penalty_rate: 170_000, product_id: 0 };
+    let different_terms = LateTerms { penalty_rate: 170_000, product_id: 0 };
     let (amount, due_on) = (Amount::new(10_000), day("2026-04-30"));
-    let act = ReceivableAct::Confirm { supplier: FIRMS[0], amount, due_on, is_elsewhere: false, late: again };
-    assert_eq!(bank.order(BUYER, 1, act.clone()).name(), "exists_with_different_late_terms");
+    let action = ReceivableAction::Confirm { supplier: FIRMS[0], amount, due_on, is_elsewhere: false, late: different_terms };
+    assert_eq!(bank.submit(BUYER, 1, action.clone()).name(), "exists_with_different_late_terms");
     let unknown = LateTerms { penalty_rate: 0, product_id: 9 };
-    let act = ReceivableAct::Confirm {
+    let action = ReceivableAction::Confirm {
         supplier: FIRMS[0],
         amount,
         due_on: day("2026-06-30"),
         is_elsewhere: false,
         late: unknown,
     };
-    assert_eq!(bank.order(BUYER, 2, act).name(), "product_not_found");
+    assert_eq!(bank.submit(BUYER, 2, action).name(), "product_not_found");
 }

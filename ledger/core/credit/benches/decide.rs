@@ -3,9 +3,9 @@
 //! The rows are random, so that processors cannot learn the way.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_credit::sample::{Numbers, model};
+use fen_credit::sample::{SampleRng, model};
 use fen_credit::{
-    Decider, FeatureFault, FeatureReader, Features, Given, Model, Policy, Request, Scorer, Scratch,
+    Decider, InvalidFeature, FeatureReader, Features, FeatureInput, Model, Policy, Request, Scorer, Scratch,
 };
 use std::hint::black_box;
 
@@ -25,12 +25,12 @@ limit = "20000000"
 decision = "refuse"
 "#;
 
-fn rows(decider: &Decider, numbers: &mut Numbers) -> Result<Vec<Features>, Vec<FeatureFault>> {
+fn rows(decider: &Decider, rng: &mut SampleRng) -> Result<Vec<Features>, Vec<InvalidFeature>> {
     let mut reader = FeatureReader::new(decider.schema());
     let row = |_| {
         for feature in decider.schema().features() {
-            let value = numbers.value();
-            reader.put(&feature.name, value.as_deref().map_or(Given::Missing, Given::Number));
+            let value = rng.value();
+            reader.put(&feature.name, value.as_deref().map_or(FeatureInput::Missing, FeatureInput::Number));
         }
         reader.finish()
     };
@@ -38,13 +38,13 @@ fn rows(decider: &Decider, numbers: &mut Numbers) -> Result<Vec<Features>, Vec<F
 }
 
 fn decide(criterion: &mut Criterion) {
-    let mut numbers = Numbers::new(7);
-    let text = model(&mut numbers, FEATURES, TREES);
+    let mut rng = SampleRng::new(7);
+    let text = model(&mut rng, FEATURES, TREES);
     let model = Model::read(text.as_bytes()).expect("a whole model");
     let policy = Policy::read(POLICY).expect("a whole policy");
     let decider = Decider::new(policy, |_| Ok(model.clone())).expect("they fit");
     let scorer = Scorer::new(model, decider.schema()).expect("its own schema");
-    let rows = rows(&decider, &mut numbers).expect("all features");
+    let rows = rows(&decider, &mut rng).expect("all features");
     let mut scratch = Scratch::default();
 
     let mut group = criterion.benchmark_group("decide");

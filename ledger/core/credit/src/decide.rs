@@ -3,7 +3,7 @@
 //! **Invariants.** The same policy, models, request and stop switch give the same decision, on every machine. Nothing is approved above the
 //! band's limit or above what the policy lets pass without a person.
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::hash::{DecisionHash, FeaturesHash, FileHash};
 use crate::model::{Model, ModelScale, Scorer, Scratch};
 use crate::policy::{Band, Policy, PolicyOutcome};
@@ -84,12 +84,12 @@ pub struct Reason<'d> {
     /// How much it moved the score (of trees: their sum, before it becomes a probability).
     pub points: Points,
     /// The policy's words for it.
-    pub words: Option<&'d str>,
+    pub description: Option<&'d str>,
 }
 
 /// What the other model says; it decides nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Opinion {
+pub struct ShadowResult {
     /// The model.
     pub model: FileHash,
     /// Its score.
@@ -130,7 +130,7 @@ pub struct Decision<'d> {
     /// The signed records that features came from.
     pub shared: Vec<ConsentedRecord>,
     /// The other model of two.
-    pub other: Option<Opinion>,
+    pub shadow: Option<ShadowResult>,
 }
 
 impl Decision<'_> {
@@ -172,22 +172,22 @@ impl Decider {
     /// Binds a policy to its models; `model` finds one by what the policy calls it.
     pub fn new(
         policy: Policy,
-        mut model: impl FnMut(&str) -> Result<Model, FileFault>,
-    ) -> Result<Decider, FileFault> {
+        mut model: impl FnMut(&str) -> Result<Model, FileError>,
+    ) -> Result<Decider, FileError> {
         let champion = model(&policy.model)?;
         let challenger = policy.challenger.as_ref().map(|other| model(&other.model)).transpose()?;
         let features = std::iter::once(&champion).chain(&challenger).map(Model::features);
-        let schema = Schema::of(features).map_err(|fault| FileFault::field("model", fault.to_string()))?;
-        if let Some(name) = policy.words.keys().find(|name| schema.place(name).is_none()) {
-            return Err(FileFault::field(format!("words.{name}"), "no model asks for this feature"));
+        let schema = Schema::of(features).map_err(|error| FileError::field("model", error.to_string()))?;
+        if let Some(name) = policy.reason_texts.keys().find(|name| schema.index_of(name).is_none()) {
+            return Err(FileError::field(format!("words.{name}"), "no model asks for this feature"));
         }
         let shared = policy.sources.iter().flat_map(|source| &source.features);
-        if let Some(name) = shared.into_iter().find(|name| schema.place(name).is_none()) {
-            return Err(FileFault::field("sources.features", format!("no model asks for '{name}'")));
+        if let Some(name) = shared.into_iter().find(|name| schema.index_of(name).is_none()) {
+            return Err(FileError::field("sources.features", format!("no model asks for '{name}'")));
         }
         let bind = |model| {
             Scorer::new(model, &schema)
-                .ok_or_else(|| FileFault::field("model", "asks for features that are not in the schema"))
+                .ok_or_else(|| FileError::field("model", "asks for features that are not in the schema"))
         };
         let (champion, challenger) = (bind(champion)?, challenger.map(bind).transpose()?);
         Ok(Decider { policy, schema, champion, challenger })
@@ -208,24 +208,24 @@ impl Decider {
         let hash = request.features.hash(&self.schema);
         let subject =
             request.subject.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
-        let own = (&self.champion, self.policy.bands.as_slice());
-        let second = self.policy.challenger.as_ref().zip(self.challenger.as_ref());
-        let is_challenged =
-            second.is_some_and(|(terms, scorer)| is_in_share(terms.share, scorer.model().hash(), &subject));
-        let second = second.map(|(terms, scorer)| (scorer, terms.bands.as_slice()));
-        let (deciding, watching) = match second {
-            Some(second) if is_challenged => (second, Some(own)),
-            second => (own, second),
+        let champion = (&self.champion, self.policy.bands.as_slice());
+        let challenger = self.policy.challenger.as_ref().zip(self.challenger.as_ref());
+        let challenger_decides =
+            challenger.is_some_and(|(terms, scorer)| is_in_share(terms.share, scorer.model().hash(), &subject));
+        let challenger = challenger.map(|(terms, scorer)| (scorer, terms.bands.as_slice()));
+        let (deciding, shadowing) = match challenger {
+            Some(challenger) if challenger_decides => (challenger, Some(champion)),
+            challenger => (champion, challenger),
         };
-        let other = watching.map(|(scorer, bands)| {
+        let shadow = shadowing.map(|(scorer, bands)| {
             let score = scorer.score(request.features, scratch);
-            Opinion { model: scorer.model().hash(), score, outcome: band(bands, score).outcome }
+            ShadowResult { model: scorer.model().hash(), score, outcome: band(bands, score).outcome }
         });
         let (scorer, bands) = deciding;
         let score = scorer.score(request.features, scratch);
         let band = band(bands, score);
         let unseen = scorer.unseen(scratch);
-        let (outcome, cause) = self.judge(request, band, !unseen.is_empty());
+        let (outcome, cause) = self.evaluate_policy(request, band, !unseen.is_empty());
         let limit = band.limit.map(|limit| match outcome {
             PolicyOutcome::Approve => limit.min(self.policy.automatic_up_to),
             PolicyOutcome::Refer | PolicyOutcome::Refuse => limit,
@@ -242,21 +242,21 @@ impl Decider {
             periods: band.periods.filter(|_| outcome != PolicyOutcome::Refuse),
             reasons: strongest
                 .iter()
-                .map(|one| self.reason(request.features, one.feature, one.points))
+                .map(|contribution| self.reason(request.features, contribution.feature, contribution.points))
                 .collect(),
             unseen: unseen
                 .iter()
-                .filter_map(|at| Some(self.schema.features().get(*at)?.name.as_str()))
+                .filter_map(|index| Some(self.schema.features().get(*index)?.name.as_str()))
                 .collect(),
             model: scorer.model().hash(),
             features: hash,
             policy: self.policy.hash,
             shared: request.shared.to_vec(),
-            other,
+            shadow,
         }
     }
 
-    fn judge(&self, request: &Request, band: &Band, has_unseen: bool) -> (PolicyOutcome, Cause) {
+    fn evaluate_policy(&self, request: &Request, band: &Band, has_unseen: bool) -> (PolicyOutcome, Cause) {
         if request.is_stopped || self.policy.is_stopped {
             return (PolicyOutcome::Refer, Cause::Stopped);
         }
@@ -278,10 +278,10 @@ impl Decider {
         }
     }
 
-    fn reason(&self, features: &Features, at: usize, points: Points) -> Reason<'_> {
-        let feature = &self.schema.features()[at];
-        let words = self.policy.words.get(&feature.name).map(String::as_str);
-        Reason { feature: &feature.name, value: self.schema.show(features, at), points, words }
+    fn reason(&self, features: &Features, index: usize, points: Points) -> Reason<'_> {
+        let feature = &self.schema.features()[index];
+        let description = self.policy.reason_texts.get(&feature.name).map(String::as_str);
+        Reason { feature: &feature.name, value: self.schema.format_value(features, index), points, description }
     }
 }
 
@@ -305,16 +305,16 @@ fn direction(bands: &[Band], outcome: PolicyOutcome) -> Option<bool> {
 fn is_in_share(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&challenger.get()).update(subject);
-    let draw =
+    let sample =
         hasher.finalize().as_bytes().iter().take(8).fold(0_u128, |sum, byte| sum << 8 | u128::from(*byte));
-    draw * u128::from(share.denominator()) * 100 < u128::from(share.numerator()) << 64
+    sample * u128::from(share.denominator()) * 100 < u128::from(share.numerator()) << 64
 }
 
 impl Schema {
     /// A feature's value, for people.
-    pub fn show(&self, features: &Features, at: usize) -> String {
-        let value = features.values()[at];
-        match &self.features()[at].kind {
+    pub fn format_value(&self, features: &Features, index: usize) -> String {
+        let value = features.values()[index];
+        match &self.features()[index].kind {
             FeatureKind::Number | FeatureKind::Code => value.to_string(),
             FeatureKind::OneOf(texts) => {
                 let text = value.code().and_then(|code| texts.get(usize::try_from(code).ok()?));

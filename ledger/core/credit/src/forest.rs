@@ -29,18 +29,18 @@ pub(crate) enum Child {
 
 /// What a node asks of its feature.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum SplitQuestion {
+pub(crate) enum SplitCondition {
     /// Whether it is at most this; and where a missing value and zero go.
     AtMost { threshold: i64, missing_left: bool, zero_left: bool },
     /// Whether it is among these categories: so many words of bits, from this one on.
-    Among { first: u32, words: u32 },
+    InSet { first: u32, words: u32 },
 }
 
 /// Moved in one step: the answer "yes" is the first of each pair.
 #[derive(Clone, Copy, Debug)]
 struct TreeNode {
     threshold: i64,
-    moves: [i64; 2],
+    deltas: [i64; 2],
     next: [u32; 2],
     feature: u16,
     rule: u8,
@@ -48,7 +48,7 @@ struct TreeNode {
 
 const MISSING_LEFT: u8 = 1;
 const ZERO_LEFT: u8 = 2;
-const AMONG: u8 = 4;
+const IN_SET: u8 = 4;
 /// Set in `next` where a leaf is reached.
 const END: u32 = 1 << 31;
 
@@ -66,8 +66,8 @@ pub(crate) const NODES_MAX: usize = 1 << 22;
 
 impl Forest {
     /// Adds what an average case gets.
-    pub(crate) fn raise(&mut self, by: Points) {
-        self.base += by.get();
+    pub(crate) fn add_to_base(&mut self, delta: Points) {
+        self.base += delta.get();
     }
 
     /// Where the next node will stand.
@@ -77,66 +77,66 @@ impl Forest {
 
     /// The tree that begins with the next node.
     pub(crate) fn begin_tree(&mut self) {
-        self.roots.push(place(self.nodes.len()));
+        self.roots.push(to_u32(self.nodes.len()));
     }
 
     /// Keeps a set of categories, as words of bits.
-    pub(crate) fn keep_categories(&mut self, words: &[u32]) -> SplitQuestion {
-        let first = place(self.categories.len());
+    pub(crate) fn store_categories(&mut self, words: &[u32]) -> SplitCondition {
+        let first = to_u32(self.categories.len());
         self.categories.extend(words);
-        SplitQuestion::Among { first, words: place(words.len()) }
+        SplitCondition::InSet { first, words: to_u32(words.len()) }
     }
 
     /// Adds a node: the feature that it asks, and for "yes" and "no" the child and how the score moves.
-    pub(crate) fn push(&mut self, feature: u16, question: SplitQuestion, children: [(Child, Points); 2]) {
-        let (threshold, rule) = match question {
-            SplitQuestion::AtMost { threshold, missing_left, zero_left } => {
+    pub(crate) fn push(&mut self, feature: u16, condition: SplitCondition, children: [(Child, Points); 2]) {
+        let (threshold, rule) = match condition {
+            SplitCondition::AtMost { threshold, missing_left, zero_left } => {
                 let missing = if missing_left { MISSING_LEFT } else { 0 };
                 (threshold, missing | if zero_left { ZERO_LEFT } else { 0 })
             }
-            SplitQuestion::Among { first, words } => ((i64::from(first) << 32) | i64::from(words), AMONG),
+            SplitCondition::InSet { first, words } => ((i64::from(first) << 32) | i64::from(words), IN_SET),
         };
         let next = children.map(|(child, _)| match child {
-            Child::Node(place) => place,
+            Child::Node(node_index) => node_index,
             Child::Leaf => END,
         });
-        self.nodes.push(TreeNode { threshold, moves: children.map(|(_, by)| by.get()), next, feature, rule });
+        self.nodes.push(TreeNode { threshold, deltas: children.map(|(_, delta)| delta.get()), next, feature, rule });
     }
 
     /// Adds up the trees for a row of keys, and each feature's contributions into `contributions`.
     pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
         for root in &self.roots {
-            let mut at = *root;
-            while at & END == 0 {
-                let node = &self.nodes[index(at)];
+            let mut position = *root;
+            while position & END == 0 {
+                let node = &self.nodes[index(position)];
                 let feature = usize::from(node.feature);
-                let side = usize::from(!self.answer(node, row[feature]));
-                let by = node.moves[side];
-                contributions[feature] = contributions[feature].saturating_add(by);
-                sum += by;
-                at = node.next[side];
+                let side = usize::from(!self.goes_left(node, row[feature]));
+                let delta = node.deltas[side];
+                contributions[feature] = contributions[feature].saturating_add(delta);
+                sum += delta;
+                position = node.next[side];
             }
         }
         sum
     }
 
     #[inline]
-    fn answer(&self, node: &TreeNode, key: i64) -> bool {
-        if node.rule & AMONG != 0 {
-            return self.is_among(node.threshold, key);
+    fn goes_left(&self, node: &TreeNode, key: i64) -> bool {
+        if node.rule & IN_SET != 0 {
+            return self.is_in_set(node.threshold, key);
         }
         let special = if key == i64::MIN { MISSING_LEFT } else { ZERO_LEFT };
         if key == i64::MIN || key == 0 { node.rule & special != 0 } else { key <= node.threshold }
     }
 
-    fn is_among(&self, set: i64, code: i64) -> bool {
+    fn is_in_set(&self, set: i64, code: i64) -> bool {
         let (first, words) = (set >> 32, set & i64::from(u32::MAX));
         let word = code >> 5;
         if code < 0 || word >= words {
             return false;
         }
-        let word = usize::try_from(first + word).ok().and_then(|at| self.categories.get(at));
+        let word = usize::try_from(first + word).ok().and_then(|position| self.categories.get(position));
         word.is_some_and(|word| word >> (code & 31) & 1 == 1)
     }
 }
@@ -150,11 +150,11 @@ pub(crate) fn output(sum: Points, output: Output) -> Points {
 }
 
 /// Places are below [`NODES_MAX`], which the reader of files sees to.
-fn place(size: usize) -> u32 {
+fn to_u32(size: usize) -> u32 {
     u32::try_from(size).unwrap_or(END)
 }
 
 #[allow(clippy::as_conversions, reason = "a u32 fits a usize wherever Fen runs")]
-const fn index(place: u32) -> usize {
-    place as usize
+const fn index(node_index: u32) -> usize {
+    node_index as usize
 }

@@ -79,12 +79,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hashes_go_to_text_and_back() {
+    fn hashes_round_trip_through_text() {
         let hash = FileHash::of(b"abc");
         let text = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!((hash.to_string().as_str(), FileHash::parse(text)), (text, Some(hash)));
-        for wrong in ["", "ba78", &text.replace('b', "g"), &format!("{text}00"), &"é".repeat(32)] {
-            assert_eq!(FileHash::parse(wrong), None, "{wrong}");
+        for invalid in ["", "ba78", &text.replace('b', "g"), &format!("{text}00"), &"é".repeat(32)] {
+            assert_eq!(FileHash::parse(invalid), None, "{invalid}");
         }
     }
 }

@@ -37,7 +37,7 @@
 #![deny(clippy::float_arithmetic, clippy::as_conversions)]
 
 mod decide;
-mod fault;
+mod error;
 mod files;
 mod forest;
 mod hash;
@@ -51,16 +51,16 @@ pub mod scorecard;
 pub mod shared;
 mod value;
 
-pub use decide::{Cause, Decider, Decision, Opinion, Reason, Request};
-pub use fault::FileFault;
-pub use files::{keep, open_model, open_policy};
+pub use decide::{Cause, Decider, Decision, ShadowResult, Reason, Request};
+pub use error::FileError;
+pub use files::{store_model, open_model, open_policy};
 pub use hash::{DecisionHash, FeaturesHash, FileHash, RecordHash};
 pub use lightgbm::TREES_MAX;
 pub use model::{Contribution, FILE_BYTES_MAX, Model, ModelScale, Scorer, Scratch};
 pub use policy::{BANDS_MAX, Band, Challenger, Policy, PolicyOutcome, SandboxLimits};
 pub use schema::{
-    FEATURES_MAX, Feature, FeatureError, FeatureFault, FeatureKind, FeatureReader, Features, Given, Schema,
-    SchemaFault,
+    FEATURES_MAX, Feature, FeatureErrorKind, InvalidFeature, FeatureKind, FeatureReader, Features, FeatureInput, Schema,
+    SchemaError,
 };
 pub use shared::{ConsentedRecord, FactSource};
 pub use value::{FeatureValue, NotANumber, Points};

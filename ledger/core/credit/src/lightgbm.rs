@@ -10,7 +10,7 @@ mod header;
 mod lines;
 mod tree;
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::forest::{Forest, Output};
 use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
 use header::LightGbmHeader;
@@ -32,39 +32,39 @@ pub(crate) struct LightGbmFile {
 }
 
 /// Whether a text begins as such a file does.
-pub(crate) fn is_one(text: &str) -> bool {
+pub(crate) fn is_lightgbm(text: &str) -> bool {
     text.lines().next().is_some_and(|line| line.trim_end() == "tree")
 }
 
 /// Reads a file.
-pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileFault> {
+pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut lines = NumberedLines::new(text);
     let header = LightGbmHeader::read(&mut lines)?;
     let mut features = header.features()?;
     let mut forest = Forest::default();
-    let mut uses = vec![None; features.len()];
+    let mut categorical_use = vec![None; features.len()];
     let mut trees = 0;
     while lines.peek().is_some_and(|line| line.text.starts_with("Tree=")) {
         if trees == TREES_MAX {
-            return Err(FileFault::whole(format!("it has more than {TREES_MAX} trees, which is the most")));
+            return Err(FileError::file(format!("it has more than {TREES_MAX} trees, which is the most")));
         }
-        tree::read(&mut lines, &mut forest, &mut uses)?;
+        tree::read(&mut lines, &mut forest, &mut categorical_use)?;
         trees += 1;
         lines.skip_empty();
     }
-    ends_whole(&lines, trees, &header)?;
-    for (feature, is_category) in features.iter_mut().zip(&uses) {
+    check_complete(&lines, trees, &header)?;
+    for (feature, is_category) in features.iter_mut().zip(&categorical_use) {
         match (is_category, &feature.kind) {
             (Some(true), FeatureKind::Number) => feature.kind = FeatureKind::Code,
             (Some(false), FeatureKind::Code) => {
-                let what = "is a category in feature_infos, but a tree compares it as a number";
-                return Err(FileFault::field(&feature.name, what));
+                let message = "is a category in feature_infos, but a tree compares it as a number";
+                return Err(FileError::field(&feature.name, message));
             }
             (Some(_) | None, FeatureKind::Number | FeatureKind::Code | FeatureKind::OneOf(_)) => {}
         }
     }
-    let listed = rest(&mut lines, &header.version)?;
-    if let Some((line, json)) = listed {
+    let pandas_categories = read_trailer(&mut lines, &header.version)?;
+    if let Some((line, json)) = pandas_categories {
         name_categories(line, json, &mut features)?;
     }
     let LightGbmHeader { output, is_mean, version, .. } = header;
@@ -72,55 +72,55 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileFault> {
 }
 
 /// A file that was cut off has fewer trees than it says, or no end.
-fn ends_whole(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileFault> {
-    if header.trees.is_some_and(|stated| stated != trees) {
-        let stated = header.trees.unwrap_or_default();
-        let what = format!("the file is cut off or changed: {stated} trees are stated, {trees} are there");
-        return Err(FileFault::field("tree_sizes", what));
+fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileError> {
+    if header.trees.is_some_and(|declared| declared != trees) {
+        let declared = header.trees.unwrap_or_default();
+        let message = format!("the file is cut off or changed: {declared} trees are stated, {trees} are there");
+        return Err(FileError::field("tree_sizes", message));
     }
     if trees == 0 {
-        return Err(FileFault::whole("it has no trees"));
+        return Err(FileError::file("it has no trees"));
     }
     let is_end = |text: &str| text == "end of trees" || text.starts_with("feature importances");
     match lines.peek() {
         Some(line) if is_end(line.text) => Ok(()),
         Some(line) => {
-            Err(FileFault::at(line.number, "", format!("'{}' is not a part of a tree", short(line.text))))
+            Err(FileError::at(line.number, "", format!("'{}' is not a part of a tree", excerpt(line.text))))
         }
-        None => Err(FileFault::whole("the file is cut off behind its last tree")),
+        None => Err(FileError::file("the file is cut off behind its last tree")),
     }
 }
 
 /// The first characters of a text that may be long.
-fn short(text: &str) -> String {
+fn excerpt(text: &str) -> String {
     text.chars().take(40).collect()
 }
 
 /// What stands behind the trees: the line and text of the categories that pandas had, if there are any.
-fn rest<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Option<(usize, &'t str)>, FileFault> {
+fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Option<(usize, &'t str)>, FileError> {
     const KEY: &str = "pandas_categorical:";
-    let cut_off =
-        || Err(FileFault::whole("the file is cut off behind its trees, where categories may be listed"));
+    let truncated =
+        || Err(FileError::file("the file is cut off behind its trees, where categories may be listed"));
     // Not every release that wrote v2 told the parameters.
-    let (mut has_end, mut listed) = (version == "v2", None);
+    let (mut has_end, mut pandas_categories) = (version == "v2", None);
     while let Some(line) = lines.next() {
         match line.text {
             "parameters:" => has_end = false,
             "end of parameters" => has_end = true,
             text => match text.strip_prefix(KEY) {
-                Some(json) => listed = Some((line.number, json)),
-                None if !text.is_empty() && KEY.starts_with(text) => return cut_off(),
+                Some(json) => pandas_categories = Some((line.number, json)),
+                None if !text.is_empty() && KEY.starts_with(text) => return truncated(),
                 None => {}
             },
         }
     }
-    if has_end { Ok(listed) } else { cut_off() }
+    if has_end { Ok(pandas_categories) } else { truncated() }
 }
 
 /// Gives categorical features the values that pandas had for them.
-fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileFault> {
+fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
     let lists: Option<Vec<Vec<&RawValue>>> = serde_json::from_str(json).map_err(|_| {
-        FileFault::at(line, "pandas_categorical", "the file is cut off, or this is not a list of lists")
+        FileError::at(line, "pandas_categorical", "the file is cut off, or this is not a list of lists")
     })?;
     let lists = lists.unwrap_or_default();
     if lists.is_empty() {
@@ -129,13 +129,13 @@ fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<
     let categorical = features.iter_mut().filter(|feature| feature.kind == FeatureKind::Code);
     let categorical: Vec<&mut Feature> = categorical.collect();
     if categorical.len() != lists.len() {
-        let what = format!(
+        let message = format!(
             "{} columns have categories, but {} features are categorical, so it is not known which are which; \
              train with codes in place of ordered or constant categories",
             lists.len(),
             categorical.len()
         );
-        return Err(FileFault::at(line, "pandas_categorical", what));
+        return Err(FileError::at(line, "pandas_categorical", message));
     }
     for (feature, list) in categorical.into_iter().zip(lists) {
         // Numbers and truth values keep their text.

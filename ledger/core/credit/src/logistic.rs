@@ -18,15 +18,15 @@ pub(crate) fn logistic(points: Points, steepness: Points) -> Points {
     let product = u128::from(points.get().unsigned_abs()) * u128::from(steepness.get().unsigned_abs());
     let is_negative = (points.get() < 0) != (steepness.get() < 0);
     // The product is in units of 10^-20, which is 2^-20 * 5^-20.
-    let far = product / one / one >= 40;
-    let small = if far { 0 } else { exp_of_minus((product << (SCALE - 20)) / 5_u128.pow(20)) };
-    let part = if is_negative { small } else { ONE };
-    let share = (part * one + u128::midpoint(ONE, small)) / (ONE + small);
-    Points::new(i64::try_from(share).unwrap_or(Points::ONE.get()))
+    let is_saturated = product / one / one >= 40;
+    let exp_term = if is_saturated { 0 } else { exp_neg((product << (SCALE - 20)) / 5_u128.pow(20)) };
+    let numerator = if is_negative { exp_term } else { ONE };
+    let probability = (numerator * one + u128::midpoint(ONE, exp_term)) / (ONE + exp_term);
+    Points::new(i64::try_from(probability).unwrap_or(Points::ONE.get()))
 }
 
 /// `exp(-x)` for an `x` of at most 40.
-fn exp_of_minus(x: u128) -> u128 {
+fn exp_neg(x: u128) -> u128 {
     let (halvings, rest) = (x / LN_2, x % LN_2);
     let series = (1..=TERMS).rev().fold(ONE, |sum, n| ONE - ((rest * sum) >> SCALE) / n);
     series >> halvings
@@ -38,17 +38,17 @@ mod tests {
 
     /// Held against the float function, which is exact to far more than ten decimals.
     #[test]
-    fn it_is_the_logistic_function() {
+    fn matches_floating_point_logistic() {
         for steepness in [1.0, 0.5, 2.0, -1.0] {
             for step in -4_500_i32..=4_500 {
                 let x = f64::from(step) / 100.0;
-                let wanted = 1.0 / (1.0 + (-steepness * x).exp());
-                let found = logistic(Points::of(x).unwrap(), Points::of(steepness).unwrap());
-                let found: f64 = found.to_string().parse().unwrap();
-                assert!((found - wanted).abs() <= 1.01e-10, "{steepness} * {x}: {found}, not {wanted}");
+                let expected = 1.0 / (1.0 + (-steepness * x).exp());
+                let actual = logistic(Points::from_f64(x).unwrap(), Points::from_f64(steepness).unwrap());
+                let actual: f64 = actual.to_string().parse().unwrap();
+                assert!((actual - expected).abs() <= 1.01e-10, "{steepness} * {x}: {actual}, not {expected}");
             }
         }
-        assert_eq!(logistic(Points::ZERO, Points::ONE), Points::of(0.5).unwrap());
+        assert_eq!(logistic(Points::ZERO, Points::ONE), Points::from_f64(0.5).unwrap());
         assert_eq!(logistic(Points::new(i64::MAX), Points::PART_MAX), Points::ONE);
         assert_eq!(logistic(Points::new(i64::MIN), Points::PART_MAX), Points::ZERO);
     }

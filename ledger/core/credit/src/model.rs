@@ -1,6 +1,6 @@
 //! A model: features in, a score and what each feature contributed out.
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::forest::{Forest, Output, output};
 use crate::hash::FileHash;
 use crate::schema::{Feature, FeatureKind, Features, Schema};
@@ -52,27 +52,27 @@ pub struct Model {
 
 impl Model {
     /// Reads a scorecard (TOML), or the text that `LightGBM` saves.
-    pub fn read(bytes: &[u8]) -> Result<Model, FileFault> {
+    pub fn read(bytes: &[u8]) -> Result<Model, FileError> {
         if bytes.len() > FILE_BYTES_MAX {
-            let what = format!("the file has {} bytes; at most {FILE_BYTES_MAX} are read", bytes.len());
-            return Err(FileFault::whole(what));
+            let message = format!("the file has {} bytes; at most {FILE_BYTES_MAX} are read", bytes.len());
+            return Err(FileError::file(message));
         }
         let hash = FileHash::of(bytes);
         let text = &*text(bytes)?;
-        if lightgbm::is_one(text) {
+        if lightgbm::is_lightgbm(text) {
             let lightgbm::LightGbmFile { features, forest, output, trees, is_mean, version } =
                 lightgbm::read(text)?;
             let body = ModelBody::Trees { forest, output, trees, is_mean, version };
             return Ok(Model { hash, name: None, features, body });
         }
         if text.trim_start().starts_with('{') {
-            let what = "this is JSON; a LightGBM model is saved as text by save_model, a scorecard is TOML";
-            return Err(FileFault::whole(what));
+            let message = "this is JSON; a LightGBM model is saved as text by save_model, a scorecard is TOML";
+            return Err(FileError::file(message));
         }
         if text.trim().is_empty() {
-            return Err(FileFault::whole("the file is empty"));
+            return Err(FileError::file("the file is empty"));
         }
-        let scorecard::ScorecardRead { name, features, card } = scorecard::read(text)?;
+        let scorecard::ParsedScorecard { name, features, card } = scorecard::read(text)?;
         Ok(Model { hash, name, features, body: ModelBody::Scorecard(card) })
     }
 
@@ -92,7 +92,7 @@ impl Model {
     }
 
     /// What it is: a scorecard, or trees of a version of `LightGBM`'s format.
-    pub fn form(&self) -> String {
+    pub fn format_name(&self) -> String {
         match &self.body {
             ModelBody::Trees { version, .. } => format!("LightGBM {version}"),
             ModelBody::Scorecard(_) => "scorecard".to_owned(),
@@ -123,7 +123,7 @@ impl Model {
 }
 
 /// The text of a file however an editor saved it: with a mark, in UTF-16, with any line ends.
-pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileFault> {
+pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
     // As nearly all are, and a model may be large.
     if let Ok(text) = std::str::from_utf8(bytes)
         && !text.contains(['\0', '\r'])
@@ -131,13 +131,13 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileFault> {
         return Ok(Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)));
     }
     fen_tabular::read_document(bytes).map(Cow::Owned).map_err(|error| {
-        let told = error.to_string();
-        let place = told.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
-        let place = place.and_then(|(line, what)| Some((line.parse().ok()?, what)));
-        let (line, what) = place.unwrap_or((1, &told));
+        let error_text = error.to_string();
+        let location = error_text.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
+        let location = location.and_then(|(line, message)| Some((line.parse().ok()?, message)));
+        let (line, message) = location.unwrap_or((1, &error_text));
         let is_text = !bytes.iter().take(512).any(|byte| matches!(byte, 0..9 | 14..32));
         let pickled = "this is not text in UTF-8; a pickled model must be saved with save_model";
-        FileFault::at(line, "", if is_text { what } else { pickled })
+        FileError::at(line, "", if is_text { message } else { pickled })
     })
 }
 
@@ -147,13 +147,13 @@ pub struct Scorer {
     model: Model,
     sources: Vec<FeatureSource>,
     /// The least and the largest key that each feature had in training.
-    seen: Vec<(i64, i64)>,
+    training_range: Vec<(i64, i64)>,
 }
 
 /// Where a model's feature comes from.
 #[derive(Clone, Debug)]
 struct FeatureSource {
-    place: usize,
+    schema_index: usize,
     reading: FeatureReading,
 }
 
@@ -185,26 +185,26 @@ impl Scorer {
     /// Binds a model to a schema that was made from it; `None` where it asks for what the schema does not have.
     pub fn new(model: Model, schema: &Schema) -> Option<Scorer> {
         let source = |feature: &Feature| {
-            let place = schema.place(&feature.name)?;
-            let reading = match (&feature.kind, &schema.features().get(place)?.kind) {
+            let schema_index = schema.index_of(&feature.name)?;
+            let reading = match (&feature.kind, &schema.features().get(schema_index)?.kind) {
                 (FeatureKind::Number, _) => FeatureReading::Number,
                 (FeatureKind::Code, _) => FeatureReading::Code,
-                (FeatureKind::OneOf(own), FeatureKind::OneOf(all)) => {
-                    let code = |text: &String| own.iter().position(|one| one == text);
+                (FeatureKind::OneOf(model_values), FeatureKind::OneOf(schema_values)) => {
+                    let code = |text: &String| model_values.iter().position(|value| value == text);
                     let code = |text| code(text).and_then(|code| i64::try_from(code).ok());
-                    FeatureReading::Listed(all.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect())
+                    FeatureReading::Listed(schema_values.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect())
                 }
                 (FeatureKind::OneOf(_), FeatureKind::Number | FeatureKind::Code) => return None,
             };
-            Some(FeatureSource { place, reading })
+            Some(FeatureSource { schema_index, reading })
         };
         let sources = model.features.iter().map(source).collect::<Option<_>>()?;
-        let seen = model.features.iter().map(|feature| match feature.seen {
+        let training_range = model.features.iter().map(|feature| match feature.training_range {
             Some((low, high)) => (low.key(), high.key()),
             None => (i64::MIN, i64::MAX),
         });
-        let seen = seen.collect();
-        Some(Scorer { model, sources, seen })
+        let training_range = training_range.collect();
+        Some(Scorer { model, sources, training_range })
     }
 
     /// The model.
@@ -217,7 +217,7 @@ impl Scorer {
         let values = features.values();
         scratch.row.clear();
         scratch.row.extend(self.sources.iter().map(|source| {
-            let value = values.get(source.place).copied().unwrap_or(FeatureValue::MISSING);
+            let value = values.get(source.schema_index).copied().unwrap_or(FeatureValue::MISSING);
             match &source.reading {
                 FeatureReading::Number => value.key(),
                 FeatureReading::Code => value.code().map_or(i64::MIN, i64::from),
@@ -231,10 +231,10 @@ impl Scorer {
         scratch.contributions.resize(self.sources.len(), 0);
         match &self.model.body {
             ModelBody::Scorecard(card) => Points::new(card.sum(&scratch.row, &mut scratch.contributions)),
-            ModelBody::Trees { forest, output: by, trees, is_mean, .. } => {
+            ModelBody::Trees { forest, output: transform, trees, is_mean, .. } => {
                 let sum = forest.sum(&scratch.row, &mut scratch.contributions);
                 let count = i64::try_from(*trees).unwrap_or(1).max(1);
-                output(Points::new(if *is_mean { sum / count } else { sum }), *by)
+                output(Points::new(if *is_mean { sum / count } else { sum }), *transform)
             }
         }
     }
@@ -242,31 +242,31 @@ impl Scorer {
     /// What moved the last score most: upwards, downwards, or (with `None`) either way; at most `count`, strongest first.
     pub fn strongest(&self, scratch: &Scratch, upwards: Option<bool>, count: usize) -> Vec<Contribution> {
         let mut found: Vec<(i64, usize)> = Vec::with_capacity(count + 1);
-        for (at, moved) in scratch.contributions.iter().enumerate() {
+        for (index, contribution) in scratch.contributions.iter().enumerate() {
             let strength = match upwards {
-                Some(true) => *moved,
-                Some(false) => moved.saturating_neg(),
-                None => moved.saturating_abs(),
+                Some(true) => *contribution,
+                Some(false) => contribution.saturating_neg(),
+                None => contribution.saturating_abs(),
             };
             let weakest = if found.len() < count { 0 } else { found.last().map_or(i64::MAX, |last| last.0) };
             if strength > weakest {
-                let place = found.partition_point(|(other, _)| *other >= strength);
-                found.insert(place, (strength, at));
+                let position = found.partition_point(|(other, _)| *other >= strength);
+                found.insert(position, (strength, index));
                 found.truncate(count);
             }
         }
-        let told = |(_, at): (i64, usize)| {
-            let points = Points::new(*scratch.contributions.get(at)?);
-            Some(Contribution { feature: self.sources.get(at)?.place, points })
+        let to_contribution = |(_, index): (i64, usize)| {
+            let points = Points::new(*scratch.contributions.get(index)?);
+            Some(Contribution { feature: self.sources.get(index)?.schema_index, points })
         };
-        found.into_iter().filter_map(told).collect()
+        found.into_iter().filter_map(to_contribution).collect()
     }
 
     /// Features with a number that the model never met in training, by their places in the schema; as of the last score.
     pub fn unseen(&self, scratch: &Scratch) -> Vec<usize> {
         let is_outside = |key: i64, (low, high): (i64, i64)| key != i64::MIN && (key < low || key > high);
-        let both = scratch.row.iter().zip(&self.seen).enumerate();
-        let outside = both.filter(|(_, (key, seen))| is_outside(**key, **seen));
-        outside.filter_map(|(at, _)| Some(self.sources.get(at)?.place)).collect()
+        let pairs = scratch.row.iter().zip(&self.training_range).enumerate();
+        let outside = pairs.filter(|(_, (key, training_range))| is_outside(**key, **training_range));
+        outside.filter_map(|(index, _)| Some(self.sources.get(index)?.schema_index)).collect()
     }
 }

@@ -32,7 +32,7 @@
 //! features = ["months_insured"]
 //! ```
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::hash::FileHash;
 use crate::shared::FactSource;
 use crate::value::{Points, double};
@@ -146,7 +146,7 @@ pub struct Policy {
     /// How many reasons are told.
     pub reasons: usize,
     /// What a feature's contribution is called towards people.
-    pub words: BTreeMap<String, String>,
+    pub reason_texts: BTreeMap<String, String>,
     /// The second model.
     pub challenger: Option<Challenger>,
     /// While a model is tried out.
@@ -154,19 +154,19 @@ pub struct Policy {
     /// Who shares facts.
     pub sources: Vec<FactSource>,
     /// The place among the sources of the one that alone may tell a feature: it is asked of every feature of every case.
-    told_by: BTreeMap<String, usize>,
+    source_by_feature: BTreeMap<String, usize>,
 }
 
 /// A number, written as one or in quotes.
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Figure {
+enum NumberOrString {
     Whole(i64),
     Decimal(f64),
     Text(String),
 }
 
-impl fmt::Display for Figure {
+impl fmt::Display for NumberOrString {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Whole(number) => write!(f, "{number}"),
@@ -178,11 +178,11 @@ impl fmt::Display for Figure {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct PolicyFields {
+struct PolicyConfig {
     name: Option<String>,
     ledger: u32,
     model: String,
-    automatic_up_to: Figure,
+    automatic_up_to: NumberOrString,
     #[serde(default)]
     stopped: bool,
     stop_file: Option<String>,
@@ -192,24 +192,24 @@ struct PolicyFields {
     #[serde(default)]
     words: BTreeMap<String, String>,
     #[serde(default)]
-    bands: Vec<BandLines>,
-    challenger: Option<ChallengerLines>,
-    sandbox: Option<SandboxLines>,
+    bands: Vec<BandConfig>,
+    challenger: Option<ChallengerConfig>,
+    sandbox: Option<SandboxConfig>,
     #[serde(default)]
-    sources: Vec<SourceLines>,
+    sources: Vec<SourceConfig>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct SandboxLines {
+struct SandboxConfig {
     approvals: u32,
-    amount: Figure,
+    amount: NumberOrString,
     last_day: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct SourceLines {
+struct SourceConfig {
     name: String,
     key: String,
     purpose: String,
@@ -226,44 +226,44 @@ enum Unseen {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct BandLines {
+struct BandConfig {
     name: Option<String>,
-    below: Option<Figure>,
+    below: Option<NumberOrString>,
     decision: PolicyOutcome,
-    limit: Option<Figure>,
-    annual_rate: Option<Figure>,
+    limit: Option<NumberOrString>,
+    annual_rate: Option<NumberOrString>,
     periods: Option<u32>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ChallengerLines {
+struct ChallengerConfig {
     model: String,
-    share: Option<Figure>,
+    share: Option<NumberOrString>,
     #[serde(default)]
-    bands: Vec<BandLines>,
+    bands: Vec<BandConfig>,
 }
 
 impl Policy {
     /// Reads a policy.
-    pub fn read(bytes: &[u8]) -> Result<Policy, FileFault> {
+    pub fn read(bytes: &[u8]) -> Result<Policy, FileError> {
         let text = &*crate::model::text(bytes)?;
-        let file: PolicyFields = toml::from_str(text).map_err(|error| FileFault::toml(text, &error))?;
+        let file: PolicyConfig = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
         let Some(currency) = Currency::from_number(file.ledger) else {
-            let what = format!("{} is not a currency of ISO 4217, as 156 is for the yuan", file.ledger);
-            return Err(FileFault::field("ledger", what));
+            let message = format!("{} is not a currency of ISO 4217, as 156 is for the yuan", file.ledger);
+            return Err(FileError::field("ledger", message));
         };
         let reasons = file.reasons.unwrap_or(4);
         if reasons > BANDS_MAX {
-            return Err(FileFault::field("reasons", format!("at most {BANDS_MAX} are told")));
+            return Err(FileError::field("reasons", format!("at most {BANDS_MAX} are told")));
         }
-        let challenger = file.challenger.map(|lines| challenger(&lines)).transpose()?;
+        let challenger = file.challenger.map(|config| challenger(&config)).transpose()?;
         let sources = sources(file.sources)?;
-        let places = sources.iter().enumerate();
-        let told_by =
-            places.flat_map(|(place, source)| source.features.iter().map(move |name| (name.clone(), place)));
+        let indexed_sources = sources.iter().enumerate();
+        let source_by_feature =
+            indexed_sources.flat_map(|(index, source)| source.features.iter().map(move |name| (name.clone(), index)));
         Ok(Policy {
-            told_by: told_by.collect(),
+            source_by_feature: source_by_feature.collect(),
             hash: FileHash::of(bytes),
             name: file.name.unwrap_or_default(),
             currency,
@@ -274,108 +274,108 @@ impl Policy {
             stop_file: file.stop_file,
             refers_unseen: file.unseen == Unseen::Refer,
             reasons,
-            words: file.words,
+            reason_texts: file.words,
             challenger,
-            sandbox: file.sandbox.map(|lines| sandbox(&lines)).transpose()?,
+            sandbox: file.sandbox.map(|config| sandbox(&config)).transpose()?,
             sources,
         })
     }
 
     /// Who alone may tell a feature.
     pub fn source_of(&self, feature: &str) -> Option<&FactSource> {
-        self.sources.get(*self.told_by.get(feature)?)
+        self.sources.get(*self.source_by_feature.get(feature)?)
     }
 }
 
-fn sandbox(lines: &SandboxLines) -> Result<SandboxLimits, FileFault> {
-    let last_day = lines.last_day.as_ref().map(|day| Day::parse(day));
+fn sandbox(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
+    let last_day = config.last_day.as_ref().map(|day| Day::parse(day));
     if last_day == Some(None) {
-        return Err(FileFault::field("sandbox.last_day", "must be a date, as \"2026-12-31\""));
+        return Err(FileError::field("sandbox.last_day", "must be a date, as \"2026-12-31\""));
     }
-    let amount = money("sandbox.amount", &lines.amount)?;
-    Ok(SandboxLimits { approvals: lines.approvals, amount, last_day: last_day.flatten() })
+    let amount = money("sandbox.amount", &config.amount)?;
+    Ok(SandboxLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
 }
 
-fn sources(lines: Vec<SourceLines>) -> Result<Vec<FactSource>, FileFault> {
-    let mut sources: Vec<FactSource> = Vec::with_capacity(lines.len());
-    for (at, SourceLines { name, key, purpose, features }) in lines.into_iter().enumerate() {
-        let refused = |field: &str, what: &str| Err(FileFault::field(format!("sources[{at}].{field}"), what));
+fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
+    let mut sources: Vec<FactSource> = Vec::with_capacity(config.len());
+    for (index, SourceConfig { name, key, purpose, features }) in config.into_iter().enumerate() {
+        let reject = |field: &str, message: &str| Err(FileError::field(format!("sources[{index}].{field}"), message));
         if name.is_empty() || sources.iter().any(|source| source.name == name) {
-            return refused("name", "is empty or stands there twice");
+            return reject("name", "is empty or stands there twice");
         }
         let key = BASE64URL_NOPAD.decode(key.as_bytes()).ok().and_then(|key| key.try_into().ok());
         let Some(key) = key else {
-            return refused("key", "must be an Ed25519 public key in base64url, the `x` of its JSON Web Key");
+            return reject("key", "must be an Ed25519 public key in base64url, the `x` of its JSON Web Key");
         };
         let is_taken = |name: &String| sources.iter().any(|source| source.features.contains(name));
         if features.is_empty() || features.iter().any(is_taken) {
-            return refused("features", "are none, or one of them is another source's");
+            return reject("features", "are none, or one of them is another source's");
         }
         sources.push(FactSource { name, key, purpose, features });
     }
     Ok(sources)
 }
 
-fn challenger(lines: &ChallengerLines) -> Result<Challenger, FileFault> {
-    let share = lines.share.as_ref().map_or(Some(Percent::ZERO), |share| Percent::parse(&share.to_string()));
+fn challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> {
+    let share = config.share.as_ref().map_or(Some(Percent::ZERO), |share| Percent::parse(&share.to_string()));
     let Some(share) = share.filter(|share| !share.exceeds_hundred()) else {
-        return Err(FileFault::field("challenger.share", "must be per cent, from 0 to 100"));
+        return Err(FileError::field("challenger.share", "must be per cent, from 0 to 100"));
     };
-    Ok(Challenger { model: lines.model.clone(), share, bands: bands("challenger.bands", &lines.bands)? })
+    Ok(Challenger { model: config.model.clone(), share, bands: bands("challenger.bands", &config.bands)? })
 }
 
-fn bands(field: &str, lines: &[BandLines]) -> Result<Vec<Band>, FileFault> {
-    let refused = |at: usize, name: &str, what: &str| {
-        Err(FileFault::field(format!("{field}[{at}]{}{name}", if name.is_empty() { "" } else { "." }), what))
+fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
+    let reject = |index: usize, name: &str, message: &str| {
+        Err(FileError::field(format!("{field}[{index}]{}{name}", if name.is_empty() { "" } else { "." }), message))
     };
-    if lines.is_empty() || lines.len() > BANDS_MAX {
-        return Err(FileFault::field(field, format!("there must be 1 to {BANDS_MAX} of them")));
+    if config.is_empty() || config.len() > BANDS_MAX {
+        return Err(FileError::field(field, format!("there must be 1 to {BANDS_MAX} of them")));
     }
-    let mut bands: Vec<Band> = Vec::with_capacity(lines.len());
-    for (at, one) in lines.iter().enumerate() {
-        let is_last = at + 1 == lines.len();
-        let below = match &one.below {
+    let mut bands: Vec<Band> = Vec::with_capacity(config.len());
+    for (index, band) in config.iter().enumerate() {
+        let is_last = index + 1 == config.len();
+        let below = match &band.below {
             Some(_) if is_last => {
-                return refused(at, "below", "the last band must have none, so that every score is in one");
+                return reject(index, "below", "the last band must have none, so that every score is in one");
             }
-            None if !is_last => return refused(at, "below", "is missing; only the last band has none"),
+            None if !is_last => return reject(index, "below", "is missing; only the last band has none"),
             None => None,
-            Some(figure) => match double(&figure.to_string()).ok().and_then(Points::of) {
+            Some(value) => match double(&value.to_string()).ok().and_then(Points::from_f64) {
                 Some(below) => Some(below),
-                None => return refused(at, "below", "is not a score"),
+                None => return reject(index, "below", "is not a score"),
             },
         };
         if bands.last().is_some_and(|before| below.is_some_and(|below| before.below >= Some(below))) {
-            return refused(at, "below", "must be more than that of the band before");
+            return reject(index, "below", "must be more than that of the band before");
         }
-        let name = |name: &str| format!("{field}[{at}].{name}");
-        let limit = one.limit.as_ref().map(|limit| money(&name("limit"), limit)).transpose()?;
-        if one.decision == PolicyOutcome::Approve && limit.is_none_or(Money::is_zero) {
-            return refused(at, "limit", "a band that approves must say up to which amount");
+        let name = |name: &str| format!("{field}[{index}].{name}");
+        let limit = band.limit.as_ref().map(|limit| money(&name("limit"), limit)).transpose()?;
+        if band.decision == PolicyOutcome::Approve && limit.is_none_or(Money::is_zero) {
+            return reject(index, "limit", "a band that approves must say up to which amount");
         }
-        let annual_rate = one.annual_rate.as_ref().map(|rate| Percent::parse(&rate.to_string()));
+        let annual_rate = band.annual_rate.as_ref().map(|rate| Percent::parse(&rate.to_string()));
         if annual_rate == Some(None) {
-            return refused(at, "annual_rate", "must be per cent a year, as \"7.2\"");
+            return reject(index, "annual_rate", "must be per cent a year, as \"7.2\"");
         }
         let periods_max = u32::from(PERIODS_MAX);
-        if one.periods.is_some_and(|periods| periods == 0 || periods > periods_max) {
-            return refused(at, "periods", &format!("must be 1 to {periods_max}"));
+        if band.periods.is_some_and(|periods| periods == 0 || periods > periods_max) {
+            return reject(index, "periods", &format!("must be 1 to {periods_max}"));
         }
         bands.push(Band {
-            name: one.name.clone().unwrap_or_else(|| (at + 1).to_string()),
+            name: band.name.clone().unwrap_or_else(|| (index + 1).to_string()),
             below,
-            outcome: one.decision,
+            outcome: band.decision,
             limit,
             annual_rate: annual_rate.flatten(),
-            periods: one.periods,
+            periods: band.periods,
         });
     }
     Ok(bands)
 }
 
 /// An amount in minor units.
-fn money(field: &str, figure: &Figure) -> Result<Money, FileFault> {
-    Money::parse(&figure.to_string(), 0).filter(|money| *money <= Money::PRINCIPAL_MAX).ok_or_else(|| {
-        FileFault::field(field, format!("'{figure}' is not an amount in minor units, as \"20000000\""))
+fn money(field: &str, value: &NumberOrString) -> Result<Money, FileError> {
+    Money::parse(&value.to_string(), 0).filter(|money| *money <= Money::PRINCIPAL_MAX).ok_or_else(|| {
+        FileError::field(field, format!("'{value}' is not an amount in minor units, as \"20000000\""))
     })
 }

@@ -13,9 +13,9 @@ const CASES: u64 = 100_000;
 
 /// Numbers that look random and are the same every time (SplitMix64).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Numbers(u64);
+pub struct SampleRng(u64);
 
-impl Numbers {
+impl SampleRng {
     /// Those of a seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
@@ -46,30 +46,30 @@ fn list<T: std::fmt::Display>(items: &[T]) -> String {
 }
 
 /// A tree: the leaf with the most cases is split, somewhere between a tenth and nine tenths of them.
-fn tree(numbers: &mut Numbers, features_max: u64) -> String {
+fn tree(rng: &mut SampleRng, features_max: u64) -> String {
     let (mut left, mut right, mut features, mut thresholds) = (vec![], vec![], vec![], vec![]);
     let mut counts = vec![CASES];
     // For each leaf the split above it, and whether it stands on the left there.
-    let mut above: Vec<Option<(usize, bool)>> = vec![None];
+    let mut parents: Vec<Option<(usize, bool)>> = vec![None];
     while counts.len() < LEAVES {
         let leaf = (0..counts.len()).max_by_key(|leaf| counts[*leaf]).unwrap_or_default();
         let (split, new) = (left.len(), counts.len());
-        if let Some((parent, is_left)) = above[leaf] {
+        if let Some((parent, is_left)) = parents[leaf] {
             let side: &mut Vec<i64> = if is_left { &mut left } else { &mut right };
             side[parent] = i64::try_from(split).unwrap_or_default();
         }
-        let share = 10 + numbers.below(81);
-        let taken = counts[leaf] * share / 100;
-        counts.push(counts[leaf] - taken);
-        counts[leaf] = taken;
+        let share = 10 + rng.below(81);
+        let left_count = counts[leaf] * share / 100;
+        counts.push(counts[leaf] - left_count);
+        counts[leaf] = left_count;
         left.push(-1 - i64::try_from(leaf).unwrap_or_default());
         right.push(-1 - i64::try_from(new).unwrap_or_default());
-        above[leaf] = Some((split, true));
-        above.push(Some((split, false)));
-        features.push(numbers.below(features_max));
+        parents[leaf] = Some((split, true));
+        parents.push(Some((split, false)));
+        features.push(rng.below(features_max));
         thresholds.push(format!("{share}.5"));
     }
-    let values: Vec<String> = counts.iter().map(|_| format!("0.00{}", 100 + numbers.below(900))).collect();
+    let values: Vec<String> = counts.iter().map(|_| format!("0.00{}", 100 + rng.below(900))).collect();
     format!(
         "num_leaves={LEAVES}\nnum_cat=0\nsplit_feature={}\nthreshold={}\ndecision_type={}\nleft_child={}\nright_child={}\n\
          leaf_value={}\nleaf_count={}\nis_linear=0\nshrinkage=1\n\n\n",
@@ -84,7 +84,7 @@ fn tree(numbers: &mut Numbers, features_max: u64) -> String {
 }
 
 /// The text of a model of so many features and trees, neither of them none; its scores are probabilities.
-pub fn model(numbers: &mut Numbers, features: u64, trees: u64) -> String {
+pub fn model(rng: &mut SampleRng, features: u64, trees: u64) -> String {
     let names: Vec<String> = (0..features).map(feature).collect();
     let mut text = format!(
         "tree\nversion=v4\nnum_class=1\nnum_tree_per_iteration=1\nlabel_index=0\nmax_feature_idx={}\n\
@@ -93,8 +93,8 @@ pub fn model(numbers: &mut Numbers, features: u64, trees: u64) -> String {
         names.join(" "),
         vec!["[0:100]"; names.len()].join(" ")
     );
-    for at in 0..trees {
-        write!(text, "Tree={at}\n{}", tree(numbers, features)).expect("writing to a string cannot fail");
+    for index in 0..trees {
+        write!(text, "Tree={index}\n{}", tree(rng, features)).expect("writing to a string cannot fail");
     }
     text + "end of trees\n\nparameters:\nend of parameters\n"
 }
@@ -105,9 +105,9 @@ mod tests {
     use crate::Model;
 
     #[test]
-    fn it_is_a_model_like_any_other() {
-        let text = model(&mut Numbers::new(7), 40, 5);
-        assert_eq!(text, model(&mut Numbers::new(7), 40, 5));
+    fn generated_model_is_deterministic_and_valid() {
+        let text = model(&mut SampleRng::new(7), 40, 5);
+        assert_eq!(text, model(&mut SampleRng::new(7), 40, 5));
         let model = Model::read(text.as_bytes()).unwrap();
         assert_eq!((model.features().len(), model.trees(), model.is_probability()), (40, 5, true));
     }

@@ -35,14 +35,14 @@ pub struct Feature {
     /// What its values are.
     pub kind: FeatureKind,
     /// The least and the largest number that the model was trained on, where the file says so.
-    pub seen: Option<(FeatureValue, FeatureValue)>,
+    pub training_range: Option<(FeatureValue, FeatureValue)>,
     /// Whether the model can do without a value.
     pub may_be_missing: bool,
 }
 
 /// A value as it came.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Given<'a> {
+pub enum FeatureInput<'a> {
     /// Said to be unknown.
     Missing,
     /// A number as written.
@@ -57,15 +57,15 @@ pub enum Given<'a> {
 
 /// What is wrong with a feature.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum FeatureError {
+pub enum FeatureErrorKind {
     /// No model asks for it.
     Unknown,
     /// It was not given.
     Absent,
     /// It was said to be unknown, and the model cannot do without it.
-    Needed,
+    Required,
     /// It was given more than once.
-    Twice,
+    Duplicate,
     /// This is no number.
     NotANumber(String),
     /// It is beyond the largest double.
@@ -80,34 +80,34 @@ pub enum FeatureError {
 
 /// A feature, and what is wrong with it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FeatureFault {
+pub struct InvalidFeature {
     /// The feature's name.
     pub feature: String,
     /// What is wrong.
-    pub wrong: FeatureError,
+    pub kind: FeatureErrorKind,
 }
 
-impl fmt::Display for FeatureFault {
+impl fmt::Display for InvalidFeature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.feature)?;
-        match &self.wrong {
-            FeatureError::Unknown => f.write_str("no model asks for this feature"),
-            FeatureError::Absent => f.write_str("is not given; give null where it is not known"),
-            FeatureError::Needed => f.write_str("the scorecard has no points for a missing value"),
-            FeatureError::Twice => f.write_str("is given twice"),
-            FeatureError::NotANumber(text) => {
+        match &self.kind {
+            FeatureErrorKind::Unknown => f.write_str("no model asks for this feature"),
+            FeatureErrorKind::Absent => f.write_str("is not given; give null where it is not known"),
+            FeatureErrorKind::Required => f.write_str("the scorecard has no points for a missing value"),
+            FeatureErrorKind::Duplicate => f.write_str("is given twice"),
+            FeatureErrorKind::NotANumber(text) => {
                 write!(f, "'{text}' is not a number; write it with digits and a point, as 1234.5")
             }
-            FeatureError::TooLarge(text) => write!(f, "'{text}' is out of range"),
-            FeatureError::NotACode(text) => {
+            FeatureErrorKind::TooLarge(text) => write!(f, "'{text}' is out of range"),
+            FeatureErrorKind::NotACode(text) => {
                 write!(f, "'{text}' is not a code of a category, which is a whole number")
             }
-            FeatureError::NotListed(text, listed) => {
-                let first: Vec<&str> = listed.iter().take(8).map(String::as_str).collect();
-                let more = if listed.len() > first.len() { ", ..." } else { "" };
-                write!(f, "'{text}' is none of {}{more}", first.join(", "))
+            FeatureErrorKind::NotListed(text, allowed) => {
+                let first: Vec<&str> = allowed.iter().take(8).map(String::as_str).collect();
+                let ellipsis = if allowed.len() > first.len() { ", ..." } else { "" };
+                write!(f, "'{text}' is none of {}{ellipsis}", first.join(", "))
             }
-            FeatureError::MustBeShared(source) => {
+            FeatureErrorKind::MustBeShared(source) => {
                 write!(f, "comes in a record that '{source}' signed; give null where nothing is shared")
             }
         }
@@ -118,23 +118,23 @@ impl fmt::Display for FeatureFault {
 #[derive(Clone, Debug)]
 pub struct Schema {
     features: Vec<Feature>,
-    places: HashMap<String, usize>,
+    indices: HashMap<String, usize>,
     hash: [u8; 32],
 }
 
 /// Two models do not mean the same by a feature.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum SchemaFault {
+pub enum SchemaError {
     /// It is a number for one and a category for the other.
-    Kinds(String),
+    KindMismatch(String),
     /// They ask for more than [`FEATURES_MAX`] together.
     TooMany(usize),
 }
 
-impl fmt::Display for SchemaFault {
+impl fmt::Display for SchemaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Kinds(name) => write!(f, "{name}: is a number for one model and a category for another"),
+            Self::KindMismatch(name) => write!(f, "{name}: is a number for one model and a category for another"),
             Self::TooMany(count) => {
                 write!(f, "the models ask for {count} features together; at most {FEATURES_MAX} are read")
             }
@@ -144,20 +144,20 @@ impl fmt::Display for SchemaFault {
 
 impl Schema {
     /// What these features are together. Each model's features have different names.
-    pub fn of<'f>(models: impl IntoIterator<Item = &'f [Feature]>) -> Result<Schema, SchemaFault> {
-        let mut named: BTreeMap<&str, Feature> = BTreeMap::new();
+    pub fn of<'f>(models: impl IntoIterator<Item = &'f [Feature]>) -> Result<Schema, SchemaError> {
+        let mut by_name: BTreeMap<&str, Feature> = BTreeMap::new();
         for feature in models.into_iter().flatten() {
-            match named.entry(&feature.name) {
+            match by_name.entry(&feature.name) {
                 std::collections::btree_map::Entry::Vacant(entry) => {
                     entry.insert(feature.clone());
                 }
-                std::collections::btree_map::Entry::Occupied(mut entry) => join(entry.get_mut(), feature)?,
+                std::collections::btree_map::Entry::Occupied(mut entry) => merge_feature(entry.get_mut(), feature)?,
             }
         }
-        if named.len() > FEATURES_MAX {
-            return Err(SchemaFault::TooMany(named.len()));
+        if by_name.len() > FEATURES_MAX {
+            return Err(SchemaError::TooMany(by_name.len()));
         }
-        let mut features: Vec<Feature> = named.into_values().collect();
+        let mut features: Vec<Feature> = by_name.into_values().collect();
         let mut hasher = blake3::Hasher::new();
         for feature in &mut features {
             if let FeatureKind::OneOf(texts) = &mut feature.kind {
@@ -169,8 +169,8 @@ impl Schema {
             }
             hasher.update(b"\n");
         }
-        let places = features.iter().enumerate().map(|(at, feature)| (feature.name.clone(), at)).collect();
-        Ok(Schema { features, places, hash: hasher.finalize().into() })
+        let indices = features.iter().enumerate().map(|(position, feature)| (feature.name.clone(), position)).collect();
+        Ok(Schema { features, indices, hash: hasher.finalize().into() })
     }
 
     /// The features, in the order of names.
@@ -179,79 +179,79 @@ impl Schema {
     }
 
     /// Where a feature stands.
-    pub fn place(&self, name: &str) -> Option<usize> {
-        self.places.get(name).copied()
+    pub fn index_of(&self, name: &str) -> Option<usize> {
+        self.indices.get(name).copied()
     }
 
-    fn read(&self, at: usize, given: Given) -> Result<FeatureValue, FeatureError> {
-        let feature = &self.features[at];
-        let value = match (&feature.kind, given) {
-            (_, Given::Missing) => FeatureValue::MISSING,
-            (FeatureKind::OneOf(texts), given) => listed(texts, given)?,
-            (FeatureKind::Number | FeatureKind::Code, Given::Number(text) | Given::Text(text)) => {
+    fn read(&self, position: usize, input: FeatureInput) -> Result<FeatureValue, FeatureErrorKind> {
+        let feature = &self.features[position];
+        let value = match (&feature.kind, input) {
+            (_, FeatureInput::Missing) => FeatureValue::MISSING,
+            (FeatureKind::OneOf(texts), input) => category_index(texts, input)?,
+            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Number(text) | FeatureInput::Text(text)) => {
                 number(text)?
             }
-            (FeatureKind::Number | FeatureKind::Code, Given::Boolean(is)) => {
-                FeatureValue::whole(u32::from(is))
+            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Boolean(flag)) => {
+                FeatureValue::from_integer(u32::from(flag))
             }
-            (FeatureKind::Number | FeatureKind::Code, Given::Other) => {
-                return Err(FeatureError::NotANumber("a list or an object".into()));
+            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Other) => {
+                return Err(FeatureErrorKind::NotANumber("a list or an object".into()));
             }
         };
         if value.is_missing() && !feature.may_be_missing {
-            return Err(FeatureError::Needed);
+            return Err(FeatureErrorKind::Required);
         }
         if feature.kind == FeatureKind::Code && value >= FeatureValue::ZERO && value.code().is_none() {
-            return Err(FeatureError::NotACode(value.to_string()));
+            return Err(FeatureErrorKind::NotACode(value.to_string()));
         }
         Ok(value)
     }
 }
 
 /// A feature that several models ask for is what all of them know of it.
-fn join(known: &mut Feature, other: &Feature) -> Result<(), SchemaFault> {
-    match (&mut known.kind, &other.kind) {
+fn merge_feature(merged: &mut Feature, other: &Feature) -> Result<(), SchemaError> {
+    match (&mut merged.kind, &other.kind) {
         (FeatureKind::Number, FeatureKind::Number) | (FeatureKind::Code, FeatureKind::Code) => {}
-        (FeatureKind::OneOf(texts), FeatureKind::OneOf(more)) => {
-            let new: Vec<String> = more.iter().filter(|text| !texts.contains(text)).cloned().collect();
+        (FeatureKind::OneOf(texts), FeatureKind::OneOf(other_texts)) => {
+            let new: Vec<String> = other_texts.iter().filter(|text| !texts.contains(text)).cloned().collect();
             texts.extend(new);
         }
         (FeatureKind::Number | FeatureKind::Code | FeatureKind::OneOf(_), _) => {
-            return Err(SchemaFault::Kinds(known.name.clone()));
+            return Err(SchemaError::KindMismatch(merged.name.clone()));
         }
     }
-    known.seen = match (known.seen, other.seen) {
+    merged.training_range = match (merged.training_range, other.training_range) {
         (Some(one), Some(other)) => Some((one.0.max(other.0), one.1.min(other.1))),
         (one, other) => one.or(other),
     };
-    known.may_be_missing &= other.may_be_missing;
+    merged.may_be_missing &= other.may_be_missing;
     Ok(())
 }
 
-fn number(text: &str) -> Result<FeatureValue, FeatureError> {
-    FeatureValue::parse(text).map_err(|fault| match fault {
-        NotANumber::Form => FeatureError::NotANumber(text.to_owned()),
-        NotANumber::TooLarge => FeatureError::TooLarge(text.to_owned()),
+fn number(text: &str) -> Result<FeatureValue, FeatureErrorKind> {
+    FeatureValue::parse(text).map_err(|error| match error {
+        NotANumber::Malformed => FeatureErrorKind::NotANumber(text.to_owned()),
+        NotANumber::TooLarge => FeatureErrorKind::TooLarge(text.to_owned()),
     })
 }
 
 /// A category's place among the names of its feature. Names that are numbers are found however they are written.
-fn listed(texts: &[String], given: Given) -> Result<FeatureValue, FeatureError> {
-    let text = match given {
-        Given::Number(text) | Given::Text(text) => text,
-        Given::Boolean(is) => ["false", "true"][usize::from(is)],
-        Given::Missing | Given::Other => "a list or an object",
+fn category_index(texts: &[String], input: FeatureInput) -> Result<FeatureValue, FeatureErrorKind> {
+    let text = match input {
+        FeatureInput::Number(text) | FeatureInput::Text(text) => text,
+        FeatureInput::Boolean(flag) => ["false", "true"][usize::from(flag)],
+        FeatureInput::Missing | FeatureInput::Other => "a list or an object",
     };
-    let place = texts.binary_search_by(|one| one.as_str().cmp(text)).ok().or_else(|| match given {
-        Given::Boolean(_) => texts.iter().position(|one| one.eq_ignore_ascii_case(text)),
-        Given::Missing | Given::Number(_) | Given::Text(_) | Given::Other => {
+    let index = texts.binary_search_by(|one| one.as_str().cmp(text)).ok().or_else(|| match input {
+        FeatureInput::Boolean(_) => texts.iter().position(|one| one.eq_ignore_ascii_case(text)),
+        FeatureInput::Missing | FeatureInput::Number(_) | FeatureInput::Text(_) | FeatureInput::Other => {
             let value = FeatureValue::parse(text).ok()?;
             texts.iter().position(|one| FeatureValue::parse(one) == Ok(value))
         }
     });
-    match place.and_then(|place| u32::try_from(place).ok()) {
-        Some(place) => Ok(FeatureValue::whole(place)),
-        None => Err(FeatureError::NotListed(text.to_owned(), texts.to_vec())),
+    match index.and_then(|index| u32::try_from(index).ok()) {
+        Some(index) => Ok(FeatureValue::from_integer(index)),
+        None => Err(FeatureErrorKind::NotListed(text.to_owned(), texts.to_vec())),
     }
 }
 
@@ -283,27 +283,27 @@ impl Features {
 pub struct FeatureReader<'s> {
     schema: &'s Schema,
     order: Vec<usize>,
-    given: usize,
+    provided_count: usize,
     values: Vec<Option<FeatureValue>>,
-    faults: Vec<FeatureFault>,
+    errors: Vec<InvalidFeature>,
 }
 
 /// No more faults than these are told of one set.
-const FAULTS_MAX: usize = 20;
+const ERRORS_MAX: usize = 20;
 
 impl<'s> FeatureReader<'s> {
     /// Reads what this schema asks for.
     pub fn new(schema: &'s Schema) -> FeatureReader<'s> {
-        Self::after(schema, Vec::new())
+        Self::with_order(schema, Vec::new())
     }
 
     /// The same, where sets came before, of which the last one's reader gave this [order](FeatureReader::into_order).
-    pub fn after(schema: &'s Schema, mut order: Vec<usize>) -> FeatureReader<'s> {
+    pub fn with_order(schema: &'s Schema, mut order: Vec<usize>) -> FeatureReader<'s> {
         let count = schema.features.len();
-        if order.len() != count || order.iter().any(|place| *place >= count) {
+        if order.len() != count || order.iter().any(|index| *index >= count) {
             order = (0..count).collect();
         }
-        FeatureReader { schema, order, given: 0, values: vec![None; count], faults: Vec::new() }
+        FeatureReader { schema, order, provided_count: 0, values: vec![None; count], errors: Vec::new() }
     }
 
     /// In which order the features came last; for who cannot keep the reader.
@@ -317,53 +317,53 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Takes one feature.
-    pub fn put(&mut self, name: &str, given: Given) {
-        let expected = self.order.get(self.given).copied();
-        let place = match expected {
-            Some(place) if self.schema.features[place].name == name => Some(place),
-            Some(_) | None => self.schema.place(name),
+    pub fn put(&mut self, name: &str, provided_count: FeatureInput) {
+        let expected = self.order.get(self.provided_count).copied();
+        let index = match expected {
+            Some(index) if self.schema.features[index].name == name => Some(index),
+            Some(_) | None => self.schema.index_of(name),
         };
-        let Some(place) = place else { return self.fault(name, FeatureError::Unknown) };
-        if let Some(slot) = self.order.get_mut(self.given) {
-            *slot = place;
+        let Some(index) = index else { return self.record_error(name, FeatureErrorKind::Unknown) };
+        if let Some(slot) = self.order.get_mut(self.provided_count) {
+            *slot = index;
         }
-        self.given += 1;
-        if self.values[place].is_some() {
-            return self.fault(name, FeatureError::Twice);
+        self.provided_count += 1;
+        if self.values[index].is_some() {
+            return self.record_error(name, FeatureErrorKind::Duplicate);
         }
-        match self.schema.read(place, given) {
-            Ok(value) => self.values[place] = Some(value),
-            Err(wrong) => {
-                self.values[place] = Some(FeatureValue::MISSING);
-                self.fault(name, wrong);
+        match self.schema.read(index, provided_count) {
+            Ok(value) => self.values[index] = Some(value),
+            Err(kind) => {
+                self.values[index] = Some(FeatureValue::MISSING);
+                self.record_error(name, kind);
             }
         }
     }
 
     /// Whether a feature was given to this set.
     pub fn has(&self, name: &str) -> bool {
-        self.schema.place(name).is_some_and(|place| self.values[place].is_some())
+        self.schema.index_of(name).is_some_and(|index| self.values[index].is_some())
     }
 
     /// Notes what is wrong with a feature.
-    pub fn fault(&mut self, name: &str, wrong: FeatureError) {
-        if self.faults.len() < FAULTS_MAX {
-            self.faults.push(FeatureFault { feature: name.to_owned(), wrong });
+    pub fn record_error(&mut self, name: &str, kind: FeatureErrorKind) {
+        if self.errors.len() < ERRORS_MAX {
+            self.errors.push(InvalidFeature { feature: name.to_owned(), kind });
         }
     }
 
     /// The set, or all that is wrong with it (the first twenty faults). The reader is ready for the next one.
-    pub fn finish(&mut self) -> Result<Features, Vec<FeatureFault>> {
+    pub fn finish(&mut self) -> Result<Features, Vec<InvalidFeature>> {
         let schema = self.schema;
-        for (at, feature) in schema.features.iter().enumerate() {
-            if self.values[at].is_none() {
-                self.fault(&feature.name, FeatureError::Absent);
+        for (position, feature) in schema.features.iter().enumerate() {
+            if self.values[position].is_none() {
+                self.record_error(&feature.name, FeatureErrorKind::Absent);
             }
         }
-        self.given = 0;
+        self.provided_count = 0;
         let values =
             self.values.iter_mut().map(|value| value.take().unwrap_or(FeatureValue::MISSING)).collect();
-        let faults = std::mem::take(&mut self.faults);
-        if faults.is_empty() { Ok(Features { values }) } else { Err(faults) }
+        let errors = std::mem::take(&mut self.errors);
+        if errors.is_empty() { Ok(Features { values }) } else { Err(errors) }
     }
 }

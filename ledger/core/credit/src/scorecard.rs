@@ -19,7 +19,7 @@
 //! another one is refused. What a characteristic contributes is told against its `neutral` points (the middle of its least and
 //! most, where that line is left out).
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
 use crate::value::{FeatureValue, Points};
 use serde::Deserialize;
@@ -28,14 +28,14 @@ use std::collections::BTreeMap;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ScorecardFile {
-    scorecard: ScorecardHead,
+    scorecard: ScorecardHeader,
     #[serde(default)]
     characteristic: Vec<CharacteristicFields>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ScorecardHead {
+struct ScorecardHeader {
     name: Option<String>,
     #[serde(default)]
     base: f64,
@@ -59,7 +59,7 @@ struct Band {
 }
 
 /// A scorecard that was read.
-pub(crate) struct ScorecardRead {
+pub(crate) struct ParsedScorecard {
     pub(crate) name: Option<String>,
     pub(crate) features: Vec<Feature>,
     pub(crate) card: Scorecard,
@@ -75,7 +75,7 @@ pub(crate) struct Scorecard {
 #[derive(Clone, Debug)]
 struct Characteristic {
     /// Where bands end, rising; a listed value is the band of its place.
-    ends: Vec<i64>,
+    upper_bounds: Vec<i64>,
     points: Vec<i64>,
     missing: i64,
     neutral: i64,
@@ -85,84 +85,84 @@ impl Scorecard {
     /// The sum for a row of keys, and what each characteristic contributes.
     pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
-        for ((one, key), contribution) in self.characteristics.iter().zip(row).zip(contributions) {
+        for ((characteristic, key), contribution) in self.characteristics.iter().zip(row).zip(contributions) {
             let points = if *key == i64::MIN {
-                one.missing
+                characteristic.missing
             } else {
-                let band = one.ends.partition_point(|end| end <= key);
-                one.points.get(band).copied().unwrap_or(one.missing)
+                let band = characteristic.upper_bounds.partition_point(|end| end <= key);
+                characteristic.points.get(band).copied().unwrap_or(characteristic.missing)
             };
             sum += points;
-            *contribution = points - one.neutral;
+            *contribution = points - characteristic.neutral;
         }
         sum
     }
 }
 
 /// Reads a file.
-pub(crate) fn read(text: &str) -> Result<ScorecardRead, FileFault> {
-    let file: ScorecardFile = toml::from_str(text).map_err(|error| FileFault::toml(text, &error))?;
+pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
+    let file: ScorecardFile = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
     if file.characteristic.is_empty() {
-        return Err(FileFault::field("characteristic", "the scorecard has none"));
+        return Err(FileError::field("characteristic", "the scorecard has none"));
     }
     if file.characteristic.len() > FEATURES_MAX {
-        let what = format!("there are {}; at most {FEATURES_MAX} are read", file.characteristic.len());
-        return Err(FileFault::field("characteristic", what));
+        let message = format!("there are {}; at most {FEATURES_MAX} are read", file.characteristic.len());
+        return Err(FileError::field("characteristic", message));
     }
     let base = points("scorecard.base", file.scorecard.base)?.get();
     let mut features: Vec<Feature> = Vec::with_capacity(file.characteristic.len());
     let mut characteristics = Vec::with_capacity(features.capacity());
-    for lines in &file.characteristic {
-        if lines.feature.is_empty() || features.iter().any(|feature| feature.name == lines.feature) {
-            let what = format!("'{}' is empty or stands there twice", lines.feature);
-            return Err(FileFault::field("characteristic.feature", what));
+    for fields in &file.characteristic {
+        if fields.feature.is_empty() || features.iter().any(|feature| feature.name == fields.feature) {
+            let message = format!("'{}' is empty or stands there twice", fields.feature);
+            return Err(FileError::field("characteristic.feature", message));
         }
-        let (kind, characteristic) = lines.read()?;
-        let (name, may_be_missing) = (lines.feature.clone(), lines.missing.is_some());
-        features.push(Feature { name, kind, seen: None, may_be_missing });
+        let (kind, characteristic) = fields.read()?;
+        let (name, may_be_missing) = (fields.feature.clone(), fields.missing.is_some());
+        features.push(Feature { name, kind, training_range: None, may_be_missing });
         characteristics.push(characteristic);
     }
-    Ok(ScorecardRead { name: file.scorecard.name, features, card: Scorecard { base, characteristics } })
+    Ok(ParsedScorecard { name: file.scorecard.name, features, card: Scorecard { base, characteristics } })
 }
 
-fn points(field: &str, double: f64) -> Result<Points, FileFault> {
-    Points::of(double).ok_or_else(|| {
-        FileFault::field(field, format!("{double} points are out of range (at most {})", Points::PART_MAX))
+fn points(field: &str, double: f64) -> Result<Points, FileError> {
+    Points::from_f64(double).ok_or_else(|| {
+        FileError::field(field, format!("{double} points are out of range (at most {})", Points::PART_MAX))
     })
 }
 
 impl CharacteristicFields {
-    fn read(&self) -> Result<(FeatureKind, Characteristic), FileFault> {
+    fn read(&self) -> Result<(FeatureKind, Characteristic), FileError> {
         let field = |name: &str| format!("{}.{name}", self.feature);
-        let (kind, ends, list) = match (&self.bands, &self.values) {
+        let (kind, upper_bounds, list) = match (&self.bands, &self.values) {
             (Some(bands), None) => {
-                let (ends, list) = self.bands(bands)?;
-                (FeatureKind::Number, ends, list)
+                let (upper_bounds, list) = self.bands(bands)?;
+                (FeatureKind::Number, upper_bounds, list)
             }
             (None, Some(values)) if !values.is_empty() => {
                 let points = values.values().map(|value| points(&field("values"), *value));
                 // The value in place n ends before n + 1.
-                let ends = (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
+                let upper_bounds = (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
                 (
                     FeatureKind::OneOf(values.keys().cloned().collect()),
-                    ends,
+                    upper_bounds,
                     points.collect::<Result<_, _>>()?,
                 )
             }
             (_, _) => {
-                let what = "must have either bands or values, and some of them";
-                return Err(FileFault::field(&self.feature, what));
+                let message = "must have either bands or values, and some of them";
+                return Err(FileError::field(&self.feature, message));
             }
         };
         let units: Vec<i64> = list.iter().map(|points: &Points| points.get()).collect();
         let missing = self.missing.map(|double| points(&field("missing"), double)).transpose()?;
-        let (least, most) = (units.iter().min(), units.iter().max());
-        let middle = i64::midpoint(least.copied().unwrap_or_default(), most.copied().unwrap_or_default());
+        let (min, max) = (units.iter().min(), units.iter().max());
+        let middle = i64::midpoint(min.copied().unwrap_or_default(), max.copied().unwrap_or_default());
         let neutral = self.neutral.map(|double| points(&field("neutral"), double)).transpose()?;
         Ok((
             kind,
             Characteristic {
-                ends,
+                upper_bounds,
                 points: units,
                 missing: missing.unwrap_or_default().get(),
                 neutral: neutral.map_or(middle, Points::get),
@@ -170,24 +170,24 @@ impl CharacteristicFields {
         ))
     }
 
-    fn bands(&self, bands: &[Band]) -> Result<(Vec<i64>, Vec<Points>), FileFault> {
+    fn bands(&self, bands: &[Band]) -> Result<(Vec<i64>, Vec<Points>), FileError> {
         let field = format!("{}.bands", self.feature);
-        let Some((last, before)) = bands.split_last() else {
-            return Err(FileFault::field(field, "there are none"));
+        let Some((last, bounded)) = bands.split_last() else {
+            return Err(FileError::field(field, "there are none"));
         };
         if last.below.is_some() {
-            let what = "the last band must have no 'below', so that every number is in one";
-            return Err(FileFault::field(field, what));
+            let message = "the last band must have no 'below', so that every number is in one";
+            return Err(FileError::field(field, message));
         }
-        let ends: Option<Vec<f64>> = before.iter().map(|band| band.below).collect();
-        let Some(ends) = ends.filter(|ends| ends.iter().all(|end| end.is_finite())) else {
-            return Err(FileFault::field(field, "every band but the last must have 'below', a number"));
+        let upper_bounds: Option<Vec<f64>> = bounded.iter().map(|band| band.below).collect();
+        let Some(upper_bounds) = upper_bounds.filter(|upper_bounds| upper_bounds.iter().all(|end| end.is_finite())) else {
+            return Err(FileError::field(field, "every band but the last must have 'below', a number"));
         };
-        let ends: Vec<i64> = ends.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
-        if !ends.is_sorted_by(|one, next| one < next) {
-            return Err(FileFault::field(field, "the ends of the bands must rise"));
+        let upper_bounds: Vec<i64> = upper_bounds.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
+        if !upper_bounds.is_sorted_by(|one, next| one < next) {
+            return Err(FileError::field(field, "the ends of the bands must rise"));
         }
         let points = bands.iter().map(|band| points(&field, band.points));
-        Ok((ends, points.collect::<Result<_, _>>()?))
+        Ok((upper_bounds, points.collect::<Result<_, _>>()?))
     }
 }

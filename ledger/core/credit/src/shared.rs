@@ -15,7 +15,7 @@
 //! **Invariants.** Nothing of a record is used unless all of it holds. Whether a consent was withdrawn, the books know.
 
 use crate::hash::RecordHash;
-use crate::schema::{FeatureReader, Given};
+use crate::schema::{FeatureReader, FeatureInput};
 use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
 use fen_terms::Day;
@@ -53,9 +53,9 @@ pub struct ConsentedRecord {
 
 /// Why a record is not used.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum SharedFault {
+pub enum SharedRecordError {
     /// It is no signed record, or a claim is missing.
-    Unreadable(String),
+    Malformed(String),
     /// The policy trusts no such source.
     UnknownSource(String),
     /// Somebody else signed it, or it was changed.
@@ -65,15 +65,15 @@ pub enum SharedFault {
     /// The consent is for something else.
     OtherPurpose(String),
     /// The consent is over.
-    Ended(String),
+    Expired(String),
     /// The source may not tell this feature.
     Feature(String),
 }
 
-impl fmt::Display for SharedFault {
+impl fmt::Display for SharedRecordError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unreadable(what) => write!(f, "is no signed record: {what}"),
+            Self::Malformed(reason) => write!(f, "is no signed record: {reason}"),
             Self::UnknownSource(name) => write!(f, "the policy has no source '{name}'"),
             Self::Signature(name) => {
                 write!(f, "the signature is not that of '{name}', or the record was changed")
@@ -82,7 +82,7 @@ impl fmt::Display for SharedFault {
             Self::OtherPurpose(name) => {
                 write!(f, "the consent is for '{name}', not for what the policy asks")
             }
-            Self::Ended(day) => {
+            Self::Expired(day) => {
                 write!(f, "the consent ended on {day}; leave the record out, or ask for a new one")
             }
             Self::Feature(name) => {
@@ -121,7 +121,7 @@ impl Consent {
             Self::Text(text) => text,
         };
         let is_uuid = text.len() == 36
-            && text.bytes().enumerate().all(|(at, byte)| (byte == b'-') == matches!(at, 8 | 13 | 18 | 23));
+            && text.bytes().enumerate().all(|(position, byte)| (byte == b'-') == matches!(position, 8 | 13 | 18 | 23));
         if is_uuid { u128::from_str_radix(&text.replace('-', ""), 16).ok() } else { text.parse().ok() }
     }
 }
@@ -132,39 +132,39 @@ impl Consent {
 ///
 /// # Errors
 /// The first thing that does not hold; then nothing of it was put.
-pub fn take(
+pub fn verify_record(
     record: &str,
     (sources, customer, now): (&[FactSource], &str, u64),
     reader: &mut FeatureReader,
-) -> Result<ConsentedRecord, SharedFault> {
-    let unreadable = |what: &str| SharedFault::Unreadable(what.to_owned());
+) -> Result<ConsentedRecord, SharedRecordError> {
+    let malformed = |reason: &str| SharedRecordError::Malformed(reason.to_owned());
     if record.len() > RECORD_BYTES_MAX {
-        return Err(unreadable("it is too long"));
+        return Err(malformed("it is too long"));
     }
     let parts: Vec<&str> = record.split('.').collect();
     let (Some((signed, _)), &[header, claims, signature]) = (record.rsplit_once('.'), &parts[..]) else {
-        return Err(unreadable("it has not three parts with points between them"));
+        return Err(malformed("it has not three parts with points between them"));
     };
     let bytes = |part: &str| {
-        BASE64URL_NOPAD.decode(part.as_bytes()).map_err(|_| unreadable("a part is not in base64url"))
+        BASE64URL_NOPAD.decode(part.as_bytes()).map_err(|_| malformed("a part is not in base64url"))
     };
     let header: TokenHeader =
-        serde_json::from_slice(&bytes(header)?).map_err(|error| unreadable(&error.to_string()))?;
+        serde_json::from_slice(&bytes(header)?).map_err(|error| malformed(&error.to_string()))?;
     if header.alg != "EdDSA" {
-        return Err(unreadable("its algorithm must be EdDSA"));
+        return Err(malformed("its algorithm must be EdDSA"));
     }
     let claims: Claims =
-        serde_json::from_slice(&bytes(claims)?).map_err(|error| unreadable(&error.to_string()))?;
+        serde_json::from_slice(&bytes(claims)?).map_err(|error| malformed(&error.to_string()))?;
     let Some(source) = sources.iter().find(|source| source.name == claims.iss) else {
-        return Err(SharedFault::UnknownSource(claims.iss));
+        return Err(SharedRecordError::UnknownSource(claims.iss));
     };
     let key = UnparsedPublicKey::new(&ED25519, source.key);
     if key.verify(signed.as_bytes(), &bytes(signature)?).is_err() {
-        return Err(SharedFault::Signature(claims.iss));
+        return Err(SharedRecordError::Signature(claims.iss));
     }
     let consent =
-        claims.consent.id().ok_or_else(|| unreadable("its consent is neither a UUID nor a number"))?;
-    holds(&claims, source, (customer, now))?;
+        claims.consent.id().ok_or_else(|| malformed("its consent is neither a UUID nor a number"))?;
+    check_consent(&claims, source, (customer, now))?;
     for (name, value) in &claims.facts {
         put(reader, name, value.get());
     }
@@ -172,19 +172,19 @@ pub fn take(
 }
 
 /// Whether a consent covers this use.
-fn holds(claims: &Claims, source: &FactSource, (customer, now): (&str, u64)) -> Result<(), SharedFault> {
+fn check_consent(claims: &Claims, source: &FactSource, (customer, now): (&str, u64)) -> Result<(), SharedRecordError> {
     if claims.sub != customer {
-        return Err(SharedFault::OtherCustomer(claims.sub.clone()));
+        return Err(SharedRecordError::OtherCustomer(claims.sub.clone()));
     }
     if claims.purpose != source.purpose {
-        return Err(SharedFault::OtherPurpose(claims.purpose.clone()));
+        return Err(SharedRecordError::OtherPurpose(claims.purpose.clone()));
     }
     if claims.exp <= now {
         let day = i32::try_from(claims.exp / 86_400).ok().and_then(Day::from_number);
-        return Err(SharedFault::Ended(day.map_or_else(|| claims.exp.to_string(), |day| day.to_string())));
+        return Err(SharedRecordError::Expired(day.map_or_else(|| claims.exp.to_string(), |day| day.to_string())));
     }
     match claims.facts.keys().find(|name| !source.features.contains(name)) {
-        Some(name) => Err(SharedFault::Feature(name.clone())),
+        Some(name) => Err(SharedRecordError::Feature(name.clone())),
         None => Ok(()),
     }
 }
@@ -192,13 +192,13 @@ fn holds(claims: &Claims, source: &FactSource, (customer, now): (&str, u64)) -> 
 /// A value as its source wrote it: a number keeps its digits.
 fn put(reader: &mut FeatureReader, name: &str, json: &str) {
     match json.as_bytes().first() {
-        Some(b'n') => reader.put(name, Given::Missing),
-        Some(b't' | b'f') => reader.put(name, Given::Boolean(json == "true")),
+        Some(b'n') => reader.put(name, FeatureInput::Missing),
+        Some(b't' | b'f') => reader.put(name, FeatureInput::Boolean(json == "true")),
         Some(b'"') => {
             let text: String = serde_json::from_str(json).unwrap_or_default();
-            reader.put(name, Given::Text(&text));
+            reader.put(name, FeatureInput::Text(&text));
         }
-        Some(b'[' | b'{') | None => reader.put(name, Given::Other),
-        Some(_digit) => reader.put(name, Given::Number(json)),
+        Some(b'[' | b'{') | None => reader.put(name, FeatureInput::Other),
+        Some(_digit) => reader.put(name, FeatureInput::Number(json)),
     }
 }

@@ -19,7 +19,7 @@ const MAGNITUDE: u64 = u64::MAX >> 1;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotANumber {
     /// It is written in another way.
-    Form,
+    Malformed,
     /// It is beyond the largest double.
     TooLarge,
 }
@@ -51,7 +51,7 @@ impl FeatureValue {
     }
 
     /// A whole number.
-    pub fn whole(number: u32) -> FeatureValue {
+    pub fn from_integer(number: u32) -> FeatureValue {
         Self::new(f64::from(number))
     }
 
@@ -77,9 +77,9 @@ impl FeatureValue {
     /// The number where it is whole, not negative and fits 31 bits, as the code of a category must.
     pub fn code(self) -> Option<u32> {
         let double = f64::from_bits(self.bits());
-        let code = Points::of_units(double, 0)?;
+        let code = Points::scale_to_integer(double, 0)?;
         let code = u32::try_from(code).ok().filter(|code| *code <= u32::MAX >> 1)?;
-        (Self::whole(code) == self).then_some(code)
+        (Self::from_integer(code) == self).then_some(code)
     }
 }
 
@@ -87,9 +87,9 @@ impl FeatureValue {
 pub(crate) fn double(text: &str) -> Result<f64, NotANumber> {
     let is_decimal = |byte: u8| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E');
     if !text.bytes().all(is_decimal) {
-        return Err(NotANumber::Form);
+        return Err(NotANumber::Malformed);
     }
-    let double: f64 = text.parse().map_err(|_| NotANumber::Form)?;
+    let double: f64 = text.parse().map_err(|_| NotANumber::Malformed)?;
     if double.is_finite() { Ok(double) } else { Err(NotANumber::TooLarge) }
 }
 
@@ -132,14 +132,14 @@ impl Points {
     }
 
     /// The nearest points to a double, half to even; `None` beyond [`Self::PART_MAX`].
-    pub fn of(double: f64) -> Option<Points> {
-        let points = Points(Self::of_units(double, 10)?);
+    pub fn from_f64(double: f64) -> Option<Points> {
+        let points = Points(Self::scale_to_integer(double, 10)?);
         (points.0.unsigned_abs() <= Self::PART_MAX.0.unsigned_abs()).then_some(points)
     }
 
     /// Reads a decimal, to the nearest points.
     pub fn parse(text: &str) -> Option<Points> {
-        Self::of_units(double(text).ok()?, 10).map(Points)
+        Self::scale_to_integer(double(text).ok()?, 10).map(Points)
     }
 
     /// How far two are from each other.
@@ -148,21 +148,21 @@ impl Points {
     }
 
     /// `double` times ten to the `decimals`, rounded half to even, worked out in integers.
-    fn of_units(double: f64, decimals: u32) -> Option<i64> {
+    fn scale_to_integer(double: f64, decimals: u32) -> Option<i64> {
         let bits = double.to_bits() & MAGNITUDE;
         let (exponent, fraction) = (bits >> 52, bits & ((1 << 52) - 1));
         let mantissa = if exponent == 0 { fraction } else { fraction | (1 << 52) };
         // The double is mantissa * 2^(exponent - 1075); 87 bits are the most that the product takes.
         let product = u128::from(mantissa) * 10_u128.pow(decimals);
         let exponent = i64::try_from(exponent.max(1)).ok()? - 1_075;
-        let size = u32::try_from(exponent.unsigned_abs()).ok()?;
-        let rounded = match (exponent >= 0, size) {
-            (true, 0..=40) => product << size,
+        let shift = u32::try_from(exponent.unsigned_abs()).ok()?;
+        let rounded = match (exponent >= 0, shift) {
+            (true, 0..=40) => product << shift,
             (true, _) => return None,
             (false, 0..=100) => {
-                let (whole, rest) = (product >> size, product & ((1 << size) - 1));
-                let half = 1_u128 << (size - 1);
-                whole + u128::from(rest > half || (rest == half && whole & 1 == 1))
+                let (quotient, remainder) = (product >> shift, product & ((1 << shift) - 1));
+                let half = 1_u128 << (shift - 1);
+                quotient + u128::from(remainder > half || (remainder == half && quotient & 1 == 1))
             }
             (false, _) => 0,
         };
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_the_order_of_their_doubles() {
+    fn values_sort_like_their_doubles() {
         let texts = ["-1e300", "-2.5", "-1e-30", "0", "1e-30", "0.1", "0.30000000000000004", "7", "1e300"];
         let values: Vec<FeatureValue> = texts.iter().map(|text| FeatureValue::parse(text).unwrap()).collect();
         assert!(values.is_sorted() && FeatureValue::MISSING < values[0]);
@@ -207,15 +207,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_refused() {
+    fn malformed_numbers_are_rejected() {
         for text in ["", "nan", "inf", "1,5", "0x10", " 1", "1 000", "--1", "."] {
-            assert_eq!(FeatureValue::parse(text), Err(NotANumber::Form), "{text}");
+            assert_eq!(FeatureValue::parse(text), Err(NotANumber::Malformed), "{text}");
         }
         assert_eq!(FeatureValue::parse("1e999"), Err(NotANumber::TooLarge));
     }
 
     #[test]
-    fn codes_are_whole_numbers() {
+    fn codes_are_integers() {
         let code = |text: &str| FeatureValue::parse(text).unwrap().code();
         assert_eq!(code("0"), Some(0));
         assert_eq!(code("17.0"), Some(17));
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn points_are_the_nearest() {
+    fn points_round_to_nearest() {
         for (double, text) in [
             (0.1, "0.1"),
             (-0.123_456_789_012_345, "-0.123456789"),
@@ -236,10 +236,10 @@ mod tests {
             (600.0, "600"),
             (0.999_999_999_99, "1"),
         ] {
-            assert_eq!(Points::of(double).unwrap().to_string(), text);
+            assert_eq!(Points::from_f64(double).unwrap().to_string(), text);
         }
-        assert_eq!(Points::of(900_001.0), None);
-        assert_eq!(Points::of(f64::MAX), None);
-        assert_eq!(Points::of(f64::NAN), None);
+        assert_eq!(Points::from_f64(900_001.0), None);
+        assert_eq!(Points::from_f64(f64::MAX), None);
+        assert_eq!(Points::from_f64(f64::NAN), None);
     }
 }

@@ -4,25 +4,25 @@
 
 mod common;
 
-use common::{cells, folder, scored};
+use common::{cells, crate_dir, score_rows};
 use fen_credit::{FeatureKind, Model};
 
 /// Every row of every file, in all formats and with all rules for missing values.
 #[test]
-fn scores_are_lightgbms() {
+fn scores_match_lightgbm() {
     let mut models = 0;
-    for entry in std::fs::read_dir(folder("tests/models")).unwrap() {
+    for entry in std::fs::read_dir(crate_dir("tests/models")).unwrap() {
         let path = entry.unwrap().path();
-        if path.extension().is_none_or(|ending| ending != "txt") {
+        if path.extension().is_none_or(|extension| extension != "txt") {
             continue;
         }
         let model =
-            Model::read(&std::fs::read(&path).unwrap()).unwrap_or_else(|fault| panic!("{path:?}: {fault}"));
+            Model::read(&std::fs::read(&path).unwrap()).unwrap_or_else(|error| panic!("{path:?}: {error}"));
         let table = std::fs::read_to_string(path.with_extension("csv")).unwrap();
-        let rows = scored(&model, &table);
+        let rows = score_rows(&model, &table);
         assert_eq!(rows.len(), 80, "{path:?}");
-        for (at, (found, wanted)) in rows.iter().enumerate() {
-            assert!((found - wanted).abs() < 1e-7, "{path:?}, row {}: {found}, not {wanted}", at + 1);
+        for (position, (actual, expected)) in rows.iter().enumerate() {
+            assert!((actual - expected).abs() < 1e-7, "{path:?}, row {}: {actual}, not {expected}", position + 1);
         }
         models += 1;
     }
@@ -30,14 +30,14 @@ fn scores_are_lightgbms() {
 }
 
 #[test]
-fn a_file_says_what_it_asks_for() {
-    let read = |name: &str| Model::read(&std::fs::read(folder("tests/models").join(name)).unwrap()).unwrap();
+fn model_file_declares_its_features() {
+    let read = |name: &str| Model::read(&std::fs::read(crate_dir("tests/models").join(name)).unwrap()).unwrap();
     let plain = read("plain-2.1.0.txt");
-    assert_eq!((plain.form().as_str(), plain.trees(), plain.is_probability()), ("LightGBM v2", 12, true));
+    assert_eq!((plain.format_name().as_str(), plain.trees(), plain.is_probability()), ("LightGBM v2", 12, true));
     let names: Vec<&str> = plain.features().iter().map(|feature| feature.name.as_str()).collect();
     assert_eq!(names, ["income", "months_employed", "debt", "region", "age"]);
     assert_eq!(plain.features()[3].kind, FeatureKind::Code);
-    let (low, high) = plain.features()[4].seen.unwrap();
+    let (low, high) = plain.features()[4].training_range.unwrap();
     assert_eq!((low.to_string(), high.to_string()), ("18".into(), "79".into()));
 
     let named = read("named-4.7.0.txt");
@@ -51,28 +51,28 @@ fn a_file_says_what_it_asks_for() {
 
 /// A file that was cut anywhere is refused, and one that ends within its last list of parameters still is a whole model.
 #[test]
-fn cut_off_files_are_refused_with_the_place() {
-    let whole = std::fs::read_to_string(folder("tests/models").join("named-4.7.0.txt")).unwrap();
-    let end = whole.find("pandas_categorical").unwrap();
-    let lines: Vec<usize> = whole.match_indices('\n').map(|(at, _)| at).collect();
-    for cut in lines.into_iter().chain((0..end).step_by(97)).chain([end + 25, whole.len() - 3]) {
-        let Some(part) = whole.get(..cut) else { continue };
-        match Model::read(part.as_bytes()) {
-            Err(fault) => assert!(!fault.what.is_empty()),
+fn truncated_files_are_rejected_with_location() {
+    let original = std::fs::read_to_string(crate_dir("tests/models").join("named-4.7.0.txt")).unwrap();
+    let end = original.find("pandas_categorical").unwrap();
+    let lines: Vec<usize> = original.match_indices('\n').map(|(position, _)| position).collect();
+    for cut in lines.into_iter().chain((0..end).step_by(97)).chain([end + 25, original.len() - 3]) {
+        let Some(truncated) = original.get(..cut) else { continue };
+        match Model::read(truncated.as_bytes()) {
+            Err(error) => assert!(!error.message.is_empty()),
             // Saved by another program than Python's, it has no such last line.
-            Ok(_) => assert!(part.trim_end().ends_with("end of parameters") || part.ends_with("]]"), "{cut}"),
+            Ok(_) => assert!(truncated.trim_end().ends_with("end of parameters") || truncated.ends_with("]]"), "{cut}"),
         }
     }
-    let cut = whole.find("Tree=5").unwrap();
-    let fault = Model::read(&whole.as_bytes()[..cut]).unwrap_err();
-    let told = "tree_sizes: the file is cut off or changed: 12 trees are stated, 5 are there";
-    assert_eq!(fault.to_string(), told);
+    let cut = original.find("Tree=5").unwrap();
+    let error = Model::read(&original.as_bytes()[..cut]).unwrap_err();
+    let expected_message = "tree_sizes: the file is cut off or changed: 12 trees are stated, 5 are there";
+    assert_eq!(error.to_string(), expected_message);
 }
 
 #[test]
-fn what_cannot_be_repeated_is_refused_by_name() {
-    let whole = std::fs::read_to_string(folder("tests/models").join("plain-4.7.0.txt")).unwrap();
-    let first = |name: &str| whole.lines().find(|line| line.starts_with(name)).unwrap().to_owned();
+fn unsupported_models_are_rejected_by_field() {
+    let original = std::fs::read_to_string(crate_dir("tests/models").join("plain-4.7.0.txt")).unwrap();
+    let first = |name: &str| original.lines().find(|line| line.starts_with(name)).unwrap().to_owned();
     for (from, to, field) in [
         ("version=v4".to_owned(), "version=v9", "version"),
         ("num_class=1".to_owned(), "num_class=3", "num_class"),
@@ -89,11 +89,11 @@ fn what_cannot_be_repeated_is_refused_by_name() {
         (first("split_feature="), "split_feature=9 9 9 9 9 9 9", "split_feature"),
         (first("decision_type="), "decision_type=12 12 12 12 12 12 12", "decision_type"),
     ] {
-        assert!(whole.contains(&from), "{from}");
-        let fault = Model::read(whole.replacen(&from, to, 1).as_bytes()).unwrap_err();
-        assert_eq!(fault.field, field, "{fault}");
+        assert!(original.contains(&from), "{from}");
+        let error = Model::read(original.replacen(&from, to, 1).as_bytes()).unwrap_err();
+        assert_eq!(error.field, field, "{error}");
     }
-    for (bytes, told) in [
+    for (bytes, expected_message) in [
         (&b""[..], "the file is empty"),
         (
             b"{\"name\": \"tree\"}",
@@ -101,30 +101,30 @@ fn what_cannot_be_repeated_is_refused_by_name() {
         ),
         (b"\x80\x04\x95", "line 1: this is not text in UTF-8; a pickled model must be saved with save_model"),
     ] {
-        assert_eq!(Model::read(bytes).unwrap_err().to_string(), told);
+        assert_eq!(Model::read(bytes).unwrap_err().to_string(), expected_message);
     }
     // An editor on Windows changes line ends and adds a mark; the model is the same.
-    let windows = format!("\u{feff}{}", whole.replace('\n', "\r\n"));
-    let table = std::fs::read_to_string(folder("tests/models").join("plain-4.7.0.csv")).unwrap();
+    let windows = format!("\u{feff}{}", original.replace('\n', "\r\n"));
+    let table = std::fs::read_to_string(crate_dir("tests/models").join("plain-4.7.0.csv")).unwrap();
     let model = Model::read(windows.as_bytes()).unwrap();
-    assert_eq!(scored(&model, &table), scored(&Model::read(whole.as_bytes()).unwrap(), &table));
+    assert_eq!(score_rows(&model, &table), score_rows(&Model::read(original.as_bytes()).unwrap(), &table));
     assert_eq!(cells("a,\"b, \"\"c\"\"\",").len(), 3);
 }
 
 /// Any changed character gives a model or a fault, never a panic, and the model can be used.
 #[test]
-fn changed_files_never_panic() {
-    let whole = std::fs::read(folder("tests/models").join("named-4.7.0.txt")).unwrap();
-    let table = std::fs::read_to_string(folder("tests/models").join("named-4.7.0.csv")).unwrap();
-    let few = table.lines().take(3).collect::<Vec<_>>().join("\n");
-    let trees = whole.windows(13).position(|text| text == b"end of trees\n").unwrap();
-    for (step, at) in (0..trees).step_by(41).enumerate() {
-        let mut changed = whole.clone();
-        changed[at] = b"0 9-.=\n1e"[step % 9];
+fn corrupted_files_never_panic() {
+    let original = std::fs::read(crate_dir("tests/models").join("named-4.7.0.txt")).unwrap();
+    let table = std::fs::read_to_string(crate_dir("tests/models").join("named-4.7.0.csv")).unwrap();
+    let sample_rows = table.lines().take(3).collect::<Vec<_>>().join("\n");
+    let trees = original.windows(13).position(|text| text == b"end of trees\n").unwrap();
+    for (step, position) in (0..trees).step_by(41).enumerate() {
+        let mut changed = original.clone();
+        changed[position] = b"0 9-.=\n1e"[step % 9];
         if let Ok(model) = Model::read(&changed)
             && model.features().iter().map(|feature| &feature.name).eq(common::NAMED.iter())
         {
-            scored(&model, &few);
+            score_rows(&model, &sample_rows);
         }
     }
 }

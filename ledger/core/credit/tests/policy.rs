@@ -5,7 +5,7 @@
 mod common;
 
 use fen_credit::{
-    Cause, Decider, Decision, FeatureReader, FileFault, Given, Model, Policy, PolicyOutcome, Request,
+    Cause, Decider, Decision, FeatureReader, FileError, FeatureInput, Model, Policy, PolicyOutcome, Request,
     Scratch, open_policy,
 };
 use fen_terms::Money;
@@ -53,7 +53,7 @@ annual_rate = 7.2
 periods = 12
 "#;
 
-fn decider(policy: &str) -> Result<Decider, FileFault> {
+fn decider(policy: &str) -> Result<Decider, FileError> {
     Decider::new(Policy::read(policy.as_bytes())?, |name| {
         Model::read(if name == "card" { CARD.as_bytes() } else { OTHER_CARD.as_bytes() })
     })
@@ -61,8 +61,8 @@ fn decider(policy: &str) -> Result<Decider, FileFault> {
 
 fn decide<'d>(decider: &'d Decider, employed: &str, home: &str, amount: Option<u128>) -> Decision<'d> {
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("months_employed", if employed.is_empty() { Given::Missing } else { Given::Number(employed) });
-    reader.put("home", Given::Text(home));
+    reader.put("months_employed", if employed.is_empty() { FeatureInput::Missing } else { FeatureInput::Number(employed) });
+    reader.put("home", FeatureInput::Text(home));
     let features = reader.finish().unwrap();
     let amount = amount.map(Money::new);
     let request = Request { subject: Some("77"), amount, ..Request::new(&features) };
@@ -70,7 +70,7 @@ fn decide<'d>(decider: &'d Decider, employed: &str, home: &str, amount: Option<u
 }
 
 #[test]
-fn a_score_falls_into_a_band() {
+fn score_maps_to_a_band() {
     let decider = decider(POLICY).unwrap();
     for (employed, home, score, outcome, band) in [
         ("5.9", "rent", "325", PolicyOutcome::Refuse, "1"),
@@ -88,7 +88,7 @@ fn a_score_falls_into_a_band() {
 }
 
 #[test]
-fn only_what_is_small_enough_is_approved_without_a_person() {
+fn only_small_amounts_are_approved_automatically() {
     let decider = decider(POLICY).unwrap();
     for (amount, outcome, cause, limit) in [
         (None, PolicyOutcome::Approve, Cause::Score, 20_000_000),
@@ -106,47 +106,47 @@ fn only_what_is_small_enough_is_approved_without_a_person() {
 }
 
 #[test]
-fn reasons_speak_for_what_was_decided() {
+fn reasons_support_the_outcome() {
     let decider = decider(POLICY).unwrap();
-    let refused = decide(&decider, "3", "rent", None);
+    let rejected = decide(&decider, "3", "rent", None);
     // Against the middle of 5 to 35 and of 20 to 40 points.
-    let told: Vec<_> =
-        refused.reasons.iter().map(|one| (one.feature, one.value.as_str(), one.words)).collect();
-    assert_eq!(told, [("months_employed", "3", None)]);
-    assert_eq!(refused.reasons[0].points.to_string(), "-15");
+    let reasons: Vec<_> =
+        rejected.reasons.iter().map(|reason| (reason.feature, reason.value.as_str(), reason.description)).collect();
+    assert_eq!(reasons, [("months_employed", "3", None)]);
+    assert_eq!(rejected.reasons[0].points.to_string(), "-15");
     let approved = decide(&decider, "20", "own", None);
-    assert_eq!((approved.reasons[0].feature, approved.reasons[0].words), ("home", Some("where you live")));
+    assert_eq!((approved.reasons[0].feature, approved.reasons[0].description), ("home", Some("where you live")));
 }
 
 #[test]
-fn a_stopped_policy_decides_nothing_alone() {
+fn stopped_policy_refers_every_case() {
     let stopped = decider(&POLICY.replace("reasons = 1", "stopped = true")).unwrap();
     let decision = decide(&stopped, "30", "own", Some(1));
     assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, Cause::Stopped));
 }
 
 #[test]
-fn a_challenger_watches_or_decides_its_share() {
+fn challenger_shadows_or_decides_its_share() {
     let with = |share: &str| {
         let lines = "[[challenger.bands]]\nbelow = 0\ndecision = \"refuse\"\n[[challenger.bands]]\ndecision = \"refer\"\n";
         decider(&format!("{POLICY}[challenger]\nmodel = \"other\"\nshare = {share}\n{lines}")).unwrap()
     };
-    let watching = with("0");
-    let decision = decide(&watching, "30", "own", None);
-    let other = decision.other.unwrap();
+    let shadow = with("0");
+    let decision = decide(&shadow, "30", "own", None);
+    let other = decision.shadow.unwrap();
     assert_eq!((decision.outcome, other.outcome), (PolicyOutcome::Approve, PolicyOutcome::Refer));
     assert_eq!(other.score.to_string(), "1");
 
     let deciding = with("100");
     let decision = decide(&deciding, "30", "own", None);
     assert_eq!((decision.outcome, decision.model), (PolicyOutcome::Refer, other.model));
-    assert_eq!(decision.other.unwrap().outcome, PolicyOutcome::Approve);
+    assert_eq!(decision.shadow.unwrap().outcome, PolicyOutcome::Approve);
 
     // A share of the subjects, the same ones each time.
     let half = with("\"25\"");
     let mut reader = FeatureReader::new(half.schema());
-    reader.put("home", Given::Text("own"));
-    reader.put("months_employed", Given::Number("30"));
+    reader.put("home", FeatureInput::Text("own"));
+    reader.put("months_employed", FeatureInput::Number("30"));
     let features = reader.finish().unwrap();
     let challenged = (0..1_000).filter(|subject: &i32| {
         let subject = subject.to_string();
@@ -158,18 +158,18 @@ fn a_challenger_watches_or_decides_its_share() {
 }
 
 #[test]
-fn a_text_that_only_one_model_knows_is_missing_to_the_other() {
+fn category_unknown_to_a_model_counts_as_missing() {
     let lines = "[challenger]\nmodel = \"other\"\n[[challenger.bands]]\ndecision = \"refer\"\n";
     let both = decider(&format!("{POLICY}{lines}")).unwrap();
     let hotel = decide(&both, "30", "hotel", None);
     assert_eq!(
-        (hotel.score.to_string().as_str(), hotel.other.unwrap().score.to_string().as_str()),
+        (hotel.score.to_string().as_str(), hotel.shadow.unwrap().score.to_string().as_str()),
         ("335", "-1")
     );
 }
 
 #[test]
-fn the_hash_is_of_names_and_values_alone() {
+fn hash_depends_only_on_names_and_values() {
     let decider = decider(POLICY).unwrap();
     let hash = |months: &str, home: &str| decide(&decider, months, home, None).features;
     assert_eq!(hash("24", "own"), hash("24.0", "own"));
@@ -179,7 +179,7 @@ fn the_hash_is_of_names_and_values_alone() {
 }
 
 #[test]
-fn each_fault_of_a_policy_is_named() {
+fn policy_errors_name_the_field() {
     for (from, to, field) in [
         ("ledger = 156", "ledger = 7", "ledger"),
         ("below = 330\n", "", "bands[0].below"),
@@ -193,17 +193,17 @@ fn each_fault_of_a_policy_is_named() {
         ("{ home", "{ house", "words.house"),
     ] {
         assert!(POLICY.contains(from), "{from}");
-        let fault = decider(&POLICY.replacen(from, to, 1)).unwrap_err();
-        assert_eq!(fault.field, field, "{fault}");
+        let error = decider(&POLICY.replacen(from, to, 1)).unwrap_err();
+        assert_eq!(error.field, field, "{error}");
     }
-    let fault = decider(&POLICY.replace("periods", "months")).unwrap_err();
-    assert_eq!(fault.line, Some(21));
-    assert!(fault.what.contains("unknown field `months`"), "{fault}");
+    let error = decider(&POLICY.replace("periods", "months")).unwrap_err();
+    assert_eq!(error.line, Some(21));
+    assert!(error.message.contains("unknown field `months`"), "{error}");
 }
 
 #[test]
-fn each_fault_of_a_scorecard_is_named() {
-    for (from, to, told) in [
+fn scorecard_errors_name_the_field() {
+    for (from, to, expected) in [
         (
             "{ points = 35 }",
             "{ below = 50, points = 35 }",
@@ -219,22 +219,22 @@ fn each_fault_of_a_scorecard_is_named() {
         ("values = {", "bands = [{points = 1}]\nvalues = {", "home: must have either bands or values"),
         ("base", "basis", "line 4: unknown field `basis`"),
     ] {
-        let fault = Model::read(CARD.replacen(from, to, 1).as_bytes()).unwrap_err().to_string();
-        assert!(fault.starts_with(told), "{fault}");
+        let error = Model::read(CARD.replacen(from, to, 1).as_bytes()).unwrap_err().to_string();
+        assert!(error.starts_with(expected), "{error}");
     }
 }
 
 #[test]
-fn every_feature_at_fault_is_named() {
+fn every_invalid_feature_is_reported() {
     let decider = decider(POLICY).unwrap();
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("months_employed", Given::Text("1,5"));
-    reader.put("home", Given::Text("castle"));
-    reader.put("home", Given::Text("own"));
-    reader.put("dog", Given::Boolean(true));
-    let faults: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
+    reader.put("months_employed", FeatureInput::Text("1,5"));
+    reader.put("home", FeatureInput::Text("castle"));
+    reader.put("home", FeatureInput::Text("own"));
+    reader.put("dog", FeatureInput::Boolean(true));
+    let errors: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
     assert_eq!(
-        faults,
+        errors,
         [
             "months_employed: '1,5' is not a number; write it with digits and a point, as 1234.5",
             "home: 'castle' is none of own, parents, rent",
@@ -242,14 +242,14 @@ fn every_feature_at_fault_is_named() {
             "dog: no model asks for this feature",
         ]
     );
-    reader.put("months_employed", Given::Number("1e999"));
-    let faults: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
+    reader.put("months_employed", FeatureInput::Number("1e999"));
+    let errors: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
     assert_eq!(
-        faults,
+        errors,
         ["months_employed: '1e999' is out of range", "home: is not given; give null where it is not known"]
     );
-    reader.put("home", Given::Missing);
-    reader.put("months_employed", Given::Missing);
+    reader.put("home", FeatureInput::Missing);
+    reader.put("months_employed", FeatureInput::Missing);
     assert_eq!(
         reader.finish().unwrap_err()[0].to_string(),
         "home: the scorecard has no points for a missing value"
@@ -257,19 +257,19 @@ fn every_feature_at_fault_is_named() {
 }
 
 #[test]
-fn models_lie_beside_their_policy_by_name_or_by_hash() {
-    let folder = std::env::temp_dir().join(format!("fen-credit-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
-    std::fs::write(folder.join("card"), CARD).unwrap();
-    std::fs::write(folder.join("policy.toml"), POLICY).unwrap();
-    assert_eq!(open_policy(&folder.join("policy.toml")).unwrap().policy().name, "Consumer loans");
+fn models_are_found_next_to_policy_by_name_or_hash() {
+    let directory = std::env::temp_dir().join(format!("fen-credit-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("card"), CARD).unwrap();
+    std::fs::write(directory.join("policy.toml"), POLICY).unwrap();
+    assert_eq!(open_policy(&directory.join("policy.toml")).unwrap().policy().name, "Consumer loans");
 
-    let kept = fen_credit::keep(&folder.join("card"), &folder).unwrap();
-    let hash = kept.file_stem().unwrap().to_str().unwrap().to_owned();
-    std::fs::write(folder.join("by-hash.toml"), POLICY.replace("\"card\"", &format!("\"{hash}\""))).unwrap();
-    assert!(open_policy(&folder.join("by-hash.toml")).is_ok());
-    std::fs::write(&kept, CARD.replace("300", "500")).unwrap();
-    let fault = open_policy(&folder.join("by-hash.toml")).unwrap_err();
-    assert!(fault.what.starts_with("the file was changed: it is named by its hash"), "{fault}");
-    std::fs::remove_dir_all(&folder).unwrap();
+    let stored = fen_credit::store_model(&directory.join("card"), &directory).unwrap();
+    let hash = stored.file_stem().unwrap().to_str().unwrap().to_owned();
+    std::fs::write(directory.join("by-hash.toml"), POLICY.replace("\"card\"", &format!("\"{hash}\""))).unwrap();
+    assert!(open_policy(&directory.join("by-hash.toml")).is_ok());
+    std::fs::write(&stored, CARD.replace("300", "500")).unwrap();
+    let error = open_policy(&directory.join("by-hash.toml")).unwrap_err();
+    assert!(error.message.starts_with("the file was changed: it is named by its hash"), "{error}");
+    std::fs::remove_dir_all(&directory).unwrap();
 }

@@ -3,9 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
 use data_encoding::BASE64URL_NOPAD as BASE64;
-use fen_credit::shared::{SharedFault, take};
+use fen_credit::shared::{SharedRecordError, verify_record};
 use fen_credit::{
-    Cause, ConsentedRecord, Decider, FeatureReader, Features, Given, Model, Policy, PolicyOutcome, Request,
+    Cause, ConsentedRecord, Decider, FeatureReader, Features, FeatureInput, Model, Policy, PolicyOutcome, Request,
     Scratch,
 };
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
@@ -31,10 +31,10 @@ fn key(seed: u8) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
 }
 
-fn signed(claims: &str, by: &Ed25519KeyPair) -> String {
+fn signed(claims: &str, signer: &Ed25519KeyPair) -> String {
     let part = |text: &str| BASE64.encode(text.as_bytes());
     let text = format!("{}.{}", part(r#"{"alg":"EdDSA","typ":"JWT"}"#), part(claims));
-    let signature = BASE64.encode(by.sign(text.as_bytes()).as_ref());
+    let signature = BASE64.encode(signer.sign(text.as_bytes()).as_ref());
     format!("{text}.{signature}")
 }
 
@@ -49,15 +49,15 @@ fn decider() -> Decider {
     Decider::new(Policy::read(policy.as_bytes()).unwrap(), |_| Model::read(CARD)).unwrap()
 }
 
-fn read(decider: &Decider, record: &str, now: u64) -> Result<(Features, ConsentedRecord), SharedFault> {
+fn read(decider: &Decider, record: &str, now: u64) -> Result<(Features, ConsentedRecord), SharedRecordError> {
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("home", Given::Text("own"));
-    let shared = take(record, (&decider.policy().sources, "77", now), &mut reader)?;
+    reader.put("home", FeatureInput::Text("own"));
+    let shared = verify_record(record, (&decider.policy().sources, "77", now), &mut reader)?;
     Ok((reader.finish().unwrap(), shared))
 }
 
 #[test]
-fn a_signed_fact_counts_as_any_other_and_is_bound_by_the_decisions_hash() {
+fn signed_fact_is_scored_and_covered_by_decision_hash() {
     let decider = decider();
     let (features, shared) = read(&decider, &signed(CLAIMS, &key(7)), NOW).unwrap();
     assert_eq!(shared.consent, 0x0192_f0a1_0000_7000_8000_0000_0000_0001);
@@ -72,21 +72,21 @@ fn a_signed_fact_counts_as_any_other_and_is_bound_by_the_decisions_hash() {
 }
 
 #[test]
-fn nothing_is_used_that_does_not_hold() {
+fn invalid_records_are_rejected() {
     let decider = decider();
-    let refused = |claims: &str, seed: u8, now: u64| {
+    let rejection_for = |claims: &str, seed: u8, now: u64| {
         read(&decider, &signed(claims, &key(seed)), now).unwrap_err().to_string()
     };
     let changed = |from: &str, to: &str| {
         assert!(CLAIMS.contains(from), "{from}");
-        refused(&CLAIMS.replace(from, to), 7, NOW)
+        rejection_for(&CLAIMS.replace(from, to), 7, NOW)
     };
     assert_eq!(
-        refused(CLAIMS, 7, 1_800_000_000),
+        rejection_for(CLAIMS, 7, 1_800_000_000),
         "the consent ended on 2027-01-15; leave the record out, or ask for a new one"
     );
     assert_eq!(
-        refused(CLAIMS, 8, NOW),
+        rejection_for(CLAIMS, 8, NOW),
         "the signature is not that of 'social-insurance', or the record was changed"
     );
     assert_eq!(changed("social-insurance", "tax"), "the policy has no source 'tax'");
@@ -100,14 +100,14 @@ fn nothing_is_used_that_does_not_hold() {
         "tells 'home', which the policy does not take from this source"
     );
     assert!(changed("\"exp\"", "\"end\"").starts_with("is no signed record: missing field `exp`"));
-    let whole = signed(CLAIMS, &key(7));
-    for record in ["", "a.b", "a.b.c.d", &whole[..whole.len() - 9], &whole.replace('.', "..")] {
+    let valid = signed(CLAIMS, &key(7));
+    for record in ["", "a.b", "a.b.c.d", &valid[..valid.len() - 9], &valid.replace('.', "..")] {
         assert!(read(&decider, record, NOW).is_err(), "{record}");
     }
 }
 
 #[test]
-fn a_full_sandbox_sends_approvals_to_a_person() {
+fn full_sandbox_refers_approvals() {
     let decider = decider();
     let sandbox = decider.policy().sandbox.unwrap();
     assert_eq!((sandbox.approvals, sandbox.amount.get()), (5, 3_000_000));

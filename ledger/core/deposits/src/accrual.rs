@@ -5,7 +5,7 @@
 
 use crate::flow::{Flow, unfinished_from, within};
 use crate::rate::{AnnualRate, Scale};
-use crate::reckoned_line::ReckonedLine;
+use crate::breakdown_line::BreakdownLine;
 use crate::terms::{
     BalanceRule, ChangeRule, ChargedOverdraft, Compounding, DepositTerms, MinimumBy, RoundedEach, Tier,
     TierRule,
@@ -26,7 +26,7 @@ pub(crate) struct RoundingPeriod<'a> {
     /// The days within at which interest begins to earn interest, and `to`.
     pub(crate) compounded_on: Vec<Day>,
     /// The day whose rate counts for all of it, where one does.
-    pub(crate) rate_of: Day,
+    pub(crate) rate_date: Day,
     /// Posted interest that earns interest, in minor units.
     pub(crate) earning: i128,
 }
@@ -45,7 +45,7 @@ struct Sums {
     /// One minor unit.
     one: BigInt,
     /// One minor unit over the days that an average is taken over.
-    one_a_day: BigInt,
+    one_per_day: BigInt,
     /// Interest of this period that earns interest by now, by the tier that bore it, over `one`.
     compounded: Vec<BigInt>,
     /// The same of what was overdrawn.
@@ -55,16 +55,16 @@ struct Sums {
     /// On what was overdrawn, over the same.
     overdraft: BigInt,
     /// How all of this comes about, where that is asked for.
-    told: Option<ReckoningWriter>,
+    breakdown: Option<BreakdownWriter>,
 }
 
 /// Lines of a [`Reckoning`](crate::Reckoning) that are being written.
-struct ReckoningWriter {
+struct BreakdownWriter {
     /// The first day that the present line is not about.
     until: Day,
     /// How many days it is about, as the terms count them.
     days: i64,
-    lines: Vec<ReckonedLine>,
+    lines: Vec<BreakdownLine>,
 }
 
 impl Sums {
@@ -72,25 +72,25 @@ impl Sums {
     fn compound(&mut self, scale: &Scale) {
         self.compounded.clone_from(&self.tiers);
         self.compounded_overdraft.clone_from(&self.overdraft);
-        let figures = [&mut self.one, &mut self.one_a_day, &mut self.overdraft];
-        for figure in figures.into_iter().chain(&mut self.tiers) {
-            *figure *= &scale.denominator;
+        let numerators = [&mut self.one, &mut self.one_per_day, &mut self.overdraft];
+        for numerator in numerators.into_iter().chain(&mut self.tiers) {
+            *numerator *= &scale.denominator;
         }
     }
 
     /// Adds a line, if lines are asked for: an amount over `one`, and what it bore over `one` times the scale's denominator.
-    fn tell(
+    fn add_line(
         &mut self,
         from: Day,
         annual_rate: AnnualRate,
         (amount, interest): (&BigInt, &BigInt),
         scale: &Scale,
     ) {
-        let Some(told) = &mut self.told else { return };
-        told.lines.push(ReckonedLine {
+        let Some(breakdown) = &mut self.breakdown else { return };
+        breakdown.lines.push(BreakdownLine {
             from,
-            to: told.until,
-            days: told.days,
+            to: breakdown.until,
+            days: breakdown.days,
             amount: millionths(amount, &self.one),
             annual_rate,
             interest: millionths(interest, &(&self.one * &scale.denominator)),
@@ -100,10 +100,10 @@ impl Sums {
 
 impl Sums {
     /// What rounding a day changes belongs to its last line.
-    fn round_last(&mut self, off: &BigInt, scale: &Scale) {
+    fn round_last(&mut self, rounding_difference: &BigInt, scale: &Scale) {
         let one = &self.one * &scale.denominator;
-        if let Some(line) = self.told.as_mut().and_then(|told| told.lines.last_mut()) {
-            line.interest = line.interest.saturating_add(millionths(off, &one));
+        if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
+            line.interest = line.interest.saturating_add(millionths(rounding_difference, &one));
         }
     }
 }
@@ -118,42 +118,42 @@ fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
 impl RoundingPeriod<'_> {
     /// What the period bears; `None` beyond 128 bits.
     pub(crate) fn earned(&self) -> Option<Earned> {
-        self.rounded(&self.summed(None)?)
+        self.rounded(&self.sum_interest(None)?)
     }
 
     /// How that comes about: a line for each part of a balance and stretch of days that bore alike, or for each day.
-    pub(crate) fn reckoned(&self, each_day: bool) -> Option<Vec<ReckonedLine>> {
-        self.summed(Some(each_day))?.told.map(|told| told.lines)
+    pub(crate) fn breakdown_lines(&self, each_day: bool) -> Option<Vec<BreakdownLine>> {
+        self.sum_interest(Some(each_day))?.breakdown.map(|breakdown| breakdown.lines)
     }
 
     /// All interest of the period, exactly; with its lines where `told` says whether each day has its own.
-    fn summed(&self, told: Option<bool>) -> Option<Sums> {
+    fn sum_interest(&self, breakdown: Option<bool>) -> Option<Sums> {
         let average_days = match self.terms.balance {
             BalanceRule::Average => self.average_days(),
             BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => 1,
         };
         let earns_until = unfinished_from(self.terms.balance, self.to);
         let mut sums = self.sums(average_days);
-        sums.told = told.map(|_| ReckoningWriter { until: self.to, days: 0, lines: Vec::new() });
-        let each_day = told == Some(true) || self.terms.rounding.each == RoundedEach::Day;
-        let counted = self.counted(average_days);
+        sums.breakdown = breakdown.map(|_| BreakdownWriter { until: self.to, days: 0, lines: Vec::new() });
+        let each_day = breakdown == Some(true) || self.terms.rounding.each == RoundedEach::Day;
+        let bearing_balances = self.bearing_balances(average_days);
         let has_minimum = self.has_minimum();
         let mut from = self.from;
         for to in &self.compounded_on {
-            for (start, end) in self.stretches(&counted, from, *to, each_day) {
+            for (start, end) in self.intervals(&bearing_balances, from, *to, each_day) {
                 let ticks_end = if self.terms.compounding == Compounding::Daily { self.to } else { *to };
-                let ticks = self.terms.counting().ticks(start, end, ticks_end, self.opened_on);
-                let lines = sums.told.as_mut().map_or(0, |told| {
-                    (told.until, told.days) = (end, self.terms.counting().days(start, end, ticks));
-                    told.lines.len()
+                let ticks = self.terms.effective_day_count().ticks(start, end, ticks_end, self.opened_on);
+                let lines = sums.breakdown.as_mut().map_or(0, |breakdown| {
+                    (breakdown.until, breakdown.days) = (end, self.terms.effective_day_count().days(start, end, ticks));
+                    breakdown.lines.len()
                 });
                 if has_minimum && start < earns_until {
-                    self.add_credit(&mut sums, &amount_on(&counted, start), start, ticks)?;
+                    self.add_credit(&mut sums, &amount_on(&bearing_balances, start), start, ticks)?;
                 }
                 self.add_overdraft(&mut sums, start, ticks)?;
-                if sums.told.as_ref().is_some_and(|told| told.lines.len() == lines) {
-                    let amount = amount_on(&counted, start) * &sums.one_a_day + self.earning * &sums.one;
-                    sums.tell(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
+                if sums.breakdown.as_ref().is_some_and(|breakdown| breakdown.lines.len() == lines) {
+                    let amount = amount_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
+                    sums.add_line(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
                 }
             }
             from = *to;
@@ -166,17 +166,17 @@ impl RoundingPeriod<'_> {
 
     /// No interest yet, over parts in which an average of so many days is a whole number.
     fn sums(&self, average_days: i128) -> Sums {
-        let over = BigInt::from(self.terms.rounding.to.over());
+        let unit_denominator = BigInt::from(self.terms.rounding.to.divisor());
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
         let tiers = changed.chain([self.terms.tiers.len()]).max().unwrap_or(1);
         Sums {
-            one: &over * average_days,
-            one_a_day: over,
+            one: &unit_denominator * average_days,
+            one_per_day: unit_denominator,
             compounded: vec![BigInt::ZERO; tiers],
             compounded_overdraft: BigInt::ZERO,
             tiers: vec![BigInt::ZERO; tiers],
             overdraft: BigInt::ZERO,
-            told: None,
+            breakdown: None,
         }
     }
 
@@ -186,15 +186,15 @@ impl RoundingPeriod<'_> {
     }
 
     /// What counts from which day on; an average as the sum of its days.
-    fn counted(&self, average_days: i128) -> Vec<(Day, BigInt)> {
+    fn bearing_balances(&self, average_days: i128) -> Vec<(Day, BigInt)> {
         match self.terms.balance {
             BalanceRule::Average => {
                 let sum = self.flow.balance_days(self.from, self.to, self.earning);
                 vec![(self.from, sum - BigInt::from(self.earning) * average_days)]
             }
             rule @ (BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths) => {
-                let counted = self.flow.counted(rule, self.from, self.to);
-                counted.into_iter().map(|(day, amount)| (day, BigInt::from(amount))).collect()
+                let bearing_balances = self.flow.qualifying_balances(rule, self.from, self.to);
+                bearing_balances.into_iter().map(|(day, amount)| (day, BigInt::from(amount))).collect()
             }
         }
     }
@@ -211,9 +211,9 @@ impl RoundingPeriod<'_> {
     }
 
     /// Stretches of days that bear alike, or each day.
-    fn stretches(&self, counted: &[(Day, BigInt)], from: Day, to: Day, each_day: bool) -> Vec<(Day, Day)> {
+    fn intervals(&self, bearing_balances: &[(Day, BigInt)], from: Day, to: Day, each_day: bool) -> Vec<(Day, Day)> {
         let mut starts = vec![from];
-        starts.extend(within(counted, |(day, _)| *day, from, to).iter().map(|(day, _)| *day));
+        starts.extend(within(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day));
         starts.extend(self.flow.changes_within(from, to).map(|(day, _)| day));
         if self.terms.change_rule == ChangeRule::ByDays {
             starts.extend(
@@ -233,27 +233,27 @@ impl RoundingPeriod<'_> {
     fn rates(&self, day: Day) -> &[Tier] {
         let day = match self.terms.change_rule {
             ChangeRule::ByDays => day,
-            ChangeRule::RateOfPostingDay => self.rate_of,
+            ChangeRule::RateOfPostingDay => self.rate_date,
         };
-        let in_force = self.terms.changes.iter().rev().find(|change| change.on <= day);
-        in_force.map_or(&self.terms.tiers, |change| &change.tiers)
+        let effective = self.terms.changes.iter().rev().find(|change| change.on <= day);
+        effective.map_or(&self.terms.tiers, |change| &change.tiers)
     }
 
     /// Adds what an amount and the interest on it bear. Interest that is not posted is not in the balance: it reaches no
     /// tier and no minimum, and earns the rate of the tier that bore it.
     fn add_credit(&self, sums: &mut Sums, amount: &BigInt, day: Day, ticks: i64) -> Option<()> {
         let units = |money: Money| BigInt::from(money.get()) * &sums.one;
-        let mut balance = amount * &sums.one_a_day + self.earning * &sums.one;
-        let is_short = self
+        let mut balance = amount * &sums.one_per_day + self.earning * &sums.one;
+        let is_below_minimum = self
             .terms
             .minimum
             .is_some_and(|minimum| minimum.by == MinimumBy::Day && balance < units(minimum.amount));
-        if balance.sign() != Sign::Plus || is_short {
+        if balance.sign() != Sign::Plus || is_below_minimum {
             return Some(());
         }
-        if let Some(whole) = self.terms.whole_units {
-            let whole = units(whole);
-            balance = balance / &whole * whole;
+        if let Some(unit) = self.terms.whole_units {
+            let unit = units(unit);
+            balance = balance / &unit * unit;
         }
         let rates = self.rates(day);
         let Some(reached) = rates.iter().rposition(|tier| balance > units(tier.above)) else {
@@ -271,23 +271,23 @@ impl RoundingPeriod<'_> {
                 sums.compounded.iter().enumerate().map(part).collect()
             }
         };
-        let bore = parts.into_iter().map(|(index, part)| {
+        let tier_interest = parts.into_iter().map(|(index, part)| {
             // A rate that has fewer tiers now leaves the interest of those above to its last one.
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
             let interest = &part * self.scale.factor(rate, ticks);
             if part.sign() != Sign::NoSign {
-                sums.tell(day, rate, (&part, &interest), self.scale);
+                sums.add_line(day, rate, (&part, &interest), self.scale);
             }
             (index, interest)
         });
-        let bore: Vec<(usize, BigInt)> = bore.collect();
+        let tier_interest: Vec<(usize, BigInt)> = tier_interest.collect();
         if self.terms.rounding.each == RoundedEach::Day {
-            let exact = bore.iter().map(|(_, interest)| interest).sum();
-            let off = self.rounded_day(sums, &exact)? - exact;
-            sums.round_last(&off, self.scale);
-            *sums.tiers.get_mut(reached)? += off;
+            let exact = tier_interest.iter().map(|(_, interest)| interest).sum();
+            let rounding_difference = self.rounded_day(sums, &exact)? - exact;
+            sums.round_last(&rounding_difference, self.scale);
+            *sums.tiers.get_mut(reached)? += rounding_difference;
         }
-        for (index, interest) in bore {
+        for (index, interest) in tier_interest {
             *sums.tiers.get_mut(index)? += interest;
         }
         Some(())
@@ -305,7 +305,7 @@ impl RoundingPeriod<'_> {
             let interest = &charged * self.scale.factor(overdraft.annual_rate, ticks);
             let is_rounded = self.terms.rounding.each == RoundedEach::Day;
             let interest = if is_rounded { self.rounded_day(sums, &interest)? } else { interest };
-            sums.tell(day, overdraft.annual_rate, (&charged, &interest), self.scale);
+            sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.scale);
             sums.overdraft += interest;
         }
         Some(())
@@ -316,7 +316,7 @@ impl RoundingPeriod<'_> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
         let parts = rounding.to.round(rounding.mode, interest, denominator.magnitude())?;
-        Some(denominator / rounding.to.over() * parts)
+        Some(denominator / rounding.to.divisor() * parts)
     }
 
     fn rounded(&self, sums: &Sums) -> Option<Earned> {
@@ -341,13 +341,13 @@ impl RoundingPeriod<'_> {
 pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks: i64) -> Option<i128> {
     let period = RoundingPeriod {
         terms,
-        scale: &Scale::of(rates(terms), terms.counting().ticks_per_year()),
+        scale: &Scale::of(rates(terms), terms.effective_day_count().ticks_per_year()),
         flow: &Flow::of([]),
         opened_on: on,
         from: on,
         to: on,
         compounded_on: Vec::new(),
-        rate_of: on,
+        rate_date: on,
         earning: 0,
     };
     let mut sums = period.sums(1);
@@ -356,11 +356,11 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
 }
 
 /// What counts on a day.
-fn amount_on(counted: &[(Day, BigInt)], day: Day) -> BigInt {
-    let passed = counted.partition_point(|(from, _)| *from <= day);
+fn amount_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
+    let passed = balances.partition_point(|(from, _)| *from <= day);
     passed
         .checked_sub(1)
-        .and_then(|index| counted.get(index))
+        .and_then(|index| balances.get(index))
         .map_or(BigInt::ZERO, |(_, amount)| amount.clone())
 }
 

@@ -27,12 +27,12 @@ pub struct Shares {
 
 impl Shares {
     /// Adds other balances, or takes them away.
-    pub fn add(&mut self, other: &Self, is_more: bool) {
+    pub fn add(&mut self, other: &Self, is_addition: bool) {
         if self.tiers.len() < other.tiers.len() {
             self.tiers.resize(other.tiers.len(), 0);
         }
         let changed = |sum: i128, part: i128| {
-            if is_more { sum.saturating_add(part) } else { sum.saturating_sub(part) }
+            if is_addition { sum.saturating_add(part) } else { sum.saturating_sub(part) }
         };
         for (sum, part) in self.tiers.iter_mut().zip(&other.tiers) {
             *sum = changed(*sum, *part);
@@ -55,9 +55,9 @@ pub struct Accrued {
 
 impl Accrued {
     /// Adds other interest, or takes it away.
-    pub fn add(&mut self, other: &Self, is_more: bool) {
-        self.on_credit.add_sum(&other.on_credit, is_more);
-        self.on_overdraft.add_sum(&other.on_overdraft, is_more);
+    pub fn add(&mut self, other: &Self, is_addition: bool) {
+        self.on_credit.add_sum(&other.on_credit, is_addition);
+        self.on_overdraft.add_sum(&other.on_overdraft, is_addition);
     }
 }
 
@@ -71,8 +71,8 @@ pub struct Accruing<'a> {
 impl Accruing<'_> {
     /// The rates in force on a day.
     fn rates(&self, day: Day) -> &[Tier] {
-        let in_force = self.terms.changes.iter().rev().find(|change| change.on <= day);
-        in_force.map_or(&self.terms.tiers, |change| &change.tiers)
+        let effective = self.terms.changes.iter().rev().find(|change| change.on <= day);
+        effective.map_or(&self.terms.tiers, |change| &change.tiers)
     }
 
     /// What a balance bears at the end of a day, by tier.
@@ -85,12 +85,12 @@ impl Accruing<'_> {
             let overdrawn = if charges_all && beyond < 0 { balance } else { beyond };
             return Shares { tiers: SmallVec::new(), overdrawn };
         }
-        let is_short = self
+        let is_below_minimum = self
             .terms
             .minimum
             .is_some_and(|minimum| minimum.by == MinimumBy::Day && balance < signed(minimum.amount));
-        let whole = self.terms.whole_units.map_or(1, signed).max(1);
-        let balance = if is_short { 0 } else { balance - balance % whole };
+        let unit = self.terms.whole_units.map_or(1, signed).max(1);
+        let balance = if is_below_minimum { 0 } else { balance - balance % unit };
         let rates = self.rates(day);
         let Some(reached) = rates.iter().rposition(|tier| balance > signed(tier.above)) else {
             return Shares::default();
@@ -122,10 +122,10 @@ impl Accruing<'_> {
             let ticks = self.clock(end) - self.clock(start);
             let add = |to: &mut ExactInterest, sum: i128, rate: i128| match sum
                 .checked_mul(rate)
-                .and_then(|bears| bears.checked_mul(ticks.into()))
+                .and_then(|interest| interest.checked_mul(ticks.into()))
             {
-                Some(bears) => to.add(bears),
-                None => to.add_far(BigInt::from(sum) * rate * ticks),
+                Some(interest) => to.add(interest),
+                None => to.add_big(BigInt::from(sum) * rate * ticks),
             };
             for (sum, tier) in shares.tiers.iter().zip(self.rates(start)) {
                 add(&mut accrued.on_credit, *sum, tier.annual_rate.parts());
@@ -141,12 +141,12 @@ impl Accruing<'_> {
     pub fn earned_by(&self, balances: &[(Day, i128)], from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
         let ends = balances.iter().skip(1).map(|(day, _)| *day).chain([to]);
-        for ((begins, balance), ends) in balances.iter().zip(ends) {
-            let (mut start, end) = ((*begins).max(from), ends.min(to));
+        for ((starts_on, balance), ends) in balances.iter().zip(ends) {
+            let (mut start, end) = ((*starts_on).max(from), ends.min(to));
             while start < end {
                 // Tiers that begin elsewhere part a balance anew.
-                let moves = self.terms.changes.iter().map(|change| change.on);
-                let next = moves.filter(|on| *on > start && *on < end).min().unwrap_or(end);
+                let change_dates = self.terms.changes.iter().map(|change| change.on);
+                let next = change_dates.filter(|on| *on > start && *on < end).min().unwrap_or(end);
                 accrued.add(&self.earned(&self.shares(*balance, start), start, next), true);
                 start = next;
             }
@@ -156,25 +156,25 @@ impl Accruing<'_> {
 
     /// Interest on what is there and on what is overdrawn in whole minor units, towards zero.
     pub fn in_minor_units(&self, accrued: &Accrued) -> (i128, i128) {
-        let one = BigUint::from(PARTS) * 100_u8 * self.terms.counting().ticks_per_year();
-        let whole = |exact: &ExactInterest| {
+        let one = BigUint::from(PARTS) * 100_u8 * self.terms.effective_day_count().ticks_per_year();
+        let truncate = |exact: &ExactInterest| {
             let exact = exact.total();
-            let size = i128::try_from(exact.magnitude() / &one).unwrap_or(i128::MAX);
-            if exact.sign() == Sign::Minus { -size } else { size }
+            let magnitude = i128::try_from(exact.magnitude() / &one).unwrap_or(i128::MAX);
+            if exact.sign() == Sign::Minus { -magnitude } else { magnitude }
         };
-        (whole(&accrued.on_credit), whole(&accrued.on_overdraft))
+        (truncate(&accrued.on_credit), truncate(&accrued.on_overdraft))
     }
 
     /// Whether the tiers of two days begin at the same amounts.
     pub fn has_same_tiers(&self, one: Day, other: Day) -> bool {
-        let begins = |day| self.rates(day).iter().map(|tier| tier.above);
-        begins(one).eq(begins(other))
+        let thresholds = |day| self.rates(day).iter().map(|tier| tier.above);
+        thresholds(one).eq(thresholds(other))
     }
 
     /// Whether all that was earned before a day is the same by later terms, which differ in nothing but rates from then on.
     pub fn goes_on_as(&self, later: &DepositTerms, today: Day) -> bool {
-        let known = self.terms.changes.len();
-        let Some(new) = later.changes.get(known..) else { return false };
+        let existing_count = self.terms.changes.len();
+        let Some(new) = later.changes.get(existing_count..) else { return false };
         let is_the_same =
             DepositTerms { changes: self.terms.changes.clone(), ..later.clone() } == *self.terms;
         is_the_same
@@ -184,7 +184,7 @@ impl Accruing<'_> {
 
     /// Ticks that can be added up, whatever lies between: months have 30 days where the terms count months.
     fn clock(&self, day: Day) -> i64 {
-        let count = match self.terms.counting() {
+        let count = match self.terms.effective_day_count() {
             Counting::Months | Counting::Days(DayCount::BondBasis) => Counting::Days(DayCount::Thirty360),
             other @ Counting::Days(_) => other,
         };
@@ -193,8 +193,8 @@ impl Accruing<'_> {
 
     /// The first day whose interest is still to be posted, after a posting on a day.
     pub fn goes_on_from(&self, posted_on: Day) -> Day {
-        let usual = self.terms.posting.last_day.map_or(Booked::NextDay, |_| Booked::LastDay);
-        match self.terms.posting.booked.unwrap_or(usual) {
+        let default_booking = self.terms.posting.last_day.map_or(Booked::NextDay, |_| Booked::LastDay);
+        match self.terms.posting.booked.unwrap_or(default_booking) {
             Booked::NextDay => posted_on,
             Booked::LastDay => posted_on.plus_days(1).unwrap_or(posted_on),
         }
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_accounts_earned_is_what_their_sum_earned() {
+    fn accrual_is_additive_over_accounts() {
         let terms = DepositTerms {
             tiers: vec![tier(0, "1"), tier(100_000, "3.65")],
             tier_rule: TierRule::ByParts,
@@ -230,31 +230,31 @@ mod tests {
             }),
             ..DepositTerms::simple(AnnualRate::ZERO)
         };
-        let accruing = Accruing { terms: &terms };
+        let calculator = Accruing { terms: &terms };
         let (from, to) = (day("2026-01-01"), day("2026-01-21"));
         let (mut sum, mut one_by_one) = (Shares::default(), Accrued::default());
         for balance in [50_000, 1_100_000, -30_000, -5_000] {
-            sum.add(&accruing.shares(balance, from), true);
-            one_by_one.add(&accruing.earned_by(&[(from, balance)], from, to), true);
+            sum.add(&calculator.shares(balance, from), true);
+            one_by_one.add(&calculator.earned_by(&[(from, balance)], from, to), true);
         }
-        assert_eq!(accruing.earned(&sum, from, to), one_by_one);
+        assert_eq!(calculator.earned(&sum, from, to), one_by_one);
         // 1,500.00 at 1 and 2 % and 10,000.00 at 3.65 and 7.3 %, ten days each; 200.00 overdrawn for twenty days.
-        assert_eq!(accruing.in_minor_units(&one_by_one), (123 + 3_000, -200));
+        assert_eq!(calculator.in_minor_units(&one_by_one), (123 + 3_000, -200));
         sum.add(&sum.clone(), false);
         assert!(sum.is_nothing());
     }
 
     #[test]
-    fn a_new_rate_leaves_what_was_earned() {
+    fn new_rate_preserves_past_accruals() {
         let terms = DepositTerms::simple(AnnualRate::parse("1").unwrap());
         let change = |on: &str, above| RateChange { on: day(on), tiers: vec![tier(above, "2")] };
         let later = DepositTerms { changes: vec![change("2026-02-01", 0)], ..terms.clone() };
-        let accruing = Accruing { terms: &terms };
-        assert!(accruing.goes_on_as(&later, day("2026-02-01")));
-        assert!(!accruing.goes_on_as(&later, day("2026-02-02")), "it changes a day that is over");
-        assert!(!accruing.goes_on_as(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
+        let calculator = Accruing { terms: &terms };
+        assert!(calculator.goes_on_as(&later, day("2026-02-01")));
+        assert!(!calculator.goes_on_as(&later, day("2026-02-02")), "it changes a day that is over");
+        assert!(!calculator.goes_on_as(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
         let moved = DepositTerms { changes: vec![change("2026-02-01", 5)], ..terms };
-        let accruing = Accruing { terms: &moved };
-        assert!(!accruing.has_same_tiers(day("2026-01-31"), day("2026-02-01")));
+        let calculator = Accruing { terms: &moved };
+        assert!(!calculator.has_same_tiers(day("2026-01-31"), day("2026-02-01")));
     }
 }

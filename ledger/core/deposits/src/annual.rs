@@ -28,8 +28,8 @@ impl AnnualYield {
     /// the balance a year.
     pub(crate) fn compound(interest: i128, balance: Average, days: u32) -> Option<AnnualYield> {
         let after = balance.sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
-        let common = divisor_in_common(DAYS_PER_YEAR, days);
-        Self::grown(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
+        let common = gcd(DAYS_PER_YEAR, days);
+        Self::from_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
     }
 
     /// `(1 + interest / balance / days x days of a period) ^ periods - 1`: of less than one of the `periods` of a year in which
@@ -37,19 +37,19 @@ impl AnnualYield {
     pub(crate) fn within_period(interest: i128, balance: Average, periods: u32) -> Option<AnnualYield> {
         let before = balance.sum.checked_mul(i128::from(periods))?;
         let after = before.checked_add(interest.checked_mul(i128::from(DAYS_PER_YEAR))?)?;
-        Self::grown(before, after, (periods, 1))
+        Self::from_growth(before, after, (periods, 1))
     }
 
     /// `(after / before) ^ (times / days) - 1`.
-    fn grown(before: i128, after: i128, (times, days): (u32, u32)) -> Option<AnnualYield> {
+    fn from_growth(before: i128, after: i128, (times, days): (u32, u32)) -> Option<AnnualYield> {
         let above_zero = |sum: i128| u128::try_from(sum).ok().filter(|sum| *sum > 0).map(BigUint::from);
         let (before, after) = (above_zero(before)?, above_zero(after)?);
         let (before, after) = (before.pow(times), after.pow(times));
         // In half hundredths of a per cent: whether a year's growth is at least so much.
         let reaches = |half_hundredths: i64| -> bool {
             let Ok(growth) = u64::try_from(half_hundredths.saturating_add(ONE)) else { return true };
-            let grown = BigUint::from(growth).pow(days) * &before;
-            (&after * BigUint::from(ONE.unsigned_abs()).pow(days)).cmp(&grown) != Ordering::Less
+            let threshold = BigUint::from(growth).pow(days) * &before;
+            (&after * BigUint::from(ONE.unsigned_abs()).pow(days)).cmp(&threshold) != Ordering::Less
         };
         let (mut low, mut high) = (-ONE, ONE);
         while reaches(high) {
@@ -67,10 +67,10 @@ impl AnnualYield {
         if balance.sum <= 0 {
             return None;
         }
-        let above =
+        let numerator =
             interest.checked_mul(i128::from(ONE) * i128::from(DAYS_PER_YEAR) * i128::from(balance.days))?;
         // Twice the hundredths, rounded down; then halved upwards.
-        let halves = above.div_euclid(balance.sum.checked_mul(i128::from(days))?);
+        let halves = numerator.div_euclid(balance.sum.checked_mul(i128::from(days))?);
         i64::try_from((halves + 1).div_euclid(2)).ok().map(AnnualYield)
     }
 }
@@ -79,7 +79,7 @@ impl AnnualYield {
 const ONE: i64 = 20_000;
 const LARGEST: i64 = ONE * 1_000_000;
 
-fn divisor_in_common(mut a: u32, mut b: u32) -> u32 {
+fn gcd(mut a: u32, mut b: u32) -> u32 {
     while b > 0 {
         (a, b) = (b, a % b);
     }
@@ -104,8 +104,8 @@ mod tests {
     }
 
     fn compound(interest: i128, balance: i128, days: u32) -> String {
-        let found = AnnualYield::compound(interest, average(balance, days), days);
-        found.map_or_else(|| "none".to_owned(), |found| found.to_string())
+        let result = AnnualYield::compound(interest, average(balance, days), days);
+        result.map_or_else(|| "none".to_owned(), |result| result.to_string())
     }
 
     #[test]
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn losses_and_odd_figures() {
+    fn losses_and_edge_cases() {
         assert_eq!(compound(-50, 10_000, 365), "-0.50");
         assert_eq!(compound(0, 10_000, 90), "0.00");
         assert_eq!(compound(-10_000, 10_000, 365), "none");

@@ -8,7 +8,7 @@ use fen_terms::day_count::whole_months;
 use fen_terms::{Clock, Day, DayCount};
 
 /// The ticks of a year in which days of common and of leap years are whole numbers.
-const TICKS_OF_YEARS: u32 = 365 * 366;
+const ACT_ACT_TICKS_PER_YEAR: u32 = 365 * 366;
 
 /// How days become a fraction of a year.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -35,7 +35,7 @@ impl Counting {
     }
 
     /// Whether a year is a whole year by this count, however many days it has.
-    pub(crate) const fn knows_whole_years(self) -> bool {
+    pub(crate) const fn has_exact_years(self) -> bool {
         match self {
             Self::Days(
                 DayCount::ActualActual
@@ -52,7 +52,7 @@ impl Counting {
     /// How many ticks a year has.
     pub(crate) const fn ticks_per_year(self) -> u32 {
         match self {
-            Self::Days(DayCount::ActualActual) => TICKS_OF_YEARS,
+            Self::Days(DayCount::ActualActual) => ACT_ACT_TICKS_PER_YEAR,
             Self::Days(DayCount::Actual365 | DayCount::Thirty365) => 365,
             Self::Days(DayCount::Actual364) => 364,
             Self::Days(
@@ -93,15 +93,15 @@ impl Counting {
             }
             Self::Days(DayCount::ActualActual) => Clock::DaysOfYears.at(to) - Clock::DaysOfYears.at(from),
             Self::Days(DayCount::Thirty360 | DayCount::Thirty365 | DayCount::EurobondBasis) => {
-                by_figures(to) - by_figures(from)
+                thirty_day_number(to) - thirty_day_number(from)
             }
             Self::Days(DayCount::BondBasis) => {
-                let back = |day| DayCount::BondBasis.year_fraction(day, end).numerator;
-                back(from).cast_signed() - back(to).cast_signed()
+                let ticks_to_end = |day| DayCount::BondBasis.year_fraction(day, end).numerator;
+                ticks_to_end(from).cast_signed() - ticks_to_end(to).cast_signed()
             }
             Self::Months => {
-                let back = |day| days_of_months(opened_on, day, end).cast_signed();
-                back(from) - back(to)
+                let ticks_to_end = |day| days_of_months(opened_on, day, end).cast_signed();
+                ticks_to_end(from) - ticks_to_end(to)
             }
         }
     }
@@ -122,7 +122,7 @@ fn days_of_months(opened_on: Day, from: Day, to: Day) -> u64 {
 }
 
 /// A date as a number of days where every month has 30, a 31st being the 30th.
-fn by_figures(day: Day) -> i64 {
+fn thirty_day_number(day: Day) -> i64 {
     let (year, month, day) = day.ymd();
     i64::from(year) * 360 + i64::from(month) * 30 + i64::from(day.min(30))
 }
@@ -162,11 +162,11 @@ mod tests {
     fn actual_days_are_counted_in_their_years() {
         assert_eq!(ticks("act/365", "2023-12-31", "2024-03-01"), 61);
         assert_eq!(ticks("act/act", "2023-12-31", "2024-03-01"), 366 + 60 * 365);
-        assert_eq!(ticks("act/act", "2024-01-01", "2025-01-01"), i64::from(TICKS_OF_YEARS));
+        assert_eq!(ticks("act/act", "2024-01-01", "2025-01-01"), i64::from(ACT_ACT_TICKS_PER_YEAR));
     }
 
     #[test]
-    fn what_lies_between_adds_up_to_the_whole() {
+    fn subranges_add_up_to_the_whole_range() {
         let day = |text| Day::parse(text).unwrap();
         let (from, middle, end) = (day("2025-01-31"), day("2025-02-20"), day("2025-04-05"));
         for name in ["act/365", "act/act", "30/360", "30/365", "30a/360", "30e/360", "months"] {

@@ -4,38 +4,38 @@ use num_bigint::BigInt;
 
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ExactInterest {
-    near: i128,
+    inline: i128,
     /// What did not fit.
-    far: BigInt,
+    overflow: BigInt,
 }
 
 impl ExactInterest {
     pub(crate) fn add(&mut self, amount: i128) {
-        self.near = self.near.checked_add(amount).unwrap_or_else(|| {
-            self.far += self.near;
+        self.inline = self.inline.checked_add(amount).unwrap_or_else(|| {
+            self.overflow += self.inline;
             amount
         });
     }
 
-    pub(crate) fn add_far(&mut self, amount: BigInt) {
-        self.far += amount;
+    pub(crate) fn add_big(&mut self, amount: BigInt) {
+        self.overflow += amount;
     }
 
     /// Adds another sum, or takes it away.
-    pub(crate) fn add_sum(&mut self, other: &Self, is_more: bool) {
-        match other.near.checked_neg() {
-            _ if is_more => self.add(other.near),
-            Some(less) => self.add(less),
-            None => self.far -= other.near,
+    pub(crate) fn add_sum(&mut self, other: &Self, is_addition: bool) {
+        match other.inline.checked_neg() {
+            _ if is_addition => self.add(other.inline),
+            Some(negated) => self.add(negated),
+            None => self.overflow -= other.inline,
         }
-        if other.far == BigInt::ZERO {
+        if other.overflow == BigInt::ZERO {
             return;
         }
-        if is_more { self.far += &other.far } else { self.far -= &other.far }
+        if is_addition { self.overflow += &other.overflow } else { self.overflow -= &other.overflow }
     }
 
     pub(crate) fn total(&self) -> BigInt {
-        &self.far + self.near
+        &self.overflow + self.inline
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_exact_beyond_machine_integers() {
+    fn sum_is_exact_beyond_machine_integers() {
         let mut sum = ExactInterest::default();
         for _ in 0..3 {
             sum.add(i128::MAX);
@@ -60,15 +60,15 @@ mod tests {
         assert_eq!(sum.total(), BigInt::from(i128::MAX) * 3);
         let mut lowest = ExactInterest::default();
         lowest.add(i128::MIN);
-        let mut parted = sum.clone();
-        parted.add_sum(&lowest, false);
-        assert_eq!(parted.total(), BigInt::from(i128::MAX) * 3 - i128::MIN);
-        parted.add_sum(&lowest, true);
-        assert_eq!(parted, sum, "the same sum, whatever way it went");
-        parted.add_sum(&sum, false);
-        assert_eq!(parted, ExactInterest::default());
-        parted.add_far(BigInt::from(7));
-        parted.add(-7);
-        assert_eq!(parted, ExactInterest::default());
+        let mut adjusted = sum.clone();
+        adjusted.add_sum(&lowest, false);
+        assert_eq!(adjusted.total(), BigInt::from(i128::MAX) * 3 - i128::MIN);
+        adjusted.add_sum(&lowest, true);
+        assert_eq!(adjusted, sum, "the same sum, whatever way it went");
+        adjusted.add_sum(&sum, false);
+        assert_eq!(adjusted, ExactInterest::default());
+        adjusted.add_big(BigInt::from(7));
+        adjusted.add(-7);
+        assert_eq!(adjusted, ExactInterest::default());
     }
 }

@@ -30,8 +30,8 @@ impl Grid {
         let months = i32::from(self.months);
         match self.anchor {
             Anchor::Opening(opening) => {
-                let passed = i32::try_from(whole_months(opening, day).0).ok()?;
-                opening.plus_months((passed / months + 1) * months)
+                let elapsed_months = i32::try_from(whole_months(opening, day).0).ok()?;
+                opening.plus_months((elapsed_months / months + 1) * months)
             }
             Anchor::Calendar { last_day } => {
                 let (year, month, _) = day.ymd();
@@ -54,12 +54,12 @@ impl Grid {
 
 /// The end of the week that holds a day: by the calendar the next Monday, or so many weeks after an opening.
 pub(crate) fn week_end_after(anchor: Anchor, day: Day) -> Option<Day> {
-    let begins = match anchor {
+    let week_start = match anchor {
         Anchor::Opening(opening) => opening,
         // A Monday.
         Anchor::Calendar { .. } => Day::from_ymd(1970, 1, 5)?,
     };
-    day.plus_days(7 - i64::from(begins.days_until(day)).rem_euclid(7))
+    day.plus_days(7 - i64::from(week_start.days_until(day)).rem_euclid(7))
 }
 
 /// The first day of a day's month.
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn quarters_of_the_calendar_end_on_their_last_day() {
+    fn calendar_periods_end_on_the_configured_day() {
         let grid =
             |months, last_day| Grid { months, anchor: Anchor::Calendar { last_day }, year_ends_in: 12 };
         assert_eq!(ends(grid(3, 20), "2026-01-05", 3), ["2026-03-21", "2026-06-21", "2026-09-21"]);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn periods_from_the_opening_keep_its_day() {
+    fn periods_from_opening_keep_the_day_of_month() {
         let opened = |text| Anchor::Opening(Day::parse(text).unwrap());
         let grid = |months, opening| Grid { months, anchor: opened(opening), year_ends_in: 12 };
         assert_eq!(ends(grid(1, "2026-01-31"), "2026-01-31", 3), ["2026-02-28", "2026-03-31", "2026-04-30"]);

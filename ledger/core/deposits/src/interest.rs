@@ -2,8 +2,8 @@
 
 use crate::annual::{AnnualYield, Average, DAYS_PER_YEAR};
 use crate::flow::Flow;
-use crate::posting::{Posting, What};
-use crate::settle::{DepositPostings, Withdrawals, part_beside_movements, postings};
+use crate::posting::{Posting, PostingKind};
+use crate::settle::{DepositPostings, Withdrawals, separate_part_movement, postings};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
 use fen_terms::Day;
@@ -38,25 +38,25 @@ pub fn interest(deposit: &Deposit) -> Result<Interest, DepositStatus> {
 /// As [`interest()`].
 pub fn interest_with_taken_back(
     deposit: &Deposit,
-    taken_back: &[TakenBack],
+    reversals: &[TakenBack],
 ) -> Result<Interest, DepositStatus> {
     deposit.check()?;
     let terms = deposit.terms.since_opening(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
-        return interest_with_taken_back(&Deposit { terms, ..deposit.clone() }, taken_back);
+        return interest_with_taken_back(&Deposit { terms, ..deposit.clone() }, reversals);
     }
-    let withdrawals = Withdrawals::InterestFirst(taken_back);
-    let DepositPostings { lines, drawn, on_overdraft } = match deposit.terms.backdated {
+    let withdrawals = Withdrawals::InterestFirst(reversals);
+    let DepositPostings { lines, withdrawn_interest: drawn, on_overdraft } = match deposit.terms.backdated {
         Backdated::Rebook => postings(deposit, &deposit.movements, withdrawals)?,
-        Backdated::CorrectNow => corrected(deposit, withdrawals)?,
+        Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
     };
-    let total_interest = sum(&lines, What::Interest) - sum(&lines, What::TakenBack);
-    let part = part_beside_movements(deposit);
-    let moved: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
-    let balance = moved.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
+    let total_interest = sum(&lines, PostingKind::Interest) - sum(&lines, PostingKind::TakenBack);
+    let part = separate_part_movement(deposit);
+    let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
+    let balance = all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
     // Interest that was withdrawn was no part of what was on deposit.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
-    let flow = Flow::of(moved.into_iter().chain(drawn));
+    let flow = Flow::of(all_movements.into_iter().chain(drawn));
     let annual_yield = annual_yield(deposit, &flow, total_interest - on_overdraft);
     Ok(Interest { postings: lines, total_interest, balance, annual_yield })
 }
@@ -67,7 +67,7 @@ pub fn interest_with_taken_back(
 /// # Errors
 /// The first status that says why it cannot be reckoned.
 pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
-    in_books(deposit, Withdrawals::OfDeposit)
+    ledger_postings(deposit, Withdrawals::Principal)
 }
 
 /// The same of all that came and went, of which interest that does not earn goes first.
@@ -76,22 +76,22 @@ pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositS
 /// As [`interest_on_principal()`].
 pub fn interest_on_balance(
     deposit: &Deposit,
-    taken_back: &[TakenBack],
+    reversals: &[TakenBack],
 ) -> Result<Vec<Posting>, DepositStatus> {
-    in_books(deposit, Withdrawals::InterestFirst(taken_back))
+    ledger_postings(deposit, Withdrawals::InterestFirst(reversals))
 }
 
-fn in_books(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<Vec<Posting>, DepositStatus> {
+fn ledger_postings(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check_terms()?;
     let terms = deposit.terms.since_opening(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
-        return in_books(&Deposit { terms, ..deposit.clone() }, withdrawals);
+        return ledger_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
     }
     Ok(postings(deposit, &deposit.movements, withdrawals)?.lines)
 }
 
-fn sum(lines: &[Posting], what: What) -> i128 {
-    lines.iter().filter(|line| line.what == what).map(|line| line.amount).sum()
+fn sum(lines: &[Posting], kind: PostingKind) -> i128 {
+    lines.iter().filter(|line| line.what == kind).map(|line| line.amount).sum()
 }
 
 /// The same as books reckoned it before behaviour version 5: within the limits of [`interest()`], and only where no more was taken out
@@ -101,20 +101,20 @@ fn sum(lines: &[Posting], what: What) -> i128 {
 /// As [`interest()`].
 pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
-    Ok(postings(deposit, &deposit.movements, Withdrawals::OfDepositAlone)?.lines)
+    Ok(postings(deposit, &deposit.movements, Withdrawals::PrincipalOnly)?.lines)
 }
 
 /// Postings as they were made when they were due; each late booking adds what it would have changed of them.
-fn corrected(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<DepositPostings, DepositStatus> {
+fn postings_with_corrections(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<DepositPostings, DepositStatus> {
     let postings = |movements: &[Movement]| postings(deposit, movements, withdrawals);
-    let late = |movement: &Movement| {
+    let late_booking_day = |movement: &Movement| {
         movement.booked_on.filter(|day| *day > movement.on).map(|day| day.min(deposit.ends_on()))
     };
     let known = |by: Option<Day>| -> Vec<Movement> {
-        let is_known = |movement: &&Movement| late(movement).is_none_or(|day| by.is_some_and(|by| day <= by));
+        let is_known = |movement: &&Movement| late_booking_day(movement).is_none_or(|day| by.is_some_and(|by| day <= by));
         deposit.movements.iter().filter(is_known).copied().collect()
     };
-    let mut days: Vec<Day> = deposit.movements.iter().filter_map(late).collect();
+    let mut days: Vec<Day> = deposit.movements.iter().filter_map(late_booking_day).collect();
     days.sort_unstable();
     days.dedup();
     let mut lines: Vec<Posting> = Vec::new();
@@ -124,15 +124,15 @@ fn corrected(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<DepositP
         lines.extend(planned.lines.iter().filter(|line| line.on >= since && line.on < day));
         planned = postings(&known(Some(day)))?;
         let due: Vec<Posting> = planned.lines.iter().filter(|line| line.on < day).copied().collect();
-        let missing = |what| sum(&due, what) - sum(&lines, what);
-        let interest = missing(What::Interest) - missing(What::TakenBack);
+        let missing = |kind| sum(&due, kind) - sum(&lines, kind);
+        let interest = missing(PostingKind::Interest) - missing(PostingKind::TakenBack);
         let corrections = [
-            (What::Interest, interest.max(0)),
-            (What::TakenBack, interest.min(0).saturating_neg()),
-            (What::Tax, missing(What::Tax)),
-            (What::Penalty, missing(What::Penalty)),
+            (PostingKind::Interest, interest.max(0)),
+            (PostingKind::TakenBack, interest.min(0).saturating_neg()),
+            (PostingKind::Tax, missing(PostingKind::Tax)),
+            (PostingKind::Penalty, missing(PostingKind::Penalty)),
         ];
-        let corrections = corrections.map(|(what, amount)| Posting { on: day, what, amount });
+        let corrections = corrections.map(|(kind, amount)| Posting { on: day, what: kind, amount });
         lines.extend(corrections.into_iter().filter(|line| line.amount != 0));
         since = day;
     }
@@ -149,13 +149,13 @@ fn annual_yield(deposit: &Deposit, flow: &Flow, interest: i128) -> Option<Annual
     let (months, odd_days, _) = whole_months(from, to);
     let years = u32::try_from(months / 12).ok()?;
     // Whole years are years, with or without a 29 February, where interest does not count their days.
-    let is_whole = odd_days == 0 && months % 12 == 0 && deposit.terms.day_count.knows_whole_years();
-    let days = if is_whole { years * DAYS_PER_YEAR } else { days };
+    let is_whole_years = odd_days == 0 && months % 12 == 0 && deposit.terms.day_count.has_exact_years();
+    let days = if is_whole_years { years * DAYS_PER_YEAR } else { days };
     let is_paid_out =
         deposit.terms.compounding == Compounding::None && deposit.terms.posting.every.months().is_some();
     if is_paid_out && years > 0 {
         AnnualYield::simple(interest, balance, days)
-    } else if let Some(periods) = periods_not_reached(deposit, to) {
+    } else if let Some(periods) = periods_before_first_compounding(deposit, to) {
         AnnualYield::within_period(interest, balance, periods)
     } else {
         AnnualYield::compound(interest, balance, days)
@@ -163,7 +163,7 @@ fn annual_yield(deposit: &Deposit, flow: &Flow, interest: i128) -> Option<Annual
 }
 
 /// How often interest compounds in a year, where savings are looked at before it did for the first time.
-fn periods_not_reached(deposit: &Deposit, to: Day) -> Option<u32> {
+fn periods_before_first_compounding(deposit: &Deposit, to: Day) -> Option<u32> {
     let terms = &deposit.terms;
     let is_as_posted = terms.compounding == Compounding::WhenPosted;
     let months = if is_as_posted { terms.posting.every.months() } else { terms.compounding.months() }?;

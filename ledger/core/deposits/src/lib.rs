@@ -27,12 +27,12 @@ mod exact;
 mod flow;
 mod grid;
 mod interest;
-mod life;
-mod plain;
+mod interval;
+mod fast_path;
 mod posting;
 mod rate;
-mod reckoned_line;
-mod reckoning;
+mod breakdown_line;
+mod breakdown;
 mod running;
 mod settle;
 mod status;
@@ -45,10 +45,10 @@ pub use interest::{
     Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_fifth,
     interest_with_taken_back,
 };
-pub use posting::{Posting as InterestPosting, What};
+pub use posting::{Posting as InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
-pub use reckoned_line::{MILLION, ReckonedLine};
-pub use reckoning::{Reckoning, reckoning, reckoning_with_taken_back};
+pub use breakdown_line::{MILLION, BreakdownLine};
+pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
 pub use running::{EarnedInPeriod, PeriodEnd, PeriodInterest, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
@@ -57,3 +57,7 @@ pub use terms::{
     MinimumBy, Movement, Overdraft, Posting, PostingEvery, RateChange, RoundedEach, TakenBack, Term, Tier,
     TierRule, Withholding,
 };
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{breakdown as reckoning, PostingKind as What, BreakdownLine as ReckonedLine, InterestBreakdown as Reckoning, breakdown_with_reversals as reckoning_with_taken_back};

@@ -4,7 +4,7 @@ use fen_terms::{Day, named};
 
 named! {
     /// What a posting is.
-    What {
+    PostingKind {
         /// Interest: above zero what the holder gets, below zero what is charged.
         Interest = 1, "interest";
         /// Tax that is kept back; below zero where it is given back.
@@ -22,7 +22,7 @@ pub struct Posting {
     /// The day that it is booked on.
     pub on: Day,
     /// What it is.
-    pub what: What,
+    pub what: PostingKind,
     /// Minor units.
     pub amount: i128,
 }
@@ -31,8 +31,8 @@ impl Posting {
     /// What the balance grows by.
     pub const fn signed(&self) -> i128 {
         match self.what {
-            What::Interest => self.amount,
-            What::Tax | What::Penalty | What::TakenBack => -self.amount,
+            PostingKind::Interest => self.amount,
+            PostingKind::Tax | PostingKind::Penalty | PostingKind::TakenBack => -self.amount,
         }
     }
 }

@@ -40,8 +40,8 @@ impl AnnualRate {
 
     /// The rate of so many parts of a per cent; `None` beyond what can be stated.
     pub fn from_parts(parts: i128) -> Option<AnnualRate> {
-        let most = |percent: i128| percent * i128::from(PARTS);
-        (-most(100)..=most(10_000)).contains(&parts).then_some(AnnualRate(parts))
+        let to_parts = |percent: i128| percent * i128::from(PARTS);
+        (-to_parts(100)..=to_parts(10_000)).contains(&parts).then_some(AnnualRate(parts))
     }
 
     /// This rate less so many points, not below zero; a rate that is not above zero stays.
@@ -62,7 +62,7 @@ pub(crate) struct Scale {
 
 impl Scale {
     pub(crate) fn of(rates: impl Iterator<Item = AnnualRate>, ticks_per_year: u32) -> Scale {
-        let common = rates.fold(i128::from(PARTS), |common, rate| divisor_in_common(common, rate.0.abs()));
+        let common = rates.fold(i128::from(PARTS), |common, rate| gcd(common, rate.0.abs()));
         let denominator = BigInt::from(i128::from(PARTS) / common) * 100 * ticks_per_year;
         Scale { common, denominator }
     }
@@ -73,7 +73,7 @@ impl Scale {
     }
 }
 
-fn divisor_in_common(mut a: i128, mut b: i128) -> i128 {
+fn gcd(mut a: i128, mut b: i128) -> i128 {
     while b > 0 {
         (a, b) = (b, a % b);
     }
@@ -86,7 +86,7 @@ pub struct RoundingUnit {
     /// Minor units, ...
     minor: u128,
     /// ... over this.
-    over: u128,
+    divisor: u128,
 }
 
 /// Decimals of the major unit that a rounding unit can have.
@@ -94,42 +94,42 @@ const DECIMALS: u8 = 9;
 
 impl RoundingUnit {
     /// The currency's minor unit.
-    pub const MINOR: RoundingUnit = RoundingUnit { minor: 1, over: 1 };
+    pub const MINOR: RoundingUnit = RoundingUnit { minor: 1, divisor: 1 };
 
     /// Reads major units such as `"0.01"` or `"0.00001"`, of a currency with so many decimals; `None` where that is no
     /// amount, nothing, finer than a billionth or above the largest principal.
     pub fn parse(text: &str, decimals: u8) -> Option<RoundingUnit> {
-        let fine = Money::parse(text, DECIMALS)?.get();
-        let over = 10_u128.checked_pow(u32::from(DECIMALS.checked_sub(decimals)?))?;
-        let is_kept = fine > 0 && fine / over <= Money::PRINCIPAL_MAX.get();
-        if !is_kept {
+        let billionths = Money::parse(text, DECIMALS)?.get();
+        let divisor = 10_u128.checked_pow(u32::from(DECIMALS.checked_sub(decimals)?))?;
+        let is_in_range = billionths > 0 && billionths / divisor <= Money::PRINCIPAL_MAX.get();
+        if !is_in_range {
             return None;
         }
-        let common = divisor_in_common(i128::try_from(fine).ok()?, i128::try_from(over).ok()?).unsigned_abs();
-        Some(RoundingUnit { minor: fine / common, over: over / common })
+        let common = gcd(i128::try_from(billionths).ok()?, i128::try_from(divisor).ok()?).unsigned_abs();
+        Some(RoundingUnit { minor: billionths / common, divisor: divisor / common })
     }
 
     /// Minor units, and what they are divided by: what is stored.
     pub const fn fraction(self) -> (u128, u128) {
-        (self.minor, self.over)
+        (self.minor, self.divisor)
     }
 
     /// The unit of such a fraction; `None` where none can be stated so.
-    pub fn from_fraction(minor: u128, over: u128) -> Option<RoundingUnit> {
-        let is_kept =
-            minor > 0 && over > 0 && over <= 1_000_000_000 && minor / over <= Money::PRINCIPAL_MAX.get();
-        is_kept.then_some(RoundingUnit { minor, over })
+    pub fn from_fraction(minor: u128, divisor: u128) -> Option<RoundingUnit> {
+        let is_in_range =
+            minor > 0 && divisor > 0 && divisor <= 1_000_000_000 && minor / divisor <= Money::PRINCIPAL_MAX.get();
+        is_in_range.then_some(RoundingUnit { minor, divisor })
     }
 
     /// The parts of a minor unit that it is counted in.
-    pub(crate) const fn over(self) -> u128 {
-        self.over
+    pub(crate) const fn divisor(self) -> u128 {
+        self.divisor
     }
 
     /// `numerator / denominator` minor units, rounded to whole units of this, in minor units over [`Self::over`]; `None`
     /// beyond 128 bits.
     pub(crate) fn round(self, mode: RoundingMode, numerator: &BigInt, denominator: &BigUint) -> Option<i128> {
-        let parts = numerator.magnitude() * self.over;
+        let parts = numerator.magnitude() * self.divisor;
         let rounded =
             i128::try_from(mode.divide_any(&parts, denominator, Money::new(self.minor))?.get()).ok()?;
         Some(if numerator.sign() == Sign::Minus { -rounded } else { rounded })
@@ -143,7 +143,7 @@ impl RoundingUnit {
         denominator: &BigUint,
     ) -> Option<i128> {
         let parts = self.round(mode, numerator, denominator)?;
-        let minor = mode.divide(parts.unsigned_abs(), self.over, Money::new(1))?.get();
+        let minor = mode.divide(parts.unsigned_abs(), self.divisor, Money::new(1))?.get();
         let minor = i128::try_from(minor).ok()?;
         Some(if parts < 0 { -minor } else { minor })
     }
@@ -153,11 +153,11 @@ impl fmt::Display for AnnualRate {
     /// A decimal, as short as it can be.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
-        let (whole, part) =
+        let (integer, decimals) =
             (self.0.unsigned_abs() / u128::from(PARTS), self.0.unsigned_abs() % u128::from(PARTS));
-        let part = format!("{part:015}");
-        let part = part.trim_end_matches('0');
-        if part.is_empty() { write!(f, "{sign}{whole}") } else { write!(f, "{sign}{whole}.{part}") }
+        let decimals = format!("{decimals:015}");
+        let decimals = decimals.trim_end_matches('0');
+        if decimals.is_empty() { write!(f, "{sign}{integer}") } else { write!(f, "{sign}{integer}.{decimals}") }
     }
 }
 
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_go_there_and_back() {
+    fn rates_round_trip() {
         for text in ["3.7", "0", "-0.5", "10000", "0.000000000000001", "-100"] {
             assert_eq!(AnnualRate::parse(text).unwrap().to_string(), text);
         }
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_ends_at_zero() {
+    fn rate_reduction_stops_at_zero() {
         let rate = |text| AnnualRate::parse(text).unwrap();
         assert_eq!(rate("7").cut(rate("1")), rate("6"));
         assert_eq!(rate("0.5").cut(rate("1")), AnnualRate::ZERO);

@@ -5,8 +5,8 @@
 use crate::accrual::{Earned, rates};
 use crate::flow::{Flow, HalfMonth, PaidInterest};
 use crate::grid::first_of_month;
-use crate::life::{Life, is_kept};
-use crate::plain;
+use crate::interval::{DepositInterval, is_in_range};
+use crate::fast_path;
 use crate::rate::Scale;
 use crate::status::DepositStatus;
 use crate::terms::DepositTerms;
@@ -64,12 +64,12 @@ impl RunningDeposit<'_> {
     /// The end of the period that begins on a day; `None` where interest is posted at the end alone.
     pub fn end_after(&self, from: Day) -> Option<PeriodEnd> {
         let flow = Flow::of([]);
-        let life = self.life(&flow);
-        let to = life.posting_end_after(from)?;
+        let interval = self.interval(&flow);
+        let to = interval.posting_end_after(from)?;
         Some(PeriodEnd {
             to,
-            booked_on: life.booked_on(to, true),
-            compounds: life.compounds_within(from, to),
+            booked_on: interval.booked_on(to, true),
+            compounds: interval.compounds_within(from, to),
         })
     }
 
@@ -82,17 +82,17 @@ impl RunningDeposit<'_> {
         &self,
         from: Day,
         to: Day,
-        is_whole: bool,
+        is_full_period: bool,
         balances: &[(Day, i128)],
     ) -> Result<PeriodInterest, DepositStatus> {
         if from >= to {
             return Ok(PeriodInterest::default());
         }
-        if !balances.iter().all(|(_, balance)| is_kept(balance)) {
+        if !balances.iter().all(|(_, balance)| is_in_range(balance)) {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =
-            self.earned_apart(from, to, is_whole, balances)?;
+            self.earned_apart(from, to, is_full_period, balances)?;
         Ok(PeriodInterest { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
@@ -104,7 +104,7 @@ impl RunningDeposit<'_> {
         &self,
         from: Day,
         to: Day,
-        is_whole: bool,
+        is_full_period: bool,
         balances: &[(Day, i128)],
     ) -> Result<EarnedInPeriod, DepositStatus> {
         if from >= to {
@@ -113,25 +113,25 @@ impl RunningDeposit<'_> {
         let terms = self.terms.since_opening(self.opened_on);
         if let Cow::Owned(terms) = &terms {
             let Self { opened_on, has_lowest_half_months, .. } = *self;
-            let own = RunningDeposit { terms, opened_on, has_lowest_half_months };
-            return own.earned_apart(from, to, is_whole, balances);
+            let adjusted = RunningDeposit { terms, opened_on, has_lowest_half_months };
+            return adjusted.earned_apart(from, to, is_full_period, balances);
         }
-        if let Some(on_credit) = plain::earned(self.terms, (from, to), balances) {
+        if let Some(on_credit) = fast_path::earned(self.terms, (from, to), balances) {
             return Ok(EarnedInPeriod { on_credit, ..EarnedInPeriod::default() });
         }
         let half_month = if self.has_lowest_half_months { HalfMonth::Lowest } else { HalfMonth::ByValueDate };
-        let flow = Flow::of_balances(balances.iter().copied(), half_month);
-        let scale = Scale::of(rates(self.terms), self.terms.counting().ticks_per_year());
-        let life = self.life(&flow);
-        let posted = life.posted(&life.period(&scale, &flow, (from, to), is_whole, 0)?, is_whole)?;
+        let flow = Flow::from_balances(balances.iter().copied(), half_month);
+        let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
+        let interval = self.interval(&flow);
+        let posted = interval.posted(&interval.period(&scale, &flow, (from, to), is_full_period, 0)?, is_full_period)?;
         let Earned { on_credit, on_overdraft } = posted.earned;
         Ok(EarnedInPeriod { on_credit, on_overdraft, tax: posted.tax })
     }
 
-    fn life<'f>(&'f self, flow: &'f Flow) -> Life<'f> {
+    fn interval<'f>(&'f self, flow: &'f Flow) -> DepositInterval<'f> {
         let Self { terms, opened_on, .. } = *self;
         let paid = PaidInterest::default();
-        Life { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }
+        DepositInterval { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }
     }
 }
 
@@ -149,29 +149,29 @@ mod tests {
     ) -> Vec<(Day, i128)> {
         let running = RunningDeposit { terms, opened_on, has_lowest_half_months: false };
         let (mut from, mut posted, mut idle) = (running.first_day(), Vec::new(), 0);
-        let mut moved: Vec<(Day, i128)> = movements.to_vec();
+        let mut all_movements: Vec<(Day, i128)> = movements.to_vec();
         while let Some(end) = running.end_after(from).filter(|end| end.to <= until) {
-            moved.sort_by_key(|(on, _)| *on);
+            all_movements.sort_by_key(|(on, _)| *on);
             // Who withdraws money takes interest first that never earns.
             let may_take = |on: &Day, amount: i128| {
                 terms.compounding == Compounding::None && amount < 0 && (from..end.to).contains(on)
             };
-            for (_, amount) in moved.iter_mut().filter(|(on, amount)| may_take(on, *amount)) {
+            for (_, amount) in all_movements.iter_mut().filter(|(on, amount)| may_take(on, *amount)) {
                 let taken = idle.min(-*amount);
                 *amount += taken;
                 idle -= taken;
             }
             let mut balance = 0;
-            let balances = moved.iter().map(|(on, amount)| {
+            let balances = all_movements.iter().map(|(on, amount)| {
                 balance += amount;
                 (*on, balance)
             });
             let balances: Vec<(Day, i128)> = balances.collect();
-            let bore = running.earned(from, end.to, true, &balances).unwrap();
-            posted.push((end.booked_on, bore.interest));
-            idle += bore.interest;
+            let earned = running.earned(from, end.to, true, &balances).unwrap();
+            posted.push((end.booked_on, earned.interest));
+            idle += earned.interest;
             if end.compounds {
-                moved.push((end.to, std::mem::take(&mut idle)));
+                all_movements.push((end.to, std::mem::take(&mut idle)));
             }
             from = end.to;
         }
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn period_by_period_it_earns_what_its_whole_life_says() {
+    fn per_period_interest_matches_the_lifetime_calculation() {
         let day = |text| Day::parse(text).unwrap();
         let (opened_on, until) = (day("2026-01-15"), day("2028-01-01"));
         let movements = [(opened_on, 1_234_567), (day("2026-02-28"), -34_567), (day("2026-09-30"), 900_001)];
@@ -192,14 +192,14 @@ mod tests {
                     compounding,
                     ..DepositTerms::simple(AnnualRate::parse("3.65").unwrap())
                 };
-                let told = by_periods(&terms, &movements, opened_on, until);
+                let actual = by_periods(&terms, &movements, opened_on, until);
                 let movements =
                     movements.map(|(on, amount)| Movement { on, amount, booked_on: None }).to_vec();
                 let deposit = Deposit { opened_on, through: until, closed_on: None, movements, terms };
-                let whole: Vec<(Day, i128)> =
+                let expected: Vec<(Day, i128)> =
                     interest(&deposit).unwrap().postings.iter().map(|line| (line.on, line.amount)).collect();
-                assert_eq!(told, whole, "{every} {compounding}");
-                assert!(told.len() >= 2 && told[0].1 > 0);
+                assert_eq!(actual, expected, "{every} {compounding}");
+                assert!(actual.len() >= 2 && actual[0].1 > 0);
             }
         }
     }

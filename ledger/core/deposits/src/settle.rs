@@ -3,8 +3,8 @@
 use crate::accrual::{Earned, RoundingPeriod, simple_interest};
 use crate::count::Counting;
 use crate::flow::{Flow, PaidInterest};
-use crate::life::{Life, Lived, Posted, tax};
-use crate::posting::{Posting, What};
+use crate::interval::{DepositInterval, IntervalResult, Posted, tax};
+use crate::posting::{Posting, PostingKind};
 use crate::rate::AnnualRate;
 use crate::status::DepositStatus;
 use crate::terms::{
@@ -22,16 +22,16 @@ pub(crate) enum Withdrawals<'a> {
     /// At first interest that was paid and does not earn, then what was deposited; but of savings, what was taken back took neither.
     InterestFirst(&'a [TakenBack]),
     /// What was deposited: the books have told interest apart already.
-    OfDeposit,
+    Principal,
     /// The same, and more is refused: books before behaviour version 5.
-    OfDepositAlone,
+    PrincipalOnly,
 }
 
 impl Withdrawals<'_> {
     fn flow(self, movements: &[Movement]) -> Flow {
         match self {
-            Self::InterestFirst(taken_back) => Flow::with_withdrawals(movements, taken_back),
-            Self::OfDeposit | Self::OfDepositAlone => Flow::of(movements.iter().copied()),
+            Self::InterestFirst(reversals) => Flow::with_withdrawals(movements, reversals),
+            Self::Principal | Self::PrincipalOnly => Flow::of(movements.iter().copied()),
         }
     }
 }
@@ -42,7 +42,7 @@ pub(crate) struct DepositPostings {
     /// Every posting, by day.
     pub(crate) lines: Vec<Posting>,
     /// What of its withdrawals was interest that it had paid, by day.
-    pub(crate) drawn: Vec<(Day, i128)>,
+    pub(crate) withdrawn_interest: Vec<(Day, i128)>,
     /// What of its interest was charged for overdrafts; not above zero.
     pub(crate) on_overdraft: i128,
 }
@@ -59,24 +59,24 @@ pub(crate) fn postings(
 ) -> Result<DepositPostings, DepositStatus> {
     let ends_on = deposit.ends_on();
     // What happens early can be agreed for savings, too, which never mature.
-    let never = deposit.terms.early.map(|_| Day::MAX);
-    let Some(matures_on) = deposit.matures_on().or(never) else {
+    let no_maturity = deposit.terms.early.map(|_| Day::MAX);
+    let Some(matures_on) = deposit.matures_on().or(no_maturity) else {
         let flow = withdrawals.flow(movements);
-        let lived = run(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
+        let result = run(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
         return Ok(DepositPostings {
-            lines: told(&lived.postings),
-            on_overdraft: on_overdraft(&lived.postings),
-            drawn: lived.paid.drawn,
+            lines: posting_lines(&result.postings),
+            on_overdraft: on_overdraft(&result.postings),
+            withdrawn_interest: result.paid.withdrawn_interest,
         });
     };
-    let mut term = TermDeposit::live(deposit, movements, matures_on, withdrawals)?;
+    let mut term = TermDeposit::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after(&deposit.terms, after);
-        let lived = term.after(after, &terms, (matures_on, ends_on)).postings()?;
-        term.lines.extend(told(&lived.postings));
-        term.drawn.extend(lived.paid.drawn);
+        let result = term.after_maturity(after, &terms, (matures_on, ends_on)).postings()?;
+        term.lines.extend(posting_lines(&result.postings));
+        term.withdrawn_interest.extend(result.paid.withdrawn_interest);
     }
-    Ok(DepositPostings { lines: term.lines, drawn: term.drawn, on_overdraft: term.on_overdraft })
+    Ok(DepositPostings { lines: term.lines, withdrawn_interest: term.withdrawn_interest, on_overdraft: term.on_overdraft })
 }
 
 /// What came and went on each day together.
@@ -89,74 +89,74 @@ fn by_day(movements: &[Movement]) -> Vec<Movement> {
 }
 
 /// An amount that leaves a term deposit before it matures; all, where none is named.
-struct TakenOut {
+struct EarlyWithdrawal {
     on: Day,
     amount: Option<i128>,
 }
 
 /// What stays an ordinary movement, and what leaves early, by day.
-fn taken_out_early(
+fn split_early_withdrawals(
     deposit: &Deposit,
     movements: &[Movement],
     until: Day,
     matures_on: Day,
-) -> (Vec<Movement>, Vec<TakenOut>) {
+) -> (Vec<Movement>, Vec<EarlyWithdrawal>) {
     let Some(early) = deposit.terms.early else { return (movements.to_vec(), Vec::new()) };
     let part = early.part.map(|part| i128::try_from(part.get()).unwrap_or(i128::MAX));
-    let mut parted = part.and_then(|part| withdrawal_with_part(deposit, part));
-    let mut taken: Vec<TakenOut> = Vec::new();
-    let mut kept: Vec<Movement> = Vec::with_capacity(movements.len());
+    let mut containing_withdrawal = part.and_then(|part| withdrawal_with_part(deposit, part));
+    let mut early_withdrawals: Vec<EarlyWithdrawal> = Vec::new();
+    let mut ordinary: Vec<Movement> = Vec::with_capacity(movements.len());
     for movement in movements {
         if movement.amount >= 0 || movement.on >= until {
-            kept.push(*movement);
+            ordinary.push(*movement);
             continue;
         }
         let withdrawn = movement.amount.saturating_neg();
-        let broken = match part {
-            Some(part) if parted.take_if(|parted| parted == movement).is_some() => part,
+        let early_amount = match part {
+            Some(part) if containing_withdrawal.take_if(|containing_withdrawal| containing_withdrawal == movement).is_some() => part,
             Some(_) | None => withdrawn,
         };
-        taken.push(TakenOut { on: movement.on, amount: Some(broken) });
-        if broken < withdrawn {
-            kept.push(Movement { amount: broken - withdrawn, ..*movement });
+        early_withdrawals.push(EarlyWithdrawal { on: movement.on, amount: Some(early_amount) });
+        if early_amount < withdrawn {
+            ordinary.push(Movement { amount: early_amount - withdrawn, ..*movement });
         }
     }
-    if let Some(beside) = part_beside_movements(deposit) {
-        if beside.on < matures_on {
-            taken.push(TakenOut { on: beside.on, amount: Some(beside.amount.saturating_neg()) });
+    if let Some(separate_part) = separate_part_movement(deposit) {
+        if separate_part.on < matures_on {
+            early_withdrawals.push(EarlyWithdrawal { on: separate_part.on, amount: Some(separate_part.amount.saturating_neg()) });
         }
     } else if part.is_none() {
         // A certificate that ends early was taken out then; of savings that must be said.
-        let is_over = deposit.closed_on.is_some() || (deposit.terms.term.is_some() && taken.is_empty());
-        if until < matures_on && is_over {
-            taken.push(TakenOut { on: until, amount: None });
+        let is_closed = deposit.closed_on.is_some() || (deposit.terms.term.is_some() && early_withdrawals.is_empty());
+        if until < matures_on && is_closed {
+            early_withdrawals.push(EarlyWithdrawal { on: until, amount: None });
         }
     }
-    taken.sort_by_key(|taken| taken.on);
+    early_withdrawals.sort_by_key(|early_withdrawals| early_withdrawals.on);
     // What goes on one day goes together.
-    taken.dedup_by(|later, earlier| {
+    early_withdrawals.dedup_by(|later, earlier| {
         let both = earlier.amount.zip(later.amount).filter(|_| earlier.on == later.on);
         earlier.amount = both.map(|(one, other)| one + other).or(earlier.amount);
         both.is_some()
     });
-    (kept, taken)
+    (ordinary, early_withdrawals)
 }
 
 /// The withdrawal that the stated part is of: the one on `closed_on`, or the first that is as large where no day is stated. What
 /// it exceeds the part by was free to go, as 2,000 a month of a German savings book.
 fn withdrawal_with_part(deposit: &Deposit, part: i128) -> Option<Movement> {
-    let is_it = |movement: &&Movement| {
+    let contains_part = |movement: &&Movement| {
         movement.amount <= part.saturating_neg() && deposit.closed_on.is_none_or(|day| day == movement.on)
     };
-    deposit.movements.iter().find(is_it).copied()
+    deposit.movements.iter().find(contains_part).copied()
 }
 
 /// The part that is taken out, unless it is among the movements, too.
-pub(crate) fn part_beside_movements(deposit: &Deposit) -> Option<Movement> {
+pub(crate) fn separate_part_movement(deposit: &Deposit) -> Option<Movement> {
     let part = i128::try_from(deposit.terms.early?.part?.get()).unwrap_or(i128::MAX);
     let on = deposit.closed_on.unwrap_or(deposit.through);
-    let is_beside = withdrawal_with_part(deposit, part).is_none();
-    is_beside.then_some(Movement { on, amount: part.saturating_neg(), booked_on: None })
+    let is_separate = withdrawal_with_part(deposit, part).is_none();
+    is_separate.then_some(Movement { on, amount: part.saturating_neg(), booked_on: None })
 }
 
 fn run(
@@ -165,12 +165,12 @@ fn run(
     from: Day,
     until: Day,
     settles: bool,
-) -> Result<Lived, DepositStatus> {
-    life(terms, flow, (from, until), settles).postings()
+) -> Result<IntervalResult, DepositStatus> {
+    interval(terms, flow, (from, until), settles).postings()
 }
 
-fn life<'a>(terms: &'a DepositTerms, flow: &'a Flow, (from, until): (Day, Day), settles: bool) -> Life<'a> {
-    Life { terms, flow, from, until, earning: 0, settles, paid: PaidInterest::default() }
+fn interval<'a>(terms: &'a DepositTerms, flow: &'a Flow, (from, until): (Day, Day), settles: bool) -> DepositInterval<'a> {
+    DepositInterval { terms, flow, from, until, earning: 0, settles, paid: PaidInterest::default() }
 }
 
 /// All interest of postings before a day.
@@ -209,7 +209,7 @@ pub(crate) struct TermDeposit<'a> {
     /// What is still on deposit, as if the rest had never been.
     flow: Flow,
     lines: Vec<Posting>,
-    drawn: Vec<(Day, i128)>,
+    withdrawn_interest: Vec<(Day, i128)>,
     /// Interest that was paid and does not earn.
     paid: PaidInterest,
     on_overdraft: i128,
@@ -218,7 +218,7 @@ pub(crate) struct TermDeposit<'a> {
 
 impl<'a> TermDeposit<'a> {
     /// Its whole life.
-    pub(crate) fn live(
+    pub(crate) fn calculate(
         deposit: &'a Deposit,
         movements: &[Movement],
         matures_on: Day,
@@ -226,116 +226,116 @@ impl<'a> TermDeposit<'a> {
     ) -> Result<Self, DepositStatus> {
         let withdrawals = match withdrawals {
             Withdrawals::InterestFirst(_) => Withdrawals::InterestFirst(&[]),
-            Withdrawals::OfDeposit | Withdrawals::OfDepositAlone => withdrawals,
+            Withdrawals::Principal | Withdrawals::PrincipalOnly => withdrawals,
         };
         let ends_on = deposit.ends_on();
         let until = ends_on.min(matures_on);
         // A part that is stated is one of a single withdrawal; older books go on as they were.
-        let is_each_apart = deposit.terms.early.is_some_and(|early| early.part.is_some())
-            || withdrawals == Withdrawals::OfDepositAlone;
-        let movements = if is_each_apart { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
-        let (kept, taken_out) = taken_out_early(deposit, &movements, until, matures_on);
+        let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
+            || withdrawals == Withdrawals::PrincipalOnly;
+        let movements = if keeps_movements_separate { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
+        let (ordinary, early_withdrawals) = split_early_withdrawals(deposit, &movements, until, matures_on);
         // Who takes out a part of a certificate leaves the rest to earn on until it matures.
-        let earns_on = deposit.terms.term.is_some() && deposit.terms.early.is_some();
-        let is_all_out = taken_out.last().is_some_and(|taken| taken.amount.is_none());
+        let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
+        let is_fully_withdrawn = early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
         let mut term = TermDeposit {
             deposit,
             until,
-            settles: until == matures_on || is_all_out || !earns_on,
-            flow: withdrawals.flow(&kept),
+            settles: until == matures_on || is_fully_withdrawn || !keeps_earning,
+            flow: withdrawals.flow(&ordinary),
             lines: Vec::new(),
-            drawn: Vec::new(),
+            withdrawn_interest: Vec::new(),
             paid: PaidInterest::default(),
             on_overdraft: 0,
             stages: Vec::new(),
         };
-        term.mature(&taken_out, withdrawals)?;
+        term.mature(&early_withdrawals, withdrawals)?;
         Ok(term)
     }
 
     /// Up to maturity, or to the end if that comes first.
-    fn mature(&mut self, taken_out: &[TakenOut], withdrawals: Withdrawals<'_>) -> Result<(), DepositStatus> {
+    fn mature(&mut self, early_withdrawals: &[EarlyWithdrawal], withdrawals: Withdrawals<'_>) -> Result<(), DepositStatus> {
         let opened_on = self.deposit.opened_on;
         let terms = &self.deposit.terms;
         // A part that is stated is one of the deposit.
-        let draws = matches!(withdrawals, Withdrawals::InterestFirst(_))
+        let withdraws_interest_first = matches!(withdrawals, Withdrawals::InterestFirst(_))
             && terms.compounding == Compounding::None
             && terms.early.is_none_or(|early| early.part.is_none());
         let run_on = |flow: &Flow, settles| run(terms, flow, opened_on, self.until, settles);
         let mut planned = run_on(&self.flow, self.settles)?;
         let (mut since, mut paid) = (opened_on, PaidInterest::default());
-        for taken in taken_out {
-            let posted = planned.postings.iter().filter(|posted| posted.on >= since && posted.on < taken.on);
-            if draws {
+        for withdrawal in early_withdrawals {
+            let posted = planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);
+            if withdraws_interest_first {
                 posted.clone().for_each(|posted| paid.pay(posted.on, posted.net()));
             }
-            self.lines.extend(told_each(posted));
-            let drawn = taken.amount.filter(|_| draws).map_or(0, |amount| paid.draw(taken.on, amount));
-            let there = self.flow.at(taken.on.plus_days(-1).unwrap_or(taken.on).max(opened_on));
-            let mut amount = taken.amount.map_or(there, |amount| amount - drawn);
-            if amount > there {
+            self.lines.extend(iter_posting_lines(posted));
+            let withdrawn_interest = withdrawal.amount.filter(|_| withdraws_interest_first).map_or(0, |amount| paid.draw(withdrawal.on, amount));
+            let balance = self.flow.at(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
+            let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
+            if amount > balance {
                 // What goes beyond the deposit is interest that it was paid, and earned on.
                 let paid = match withdrawals {
                     Withdrawals::InterestFirst(_) => self.lines.iter().map(Posting::signed).sum(),
-                    Withdrawals::OfDeposit => i128::MAX,
-                    Withdrawals::OfDepositAlone => 0,
+                    Withdrawals::Principal => i128::MAX,
+                    Withdrawals::PrincipalOnly => 0,
                 };
-                if amount - there > paid {
+                if amount - balance > paid {
                     return Err(DepositStatus::PartTooLarge);
                 }
-                amount = there;
+                amount = balance;
             }
-            let days = (since, Some(taken.on));
-            since = taken.on;
-            if amount == 0 && taken.amount.is_some() {
+            let days = (since, Some(withdrawal.on));
+            since = withdrawal.on;
+            if amount == 0 && withdrawal.amount.is_some() {
                 self.stages.push(TermStage { flow: self.flow.clone(), days, part: None });
                 continue;
             }
             // Everything that was there at some time goes where all is taken out.
-            let cut = if taken.amount.is_some() { amount } else { i128::MAX };
+            let cut = if withdrawal.amount.is_some() { amount } else { i128::MAX };
             let (part, rest) = self.flow.split(cut);
             let planned_rest = run_on(&rest, self.settles)?;
-            let before = sum_before(&planned.postings, Some(taken.on))
-                - sum_before(&planned_rest.postings, Some(taken.on));
-            let settled = settle_early(self.deposit, &part, taken.on, amount, before)?;
-            if draws {
-                paid.pay(taken.on, settled.iter().map(Posting::signed).sum());
+            let before = sum_before(&planned.postings, Some(withdrawal.on))
+                - sum_before(&planned_rest.postings, Some(withdrawal.on));
+            let settled = settle_early(self.deposit, &part, withdrawal.on, amount, before)?;
+            if withdraws_interest_first {
+                paid.pay(withdrawal.on, settled.iter().map(Posting::signed).sum());
             }
             self.lines.extend(settled);
             planned = planned_rest;
             let flow = core::mem::replace(&mut self.flow, rest);
-            let part = Some(EarlyPart { flow: part, on: taken.on, amount, posted: before });
+            let part = Some(EarlyPart { flow: part, on: withdrawal.on, amount, posted: before });
             self.stages.push(TermStage { flow, days, part });
         }
         let rest = planned.postings.iter().filter(|posted| posted.on >= since);
-        if draws && !taken_out.is_empty() {
+        if withdraws_interest_first && !early_withdrawals.is_empty() {
             rest.clone().for_each(|posted| paid.pay(posted.on, posted.net()));
         }
-        self.lines.extend(told_each(rest));
+        self.lines.extend(iter_posting_lines(rest));
         self.lines.sort_by_key(|line| line.on);
         self.on_overdraft = on_overdraft(&planned.postings);
-        if taken_out.last().is_none_or(|taken| taken.amount.is_some()) {
+        if early_withdrawals.last().is_none_or(|withdrawal| withdrawal.amount.is_some()) {
             self.stages.push(TermStage { flow: self.flow.clone(), days: (since, None), part: None });
         }
         let mut paid =
-            if taken_out.is_empty() { planned.paid } else { paid.of_flow(&planned.flow, self.until) };
-        self.drawn = core::mem::take(&mut paid.drawn);
+            if early_withdrawals.is_empty() { planned.paid } else { paid.rebased(&planned.flow, self.until) };
+        self.withdrawn_interest = core::mem::take(&mut paid.withdrawn_interest);
         (self.flow, self.paid) = (planned.flow, paid);
         Ok(())
     }
 
     /// After maturity, by [`terms_after`]: simple interest, posted at the end.
-    fn after<'l>(&'l self, after: AfterMaturity, terms: &'l DepositTerms, days: (Day, Day)) -> Life<'l> {
-        let drawn: i128 = self.drawn.iter().map(|(_, amount)| *amount).sum();
+    fn after_maturity<'l>(&'l self, after_maturity: AfterMaturity, terms: &'l DepositTerms, days: (Day, Day)) -> DepositInterval<'l> {
+        let withdrawn_interest: i128 = self.withdrawn_interest.iter().map(|(_, amount)| *amount).sum();
         let paid = self.paid.clone();
-        let (earning, paid) = match after.on {
+        let (earning, paid) = match after_maturity.on {
             MaturedOn::Deposit => (0, paid),
             // Interest that earns is a part of the deposit.
             MaturedOn::DepositAndInterest => {
-                (self.lines.iter().map(Posting::signed).sum::<i128>() - drawn, paid.spent())
+                (self.lines.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest, paid.capitalised())
             }
         };
-        Life { earning, paid, ..life(terms, &self.flow, days, true) }
+        DepositInterval { earning, paid, ..interval(terms, &self.flow, days, true) }
     }
 }
 
@@ -357,41 +357,41 @@ fn terms_after(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
 }
 
 /// Takes a period and what was posted for it; of a part that was taken out early, with that.
-pub(crate) type TakePartOrPeriod<'a> =
+pub(crate) type PeriodVisitor<'a> =
     &'a mut dyn FnMut(Option<&EarlyPart>, &RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
 
 /// Hands out each period of a deposit by its value dates, in the order of their postings. What was taken out early has periods of its
 /// own, by what the terms agree on for that.
 pub(crate) fn each_period(
     deposit: &Deposit,
-    taken_back: &[TakenBack],
-    take: TakePartOrPeriod<'_>,
+    reversals: &[TakenBack],
+    visit: PeriodVisitor<'_>,
 ) -> Result<(), DepositStatus> {
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
-        let flow = Flow::with_withdrawals(&deposit.movements, taken_back);
-        life(&deposit.terms, &flow, (opened_on, ends_on), true)
-            .postings_by(&mut |period, posted| take(None, period, posted))?;
+        let flow = Flow::with_withdrawals(&deposit.movements, reversals);
+        interval(&deposit.terms, &flow, (opened_on, ends_on), true)
+            .postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
-    let term = TermDeposit::live(deposit, &deposit.movements, matures_on, Withdrawals::InterestFirst(&[]))?;
+    let term = TermDeposit::calculate(deposit, &deposit.movements, matures_on, Withdrawals::InterestFirst(&[]))?;
     for TermStage { flow, days: (since, end), part } in &term.stages {
-        life(&deposit.terms, flow, (opened_on, term.until), term.settles).postings_by(
+        interval(&deposit.terms, flow, (opened_on, term.until), term.settles).postings_with(
             &mut |period, posted| {
-                let is_its = posted.on >= *since && end.is_none_or(|end| posted.on < end);
-                if is_its { take(None, period, posted) } else { Ok(()) }
+                let is_in_stage = posted.on >= *since && end.is_none_or(|end| posted.on < end);
+                if is_in_stage { visit(None, period, posted) } else { Ok(()) }
             },
         )?;
         if let (Some(part), Some(early)) = (part, deposit.terms.early) {
             let terms = early_terms(&deposit.terms, early, (opened_on, part.on));
-            life(&terms, &part.flow, (opened_on, part.on), true)
-                .postings_by(&mut |period, posted| take(Some(part), period, posted))?;
+            interval(&terms, &part.flow, (opened_on, part.on), true)
+                .postings_with(&mut |period, posted| visit(Some(part), period, posted))?;
         }
     }
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after(&deposit.terms, after);
-        term.after(after, &terms, (matures_on, ends_on))
-            .postings_by(&mut |period, posted| take(None, period, posted))?;
+        term.after_maturity(after, &terms, (matures_on, ends_on))
+            .postings_with(&mut |period, posted| visit(None, period, posted))?;
     }
     Ok(())
 }
@@ -409,12 +409,12 @@ fn settle_early(
     let earned = sum_before(&run(&terms, part, deposit.opened_on, on, true)?.postings, None);
     let difference = earned - before;
     let tax = tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
-    let penalty = lost_days(deposit, early, on, amount)?;
-    let interest = Posting { on, what: What::Interest, amount: difference.max(0) };
-    let taken_back = Posting { on, what: What::TakenBack, amount: difference.min(0).saturating_neg() };
-    let tax = Posting { on, what: What::Tax, amount: tax };
-    let penalty = Posting { on, what: What::Penalty, amount: penalty };
-    Ok([interest, taken_back, tax, penalty].into_iter().filter(|line| line.amount != 0).collect())
+    let penalty = forfeited_interest(deposit, early, on, amount)?;
+    let interest = Posting { on, what: PostingKind::Interest, amount: difference.max(0) };
+    let clawback = Posting { on, what: PostingKind::TakenBack, amount: difference.min(0).saturating_neg() };
+    let tax = Posting { on, what: PostingKind::Tax, amount: tax };
+    let penalty = Posting { on, what: PostingKind::Penalty, amount: penalty };
+    Ok([interest, clawback, tax, penalty].into_iter().filter(|line| line.amount != 0).collect())
 }
 
 /// The terms that hold for the time that a deposit lasted.
@@ -441,7 +441,7 @@ fn early_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) 
 }
 
 /// The simple interest of the days that are lost, on what is taken out.
-fn lost_days(deposit: &Deposit, early: Early, on: Day, amount: i128) -> Result<i128, DepositStatus> {
+fn forfeited_interest(deposit: &Deposit, early: Early, on: Day, amount: i128) -> Result<i128, DepositStatus> {
     if early.way != EarlyWay::LostDays {
         return Ok(0);
     }
@@ -450,22 +450,22 @@ fn lost_days(deposit: &Deposit, early: Early, on: Day, amount: i128) -> Result<i
         terms.tiers = vec![Tier { above: Money::ZERO, annual_rate }];
         terms.changes = Vec::new();
     }
-    let ticks = terms.counting().ticks_of_days(early.days);
+    let ticks = terms.effective_day_count().ticks_of_days(early.days);
     simple_interest(&terms, amount, on, ticks).ok_or(DepositStatus::AmountTooLarge)
 }
 
-fn told(postings: &[Posted]) -> Vec<Posting> {
-    told_each(postings.iter()).collect()
+fn posting_lines(postings: &[Posted]) -> Vec<Posting> {
+    iter_posting_lines(postings.iter()).collect()
 }
 
 /// Postings as they are told: what is nothing is left out.
-fn told_each<'p>(postings: impl Iterator<Item = &'p Posted>) -> impl Iterator<Item = Posting> {
+fn iter_posting_lines<'p>(postings: impl Iterator<Item = &'p Posted>) -> impl Iterator<Item = Posting> {
     let lines = postings.flat_map(|posted| {
         let Posted { on, earned: Earned { on_credit, on_overdraft }, tax } = *posted;
         [
-            Posting { on, what: What::Interest, amount: on_credit },
-            Posting { on, what: What::Interest, amount: on_overdraft },
-            Posting { on, what: What::Tax, amount: tax },
+            Posting { on, what: PostingKind::Interest, amount: on_credit },
+            Posting { on, what: PostingKind::Interest, amount: on_overdraft },
+            Posting { on, what: PostingKind::Tax, amount: tax },
         ]
     });
     lines.filter(|line| line.amount != 0)

@@ -84,8 +84,8 @@ impl Deposit {
         if self.movements.len() > MOVEMENTS_MAX {
             return Err(DepositStatus::TooManyMovements);
         }
-        let life = self.opened_on..=self.ends_on();
-        if self.movements.iter().any(|movement| !life.contains(&movement.on)) {
+        let lifetime = self.opened_on..=self.ends_on();
+        if self.movements.iter().any(|movement| !lifetime.contains(&movement.on)) {
             return Err(DepositStatus::MovementOutOfRange);
         }
         if self.corrections() > CORRECTIONS_MAX {
@@ -108,19 +108,19 @@ impl Deposit {
     fn corrections(&self) -> usize {
         let corrects = self.terms.backdated == Backdated::CorrectNow;
         let is_early = self.terms.early.is_some();
-        let is_one = |movement: &&Movement| {
+        let is_correction = |movement: &&Movement| {
             let is_late = movement.booked_on.is_some_and(|day| day > movement.on);
             (corrects && is_late) || (is_early && movement.amount < 0)
         };
-        self.movements.iter().filter(is_one).count()
+        self.movements.iter().filter(is_correction).count()
     }
 
     fn check_term(&self) -> Result<(), DepositStatus> {
-        let matures_late =
+        let has_invalid_maturity =
             self.terms.term.is_some() && self.matures_on().is_none_or(|day| day <= self.opened_on);
         match self.terms.check_end() {
             Err(DepositStatus::TermMissing) => Err(DepositStatus::TermMissing),
-            _ if matures_late => Err(DepositStatus::TermMustNotBeZero),
+            _ if has_invalid_maturity => Err(DepositStatus::TermMustNotBeZero),
             checked => checked,
         }
     }
@@ -158,7 +158,7 @@ impl DepositTerms {
     /// # Errors
     /// The first rule that they break.
     pub fn check(&self) -> Result<(), DepositStatus> {
-        let rises = |tiers: &[Tier]| {
+        let is_increasing = |tiers: &[Tier]| {
             !tiers.is_empty() && tiers.is_sorted_by(|earlier, later| earlier.above < later.above)
         };
         let all = || {
@@ -166,7 +166,7 @@ impl DepositTerms {
             let first = self.introductory.iter().map(|first| &first.tiers);
             core::iter::once(&self.tiers).chain(changed).chain(first)
         };
-        if !all().all(|tiers| rises(tiers)) {
+        if !all().all(|tiers| is_increasing(tiers)) {
             return Err(DepositStatus::TiersMustRise);
         }
         if self.changes.len() > CHANGES_MAX || all().any(|tiers| tiers.len() > CHANGES_MAX) {

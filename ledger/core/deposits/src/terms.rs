@@ -370,21 +370,21 @@ impl DepositTerms {
 
     /// Whether rates of its first months hold on a day for a deposit that was opened on another.
     pub fn has_first_rates(&self, opened_on: Day, today: Day) -> bool {
-        let ends_on = self.introductory.as_ref().map(|first| opened_on.plus_months(i32::from(first.months)));
+        let ends_on = self.introductory.as_ref().map(|introductory| opened_on.plus_months(i32::from(introductory.months)));
         ends_on.is_some_and(|ends_on| ends_on.is_none_or(|ends_on| today < ends_on))
     }
 
     /// The terms of a deposit that was opened on a day: the rates of its first months are changes by date.
     pub fn since_opening(&self, opened_on: Day) -> Cow<'_, DepositTerms> {
-        let Some(first) = &self.introductory else { return Cow::Borrowed(self) };
-        let ends_on = opened_on.plus_months(i32::from(first.months)).unwrap_or(Day::MAX);
+        let Some(introductory) = &self.introductory else { return Cow::Borrowed(self) };
+        let ends_on = opened_on.plus_months(i32::from(introductory.months)).unwrap_or(Day::MAX);
         let later = self.changes.partition_point(|change| change.on <= ends_on);
         let in_force = later.checked_sub(1).and_then(|last| self.changes.get(last));
         let tiers = in_force.map_or(&self.tiers, |change| &change.tiers).clone();
-        let usual = RateChange { on: ends_on, tiers };
+        let regular_rates = RateChange { on: ends_on, tiers };
         Cow::Owned(DepositTerms {
-            tiers: first.tiers.clone(),
-            changes: core::iter::once(usual).chain(self.changes.iter().skip(later).cloned()).collect(),
+            tiers: introductory.tiers.clone(),
+            changes: core::iter::once(regular_rates).chain(self.changes.iter().skip(later).cloned()).collect(),
             introductory: None,
             ..self.clone()
         })
@@ -408,7 +408,7 @@ impl BalanceRule {
 
 impl DepositTerms {
     /// How days are counted: a half month is half of a month, where months count.
-    pub(crate) fn counting(&self) -> Counting {
+    pub(crate) fn effective_day_count(&self) -> Counting {
         if self.balance == BalanceRule::HalfMonths && self.day_count == Counting::Months {
             Counting::Days(DayCount::Thirty360)
         } else {

@@ -27,7 +27,7 @@ fn tiers() -> impl Strategy<Value = Vec<Tier>> {
     })
 }
 
-fn counting() -> impl Strategy<Value = Counting> {
+fn day_counts() -> impl Strategy<Value = Counting> {
     let counts = [
         DayCount::Actual365,
         DayCount::Actual360,
@@ -66,7 +66,7 @@ fn terms() -> impl Strategy<Value = DepositTerms> {
         prop::option::weighted(0.3, prop::sample::select(vec![100_u128, 1_000, 7])),
         prop::option::weighted(0.5, (annual_rate(), 0_u128..200_000)),
     );
-    let times = (counting(), prop::sample::select(Compounding::ALL), posting(), rounding());
+    let times = (day_counts(), prop::sample::select(Compounding::ALL), posting(), rounding());
     let tax = || prop::option::weighted(0.3, (0_u64..50_000, prop::sample::select(RoundingMode::ALL)));
     let later =
         (tax(), tax(), prop::sample::select(ChargedOverdraft::ALL), prop::option::weighted(0.2, 1_u8..=12));
@@ -121,9 +121,9 @@ fn deposit() -> impl Strategy<Value = Deposit> {
     (terms(), amount(), movements, 1_i64..500).prop_map(|(terms, first, movements, days)| {
         // Fractions of a model that compounds each day grow long.
         let days = if terms.compounding == Compounding::Daily { days.min(70) } else { days };
-        let movement = |(after, amount, comes): (i64, i128, bool)| Movement {
+        let movement = |(after, amount, is_deposit): (i64, i128, bool)| Movement {
             on: opened_on().plus_days(after.min(days)).unwrap(),
-            amount: if comes { amount } else { -amount },
+            amount: if is_deposit { amount } else { -amount },
             booked_on: None,
         };
         let movements = core::iter::once((0, first, true)).chain(movements).map(movement).collect();
@@ -136,29 +136,29 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn stretches_bear_what_their_days_bear(deposit in deposit()) {
+    fn intervals_match_the_daily_model(deposit in deposit()) {
         let earned = interest(&deposit).unwrap();
         let postings: Vec<_> = earned.postings.iter().map(|line| (line.on, line.what, line.amount)).collect();
         prop_assert_eq!(postings, model::postings(&deposit));
         let moved: i128 = deposit.movements.iter().map(|movement| movement.amount).sum();
         let posted: i128 = earned.postings.iter().map(InterestPosting::signed).sum();
         prop_assert_eq!(earned.balance, moved + posted);
-        let reckoned = reckoning(&deposit, false).unwrap().unwrap();
-        prop_assert_eq!(reckoned.iter().map(|told| told.interest).sum::<i128>(), earned.total_interest);
+        let reckoned = breakdown(&deposit, false).unwrap().unwrap();
+        prop_assert_eq!(reckoned.iter().map(|entry| entry.interest).sum::<i128>(), earned.total_interest);
     }
 
     /// However late a movement is booked, all postings add up to the same, and none is made before it is known.
     #[test]
-    fn late_bookings_are_made_good(deposit in deposit(), late in prop::collection::vec(0_i64..200, 8)) {
-        let mut now = deposit;
-        for (movement, late) in now.movements.iter_mut().zip(late) {
+    fn backdated_movements_are_corrected(deposit in deposit(), late in prop::collection::vec(0_i64..200, 8)) {
+        let mut backdated = deposit;
+        for (movement, late) in backdated.movements.iter_mut().zip(late) {
             movement.booked_on = movement.on.plus_days(late);
         }
-        let anew = interest(&now).unwrap();
-        now.terms.backdated = Backdated::CorrectNow;
-        let corrected = interest(&now).unwrap();
-        prop_assert_eq!(corrected.total_interest, anew.total_interest);
-        prop_assert_eq!(corrected.balance, anew.balance);
+        let rebooked = interest(&backdated).unwrap();
+        backdated.terms.backdated = Backdated::CorrectNow;
+        let corrected = interest(&backdated).unwrap();
+        prop_assert_eq!(corrected.total_interest, rebooked.total_interest);
+        prop_assert_eq!(corrected.balance, rebooked.balance);
         prop_assert!(corrected.postings.is_sorted_by_key(|line| line.on));
     }
 
@@ -180,14 +180,14 @@ proptest! {
 
     /// What is taken out of a term deposit and what stays were one deposit before.
     #[test]
-    fn parts_of_a_certificate_add_up(
+    fn parts_of_a_term_deposit_add_up(
         first in 1_000_i128..100_000_000,
         share in 0_i128..=100,
         (days, months) in (1_i64..360, 12_u16..60),
-        (way, yearly) in (prop::sample::select(EarlyWay::ALL), any::<bool>()),
+        (method, yearly) in (prop::sample::select(EarlyWay::ALL), any::<bool>()),
     ) {
         let part = first * share / 100;
-        let early = Early { way, annual_rate: Some(rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None };
+        let early = Early { way: method, annual_rate: Some(rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None };
         let every = if yearly { PostingEvery::Quarter } else { PostingEvery::End };
         let terms = DepositTerms {
             term: Some(Term::Months(months)),
@@ -199,22 +199,22 @@ proptest! {
         };
         let movement = |on, amount| Movement { on, amount, booked_on: None };
         let matures_on = opened_on().plus_months(i32::from(months)).unwrap();
-        let taken_on = opened_on().plus_days(days).unwrap();
-        let of = |amount, through, part: Option<i128>| {
+        let withdrawn_on = opened_on().plus_days(days).unwrap();
+        let calculate = |amount, through, part: Option<i128>| {
             let early = Early { part: part.map(|part| Money::new(part.unsigned_abs())), ..early };
             interest(&Deposit {
                 opened_on: opened_on(),
                 through,
-                closed_on: Some(taken_on).filter(|_| part.is_some() || through == taken_on),
+                closed_on: Some(withdrawn_on).filter(|_| part.is_some() || through == withdrawn_on),
                 movements: vec![movement(opened_on(), amount)],
                 terms: DepositTerms { early: Some(early), ..terms.clone() },
             }).unwrap()
         };
-        let whole = of(first, matures_on, Some(part));
-        let gone = of(part, taken_on, None);
-        let kept = of(first - part, matures_on, None);
+        let combined = calculate(first, matures_on, Some(part));
+        let withdrawn = calculate(part, withdrawn_on, None);
+        let remaining = calculate(first - part, matures_on, None);
         // Each posting is rounded for itself.
-        let off = whole.balance - (gone.balance - part + kept.balance);
-        prop_assert!(off.abs() <= 2 + i128::from(days) / 45, "{whole:?} {gone:?} {kept:?}");
+        let difference = combined.balance - (withdrawn.balance - part + remaining.balance);
+        prop_assert!(difference.abs() <= 2 + i128::from(days) / 45, "{combined:?} {withdrawn:?} {remaining:?}");
     }
 }

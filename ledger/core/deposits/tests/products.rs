@@ -10,12 +10,12 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
-fn early(way: EarlyWay) -> Early {
-    Early { way, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
+fn early(method: EarlyWay) -> Early {
+    Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
 #[test]
-fn who_withdraws_interest_leaves_the_deposit_as_it_was() {
+fn withdrawing_interest_leaves_the_principal_unchanged() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
         day_count: Counting::Days(DayCount::Thirty360),
@@ -23,20 +23,20 @@ fn who_withdraws_interest_leaves_the_deposit_as_it_was() {
         ..simple("12")
     };
     // 1,000.00 earn 10.00 a month, and 990.00 of them 9.90.
-    let of = |drawn| lines(&reckon(&[("2026-01-01", "1000"), ("2026-02-01", drawn)], "2026-03-01", &terms));
-    assert_eq!(of("-10"), ["2026-01-31 interest 10.00", "2026-02-28 interest 10.00"]);
-    assert_eq!(of("-20"), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
+    let after_withdrawing = |withdrawal| lines(&calculate(&[("2026-01-01", "1000"), ("2026-02-01", withdrawal)], "2026-03-01", &terms));
+    assert_eq!(after_withdrawing("-10"), ["2026-01-31 interest 10.00", "2026-02-28 interest 10.00"]);
+    assert_eq!(after_withdrawing("-20"), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
     // On the day on which it is booked it is not there yet.
-    let early = reckon(&[("2026-01-01", "1000"), ("2026-01-31", "-10")], "2026-03-01", &terms);
+    let early = calculate(&[("2026-01-01", "1000"), ("2026-01-31", "-10")], "2026-03-01", &terms);
     assert_eq!(lines(&early), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
     // Interest that earns is a part of the deposit.
     let compounds = DepositTerms { compounding: Compounding::WhenPosted, ..terms };
-    let earned = reckon(&[("2026-01-01", "1000"), ("2026-02-01", "-20")], "2026-03-01", &compounds);
+    let earned = calculate(&[("2026-01-01", "1000"), ("2026-02-01", "-20")], "2026-03-01", &compounds);
     assert_eq!(lines(&earned), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
 }
 
 #[test]
-fn who_lives_on_the_interest_of_a_certificate_breaks_nothing() {
+fn withdrawing_term_deposit_interest_is_not_an_early_withdrawal() {
     let other = Early { annual_rate: Some(rate("0.05")), ..early(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
@@ -63,7 +63,7 @@ fn who_lives_on_the_interest_of_a_certificate_breaks_nothing() {
 }
 
 #[test]
-fn posted_interest_earns_nothing_in_a_month_that_does_not_end() {
+fn posted_interest_earns_nothing_in_an_incomplete_month() {
     for (balance, earned) in
         [(BalanceRule::LowestFrom10th, "12000.00"), (BalanceRule::HalfMonths, "11500.00")]
     {
@@ -74,7 +74,7 @@ fn posted_interest_earns_nothing_in_a_month_that_does_not_end() {
             ..simple("12")
         };
         // Half months count what was there on their eve, so the first one of all has nothing.
-        let until = |day| lines(&closed(&[("2026-01-01", "100000")], day, &terms));
+        let until = |day| lines(&calculate_closed(&[("2026-01-01", "100000")], day, &terms));
         let year = format!("2026-12-31 interest {earned}");
         assert_eq!(until("2027-01-14"), std::slice::from_ref(&year));
         assert_eq!(until("2027-01-31"), {
@@ -86,24 +86,24 @@ fn posted_interest_earns_nothing_in_a_month_that_does_not_end() {
 }
 
 #[test]
-fn each_tax_is_cut_by_itself() {
+fn each_tax_is_rounded_separately() {
     let tax = |percent: u64| Withholding {
         percent: Percent::new(percent, 1_000).unwrap(),
         mode: RoundingMode::Down,
         to: RoundingUnit::MINOR,
     };
     let movements = [("2026-01-01", "999")];
-    let with = |withholding, further_taxes| {
+    let postings_with = |withholding, further_taxes| {
         let terms = DepositTerms { withholding: Some(withholding), further_taxes, ..simple("1") };
-        lines(&reckon(&movements, "2027-01-01", &terms))
+        lines(&calculate(&movements, "2027-01-01", &terms))
     };
     // Japan: 15.315 % of 9.99 are 1.52 to the state, 5 % are 0.49 to the prefecture; 20.315 % at once would be 2.02.
-    assert_eq!(with(tax(15_315), vec![tax(5_000)]), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.01"]);
-    assert_eq!(with(tax(20_315), Vec::new()), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.02"]);
+    assert_eq!(postings_with(tax(15_315), vec![tax(5_000)]), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.01"]);
+    assert_eq!(postings_with(tax(20_315), Vec::new()), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.02"]);
 }
 
 #[test]
-fn an_overdraft_may_be_free_up_to_an_amount_and_cost_all_beyond() {
+fn overdraft_beyond_the_free_part_is_charged_in_full() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::new(20_000) };
     let terms = DepositTerms {
         overdraft: Some(overdraft),
@@ -117,7 +117,7 @@ fn an_overdraft_may_be_free_up_to_an_amount_and_cost_all_beyond() {
 }
 
 #[test]
-fn interest_that_paid_for_an_overdraft_lies_there_no_more() {
+fn interest_that_covers_an_overdraft_is_consumed() {
     let terms = DepositTerms {
         compounding: Compounding::None,
         day_count: Counting::from_name("30/360").unwrap(),
@@ -125,46 +125,46 @@ fn interest_that_paid_for_an_overdraft_lies_there_no_more() {
         ..simple("12")
     };
     // 50.00 are missing when January's interest is posted, which pays for them. So all of February's 1,000.00 earn.
-    let moved = [("2026-01-01", "10000"), ("2026-01-31", "-10050"), ("2026-02-01", "1000")];
-    let earned = reckon(&moved, "2026-03-01", &terms);
+    let movements = [("2026-01-01", "10000"), ("2026-01-31", "-10050"), ("2026-02-01", "1000")];
+    let earned = calculate(&movements, "2026-03-01", &terms);
     assert_eq!(lines(&earned), ["2026-01-31 interest 96.67", "2026-02-28 interest 10.00"]);
 }
 
 #[test]
-fn an_overdraft_is_no_part_of_the_yield() {
+fn yield_excludes_overdraft_interest() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
     // 1,000.00 earn 0.10 a day for 181 days, and then 500.00 are missing.
-    let earned = reckon(&[("2026-01-01", "1000"), ("2026-07-01", "-1500")], "2027-01-01", &terms);
+    let earned = calculate(&[("2026-01-01", "1000"), ("2026-07-01", "-1500")], "2027-01-01", &terms);
     assert_eq!(lines(&earned), ["2027-01-01 interest 18.10", "2027-01-01 interest -30.25"]);
-    assert_eq!(shown(&earned), "3.65");
+    assert_eq!(formatted_yield(&earned), "3.65");
 }
 
 #[test]
-fn interest_is_posted_each_day_each_week_and_when_a_year_ends_in_march() {
-    let with = |posting, year_ends_in, through| {
+fn daily_weekly_and_march_year_end_posting() {
+    let postings_with = |posting, year_ends_in, through| {
         let terms = DepositTerms { posting: every(posting), year_ends_in, ..simple("3.65") };
-        lines(&reckon(&[("2026-01-01", "100000")], through, &terms))
+        lines(&calculate(&[("2026-01-01", "100000")], through, &terms))
     };
     // 10.00 a day; 1 January 2026 is a Thursday.
     assert_eq!(
-        with(PostingEvery::Day, None, "2026-01-03"),
+        postings_with(PostingEvery::Day, None, "2026-01-03"),
         ["2026-01-01 interest 10.00", "2026-01-02 interest 10.00"]
     );
     // 100,040.00 earn 70.03 in the second week.
     assert_eq!(
-        with(PostingEvery::Week, None, "2026-01-12"),
+        postings_with(PostingEvery::Week, None, "2026-01-12"),
         ["2026-01-04 interest 40.00", "2026-01-11 interest 70.03"]
     );
     // 90 days, then a year on 100,900.00.
     assert_eq!(
-        with(PostingEvery::Year, Some(3), "2027-04-01"),
+        postings_with(PostingEvery::Year, Some(3), "2027-04-01"),
         ["2026-03-31 interest 900.00", "2027-03-31 interest 3682.85"]
     );
 }
 
 #[test]
-fn a_certificate_may_pay_the_rate_of_the_time_that_it_was_held() {
+fn early_withdrawal_pays_the_rate_for_the_time_held() {
     let held = |months, annual_rate| HeldRate { months, annual_rate: rate(annual_rate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
@@ -173,19 +173,19 @@ fn a_certificate_may_pay_the_rate_of_the_time_that_it_was_held() {
         held_rates: vec![held(3, "1.2"), held(6, "2.4")],
         ..simple("3.6")
     };
-    let on = |day| lines(&closed(&[("2026-01-15", "10000")], day, &terms));
+    let on = |day| lines(&calculate_closed(&[("2026-01-15", "10000")], day, &terms));
     // 2.4 % for seven months, 1.2 % for three and fifteen days, nothing for two.
     assert_eq!(on("2026-08-15"), ["2026-08-15 interest 140.00"]);
     assert_eq!(on("2026-04-30"), ["2026-04-30 interest 35.00"]);
     assert_eq!(on("2026-03-15"), Vec::<String>::new());
     assert_eq!(on("2027-01-15"), ["2027-01-15 interest 360.00"]);
-    let none = DepositTerms { held_rates: Vec::new(), ..terms };
-    let deposit = deposit(&[("2026-01-15", "10000")], "2026-01-15", "2026-08-15", &none);
+    let without_rates = DepositTerms { held_rates: Vec::new(), ..terms };
+    let deposit = deposit(&[("2026-01-15", "10000")], "2026-01-15", "2026-08-15", &without_rates);
     assert_eq!(interest(&deposit), Err(DepositStatus::EarlyRateMissing));
 }
 
 #[test]
-fn the_first_months_may_have_a_rate_of_their_own() {
+fn introductory_rate_applies_in_the_first_months() {
     let first = IntroductoryRates { months: 1, tiers: vec![tier("0", "7.3")] };
     let terms = DepositTerms {
         introductory: Some(first),
@@ -197,7 +197,7 @@ fn the_first_months_may_have_a_rate_of_their_own() {
 }
 
 #[test]
-fn a_part_taken_out_early_is_reckoned_by_itself() {
+fn partial_early_withdrawal_is_calculated_separately() {
     let other = Early { annual_rate: Some(rate("1")), ..early(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(36)),
@@ -210,18 +210,18 @@ fn a_part_taken_out_early_is_reckoned_by_itself() {
     let movements = [("2023-03-10", "10000"), ("2025-09-10", "-4800")];
     let deposit = deposit(&movements, "2023-03-10", "2026-03-10", &terms);
     // 800.00 of the withdrawal were interest. 4,000.00 had 320.00 and get 1 % for two years and a half, 100.00. The rest earns 240.00.
-    let told = reckoning(&deposit, false).unwrap().unwrap();
-    let shown: Vec<String> =
-        told.iter().map(|told| format!("{} {}", told.on, money(told.interest))).collect();
-    assert_eq!(shown, ["2024-03-10 400.00", "2025-03-10 400.00", "2025-09-10 -220.00", "2026-03-10 240.00"]);
-    let lines: Vec<String> = told[2]
+    let breakdown = breakdown(&deposit, false).unwrap().unwrap();
+    let formatted: Vec<String> =
+        breakdown.iter().map(|breakdown| format!("{} {}", breakdown.on, money(breakdown.interest))).collect();
+    assert_eq!(formatted, ["2024-03-10 400.00", "2025-03-10 400.00", "2025-09-10 -220.00", "2026-03-10 240.00"]);
+    let lines: Vec<String> = breakdown[2]
         .lines
         .iter()
         .map(|line| format!("{} {}", line.annual_rate, money(line.interest / MILLION)))
         .collect();
     assert_eq!(lines[0], "0 -320.00");
     assert_eq!(
-        told.iter().map(|told| told.interest).sum::<i128>(),
+        breakdown.iter().map(|breakdown| breakdown.interest).sum::<i128>(),
         interest(&deposit).unwrap().total_interest
     );
 }

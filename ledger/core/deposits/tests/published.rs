@@ -17,8 +17,8 @@ fn regulation_dd_tiers_on_the_whole_balance() {
     for (amount, interest, annual_yield) in
         [("1000", "53.90", "5.39"), ("8000", "452.29", "5.65"), ("20000", "1183.61", "5.92")]
     {
-        let earned = reckon(&[("2025-01-01", amount)], "2026-01-01", &terms);
-        assert_eq!((money(earned.total_interest), shown(&earned)), (interest.into(), annual_yield.into()));
+        let earned = calculate(&[("2025-01-01", amount)], "2026-01-01", &terms);
+        assert_eq!((money(earned.total_interest), formatted_yield(&earned)), (interest.into(), annual_yield.into()));
     }
 }
 
@@ -31,8 +31,8 @@ fn regulation_dd_tiers_by_parts() {
     for (amount, interest, annual_yield) in
         [("2500", "134.75", "5.39"), ("15000", "841.45", "5.61"), ("100000", "5871.79", "5.87")]
     {
-        let earned = reckon(&[("2025-01-01", amount)], "2026-01-01", &terms);
-        assert_eq!((money(earned.total_interest), shown(&earned)), (interest.into(), annual_yield.into()));
+        let earned = calculate(&[("2025-01-01", amount)], "2026-01-01", &terms);
+        assert_eq!((money(earned.total_interest), formatted_yield(&earned)), (interest.into(), annual_yield.into()));
     }
 }
 
@@ -40,13 +40,13 @@ fn regulation_dd_tiers_by_parts() {
 fn regulation_dd_certificates_and_steps() {
     // Appendix A, part I, A: six months of 182 days, 30.37 on 1,000.
     let daily = |rate| DepositTerms { compounding: Compounding::Daily, ..simple(rate) };
-    let half_year = reckon(&[("2025-01-01", "1000")], "2025-07-02", &daily("6"));
-    assert_eq!((money(half_year.total_interest), shown(&half_year)), ("30.37".into(), "6.18".into()));
+    let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-02", &daily("6"));
+    assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("30.37".into(), "6.18".into()));
     // Part I, B: two years, 6 % and then 6.5 %. The figure there is cut off at the cent.
     let rounding = InterestRounding { mode: RoundingMode::Down, ..simple("0").rounding };
     let steps = DepositTerms { changes: vec![change("2026-01-01", "6.5")], rounding, ..daily("6") };
-    let two_years = reckon(&[("2025-01-01", "1000")], "2027-01-01", &steps);
-    assert_eq!((money(two_years.total_interest), shown(&two_years)), ("133.13".into(), "6.45".into()));
+    let two_years = calculate(&[("2025-01-01", "1000")], "2027-01-01", &steps);
+    assert_eq!((money(two_years.total_interest), formatted_yield(&two_years)), ("133.13".into(), "6.45".into()));
     // Part I, E: a certificate of two years that pays its 6 % out each year yields 6 %.
     let paid_out = DepositTerms {
         compounding: Compounding::None,
@@ -54,7 +54,7 @@ fn regulation_dd_certificates_and_steps() {
         term: Some(Term::Months(24)),
         ..simple("6")
     };
-    assert_eq!(shown(&reckon(&[("2025-01-01", "1000")], "2027-01-01", &paid_out)), "6.00");
+    assert_eq!(formatted_yield(&calculate(&[("2025-01-01", "1000")], "2027-01-01", &paid_out)), "6.00");
 }
 
 #[test]
@@ -62,12 +62,12 @@ fn regulation_dd_rates_that_change() {
     let daily = |rate| DepositTerms { compounding: Compounding::Daily, ..simple(rate) };
     // Appendix A, part I, B: 91 days at 5 %, 92 at 5.5 %.
     let steps = DepositTerms { changes: vec![change("2025-04-02", "5.5")], ..daily("5") };
-    let half_year = reckon(&[("2025-01-01", "1000")], "2025-07-03", &steps);
-    assert_eq!((money(half_year.total_interest), shown(&half_year)), ("26.68".into(), "5.39".into()));
+    let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-03", &steps);
+    assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("26.68".into(), "5.39".into()));
     // Part I, C: 7 % for 91 days as an introduction, then 5 %.
-    let introduced = DepositTerms { changes: vec![change("2025-04-02", "5")], ..daily("7") };
-    let year = reckon(&[("2025-01-01", "1000")], "2026-01-01", &introduced);
-    assert_eq!((money(year.total_interest), shown(&year)), ("56.52".into(), "5.65".into()));
+    let introductory = DepositTerms { changes: vec![change("2025-04-02", "5")], ..daily("7") };
+    let year = calculate(&[("2025-01-01", "1000")], "2026-01-01", &introductory);
+    assert_eq!((money(year.total_interest), formatted_yield(&year)), ("56.52".into(), "5.65".into()));
     // Part I, E: 5, 6 and 7 %, paid out each year.
     let paid_out = DepositTerms {
         changes: vec![change("2026-01-01", "6"), change("2027-01-01", "7")],
@@ -76,26 +76,26 @@ fn regulation_dd_rates_that_change() {
         term: Some(Term::Months(36)),
         ..simple("5")
     };
-    assert_eq!(shown(&reckon(&[("2025-01-01", "1000")], "2028-01-01", &paid_out)), "6.00");
+    assert_eq!(formatted_yield(&calculate(&[("2025-01-01", "1000")], "2028-01-01", &paid_out)), "6.00");
 }
 
 #[test]
 fn regulation_dd_yield_earned_in_a_statement() {
     // Part II, A: 1,500 for 15 days and 500 for 15 more, which earn 5.25.
-    let earned = reckon(&[("2025-06-01", "1500"), ("2025-06-16", "-1000")], "2025-07-01", &simple("6.3875"));
-    assert_eq!((money(earned.total_interest), shown(&earned)), ("5.25".into(), "6.58".into()));
+    let earned = calculate(&[("2025-06-01", "1500"), ("2025-06-16", "-1000")], "2025-07-01", &simple("6.3875"));
+    assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("5.25".into(), "6.58".into()));
     // The average of a quarter, 2,000, earns 21.
     let quarter =
         DepositTerms { balance: BalanceRule::Average, day_count: Counting::Months, ..simple("4.2") };
     let movements = [("2025-09-01", "1000"), ("2025-10-01", "1000"), ("2025-11-01", "1000")];
-    let earned = reckon(&movements, "2025-12-01", &quarter);
-    assert_eq!((money(earned.total_interest), shown(&earned)), ("21.00".into(), "4.28".into()));
+    let earned = calculate(&movements, "2025-12-01", &quarter);
+    assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("21.00".into(), "4.28".into()));
     // Part II, B: a statement of 30 days of an account that compounds once a year, whether that is said or follows from its postings.
     let compounded = DepositTerms { compounding: Compounding::Yearly, ..simple("5") };
     let posted = DepositTerms { posting: every(PostingEvery::Year), ..simple("5") };
     for terms in [compounded, posted] {
-        let earned = reckon(&[("2025-06-01", "1000")], "2025-07-01", &terms);
-        assert_eq!((money(earned.total_interest), shown(&earned)), ("4.11".into(), "5.00".into()));
+        let earned = calculate(&[("2025-06-01", "1000")], "2025-07-01", &terms);
+        assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("4.11".into(), "5.00".into()));
     }
 }
 
@@ -144,13 +144,13 @@ fn half_months_of_a_french_livret() {
     };
     let movements = [("2010-02-20", "1000"), ("2010-08-25", "100"), ("2010-11-29", "-100")];
     assert_eq!(
-        lines(&reckon(&movements, "2012-01-01", &terms)),
+        lines(&calculate(&movements, "2012-01-01", &terms)),
         ["2010-12-31 interest 51.25", "2011-12-31 interest 63.08"]
     );
 }
 
 #[test]
-fn passbook_of_an_account_that_is_closed() {
+fn passbook_of_a_closed_account() {
     // shaalaa.com, Mrs Kapoor's passbook of 2008, closed on 31 December: to the rupee, that month earning nothing.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
@@ -168,7 +168,7 @@ fn passbook_of_an_account_that_is_closed() {
         ("2008-08-20", "-1200"),
         ("2008-12-12", "1700"),
     ];
-    assert_eq!(money(closed(&passbook, "2008-12-31", &terms).total_interest), "682.00");
+    assert_eq!(money(calculate_closed(&passbook, "2008-12-31", &terms).total_interest), "682.00");
 }
 
 #[test]
@@ -194,11 +194,11 @@ fn half_months_by_value_date() {
         day_count: Counting::Days(DayCount::Thirty360),
         ..simple("24")
     };
-    let passing = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-10", "-500")];
-    assert_eq!(total(&passing, "2025-02-01", &terms), "15.00");
+    let pass_through = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-10", "-500")];
+    assert_eq!(total(&pass_through, "2025-02-01", &terms), "15.00");
     // Another half month does not mind.
-    let passing = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-20", "-500")];
-    assert_eq!(total(&passing, "2025-02-01", &terms), "20.00");
+    let pass_through = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-20", "-500")];
+    assert_eq!(total(&pass_through, "2025-02-01", &terms), "20.00");
 }
 
 #[test]
@@ -208,8 +208,8 @@ fn daily_interest_in_whole_cents() {
     let day_count = Counting::Days(DayCount::ActualActual);
     let terms = DepositTerms { day_count, compounding: Compounding::Daily, rounding, ..simple("3") };
     let movements = [("2023-12-29", "50"), ("2023-12-30", "2000"), ("2024-01-01", "-700")];
-    assert_eq!(money(reckon(&movements[..2], "2024-01-01", &terms).balance), "2050.34");
-    assert_eq!(money(reckon(&movements, "2024-01-02", &terms).balance), "1350.45");
+    assert_eq!(money(calculate(&movements[..2], "2024-01-01", &terms).balance), "2050.34");
+    assert_eq!(money(calculate(&movements, "2024-01-02", &terms).balance), "1350.45");
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn regular_savings() {
 }
 
 #[test]
-fn effective_rate_by_the_day() {
+fn effective_daily_rate() {
     // cajasipan.com.pe, "Caso 2": 0.90 % a year as 0.00002489 a day, with two withdrawals within the month.
     let terms = DepositTerms {
         day_count: Counting::Days(DayCount::Actual360),
@@ -249,7 +249,7 @@ fn effective_rate_by_the_day() {
 }
 
 #[test]
-fn german_savings_book_with_a_part_that_is_free_to_go() {
+fn german_savings_book_with_a_free_withdrawal_allowance() {
     // n-heydorn.de, "Vorschusszinsen": 5,000 taken out, of which 2,000 are free; a quarter of 2 % for 90 days on the rest.
     let early = Early {
         way: EarlyWay::LostDays,
@@ -264,9 +264,9 @@ fn german_savings_book_with_a_part_that_is_free_to_go() {
         day_count: Counting::Days(DayCount::Thirty360),
         ..simple("2")
     };
-    let earned = reckon(&[("2025-01-01", "10000"), ("2025-07-01", "-5000")], "2026-01-01", &terms);
+    let earned = calculate(&[("2025-01-01", "10000"), ("2025-07-01", "-5000")], "2026-01-01", &terms);
     let penalties: Vec<&InterestPosting> =
-        earned.postings.iter().filter(|line| line.what == What::Penalty).collect();
+        earned.postings.iter().filter(|line| line.what == PostingKind::Penalty).collect();
     assert_eq!(penalties.iter().map(|line| money(line.amount)).collect::<Vec<_>>(), ["3.75"]);
     assert_eq!((money(earned.total_interest), money(earned.balance)), ("150.00".into(), "5146.25".into()));
 }
@@ -283,7 +283,7 @@ fn recurring_deposit_compounded_by_quarters() {
         term: Some(Term::Months(18)),
         ..simple("7.5")
     };
-    assert_eq!(money(reckon(&movements, "2012-07-01", &terms).balance), "95504.78");
+    assert_eq!(money(calculate(&movements, "2012-07-01", &terms).balance), "95504.78");
 }
 
 #[test]
@@ -299,12 +299,12 @@ fn fixed_deposit_compounded_by_quarters_from_a_31st() {
 }
 
 #[test]
-fn interest_that_is_paid_by_the_quarter_or_the_month() {
+fn interest_paid_quarterly_or_monthly() {
     // amp.com.au: a term deposit from 1 June, paid on 1 September; a savings account in a month of 30 days.
     let term =
         DepositTerms { posting: every(PostingEvery::Quarter), term: Some(Term::Months(12)), ..simple("2.5") };
     assert_eq!(
-        lines(&reckon(&[("2015-06-01", "20000")], "2016-06-01", &term))[0],
+        lines(&calculate(&[("2015-06-01", "20000")], "2016-06-01", &term))[0],
         "2015-09-01 interest 126.03"
     );
     let savings = DepositTerms { posting: every(PostingEvery::Month), ..simple("3") };
@@ -320,7 +320,7 @@ fn negative_rate_above_a_free_amount() {
     // finanzen100.de: 50,000 of which 25,000 earn 0.09 % and the rest costs 0.5 %.
     let tiers = vec![tier("0", "0.09"), tier("25000", "-0.5")];
     let terms = DepositTerms { tiers, tier_rule: TierRule::ByParts, ..simple("0") };
-    let earned = reckon(&[("2021-01-01", "50000")], "2022-01-01", &terms);
+    let earned = calculate(&[("2021-01-01", "50000")], "2022-01-01", &terms);
     assert_eq!(money(earned.total_interest), "-102.50");
     // girokonto.io: 200,000 with 100,000 free at 0.5 %.
     let tiers = vec![tier("0", "0"), tier("100000", "-0.5")];
@@ -329,7 +329,7 @@ fn negative_rate_above_a_free_amount() {
 }
 
 #[test]
-fn overdraft_by_the_day() {
+fn daily_overdraft_interest() {
     // fintoolspro.com: 500 overdrawn at 39.9 % for 15 days.
     let overdraft = Overdraft { annual_rate: rate("39.9"), free: fen_terms::Money::ZERO };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("0") };
@@ -337,12 +337,12 @@ fn overdraft_by_the_day() {
 }
 
 #[test]
-fn certificates_taken_out_early() {
+fn certificates_withdrawn_early() {
     // calculatorlib.com: 10,000 at 4.5 % with 90 days lost.
-    let early = |way| Early { way, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
-    let lost = Early { days: 90, ..early(EarlyWay::LostDays) };
-    let terms = DepositTerms { term: Some(Term::Months(12)), early: Some(lost), ..simple("4.5") };
-    let earned = closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
+    let early = |method| Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
+    let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
+    let terms = DepositTerms { term: Some(Term::Months(12)), early: Some(forfeit), ..simple("4.5") };
+    let earned = calculate_closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
     assert_eq!(lines(&earned), ["2025-07-01 interest 223.15", "2025-07-01 penalty 110.96"]);
     // support.australianmilitarybank.com.au: 50,000 at 5 % less 2 points, 8 months of 12.
     let cut = Early { less: rate("2"), ..early(EarlyWay::RateCut) };
@@ -352,11 +352,11 @@ fn certificates_taken_out_early() {
         day_count: Counting::Months,
         ..simple("5")
     };
-    assert_eq!(money(closed(&[("2025-04-15", "50000")], "2025-12-15", &terms).total_interest), "1000.00");
+    assert_eq!(money(calculate_closed(&[("2025-04-15", "50000")], "2025-12-15", &terms).total_interest), "1000.00");
     // alumniagri.in: two years at 8 %, closed after one, for which 7 % less one point is paid.
     let cut = Early { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms { term: Some(Term::Months(24)), early: Some(cut), ..simple("8") };
-    assert_eq!(money(closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest), "600.00");
+    assert_eq!(money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest), "600.00");
 }
 
 #[test]
@@ -368,12 +368,12 @@ fn time_deposit_by_days_with_tax() {
         withholding: Some(Withholding { percent, mode: RoundingMode::HalfUp, to: RoundingUnit::MINOR }),
         ..simple("3")
     };
-    let earned = reckon(&[("2018-01-01", "100000")], "2018-03-02", &terms);
+    let earned = calculate(&[("2018-01-01", "100000")], "2018-03-02", &terms);
     assert_eq!((money(earned.total_interest), money(earned.balance)), ("493.15".into(), "100394.52".into()));
 }
 
 #[test]
-fn fixed_deposit_closed_early_at_the_rate_of_its_time_less_a_point() {
+fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
     // calculatorlib.com, "FD Premature Withdrawal Penalty Calculator": 100,000 at 7 %; for the year that it lasted 6 % less 1.
     let early =
         Early { way: EarlyWay::RateCut, annual_rate: Some(rate("6")), less: rate("1"), days: 0, part: None };
@@ -383,11 +383,11 @@ fn fixed_deposit_closed_early_at_the_rate_of_its_time_less_a_point() {
         day_count: Counting::Months,
         ..simple("7")
     };
-    assert_eq!(money(closed(&[("2025-01-01", "100000")], "2026-01-01", &terms).total_interest), "5000.00");
+    assert_eq!(money(calculate_closed(&[("2025-01-01", "100000")], "2026-01-01", &terms).total_interest), "5000.00");
 }
 
 #[test]
-fn tax_kept_back_and_rounded_down() {
+fn withholding_tax_rounded_down() {
     // applifactory.com: 1,000,000 yen at 0.002 % by half-years, 20.315 % tax, all rounded down.
     let percent = fen_terms::Percent::parse("20.315").unwrap();
     let terms = DepositTerms {
@@ -402,8 +402,8 @@ fn tax_kept_back_and_rounded_down() {
         ..deposit(&[], "2022-01-01", "2023-01-01", &terms)
     };
     let earned = interest(&deposit).unwrap();
-    let amounts: Vec<(What, i128)> = earned.postings.iter().map(|line| (line.what, line.amount)).collect();
-    assert_eq!(amounts, [(What::Interest, 10), (What::Tax, 2), (What::Interest, 10), (What::Tax, 2)]);
+    let amounts: Vec<(PostingKind, i128)> = earned.postings.iter().map(|line| (line.what, line.amount)).collect();
+    assert_eq!(amounts, [(PostingKind::Interest, 10), (PostingKind::Tax, 2), (PostingKind::Interest, 10), (PostingKind::Tax, 2)]);
     assert_eq!(earned.balance, 1_000_016);
 }
 
@@ -418,7 +418,7 @@ fn demand_deposit_settled_on_the_20th() {
         change_rule: ChangeRule::RateOfPostingDay,
         ..simple("0.81")
     };
-    let earned = reckon(&[("2007-09-21", "100000")], "2008-02-01", &terms);
+    let earned = calculate(&[("2007-09-21", "100000")], "2008-02-01", &terms);
     // 91 days at 0.81 %, then 42 days at 0.72 % with the interest.
     assert_eq!(lines(&earned), ["2007-12-21 interest 204.75", "2008-02-01 interest 84.17"]);
 }

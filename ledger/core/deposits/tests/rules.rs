@@ -9,8 +9,8 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money};
 
-fn early(way: EarlyWay) -> Early {
-    Early { way, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
+fn early(method: EarlyWay) -> Early {
+    Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
 fn certificate(months: u16, annual_rate: &str) -> DepositTerms {
@@ -18,13 +18,13 @@ fn certificate(months: u16, annual_rate: &str) -> DepositTerms {
 }
 
 #[test]
-fn a_part_taken_out_early_leaves_the_rest_as_it_was() {
-    let way = Early {
+fn partial_early_withdrawal_leaves_the_rest_unchanged() {
+    let withdrawal = Early {
         annual_rate: Some(rate("0.36")),
         part: Some(Money::new(400_000)),
         ..early(EarlyWay::OtherRate)
     };
-    let terms = DepositTerms { early: Some(way), ..certificate(12, "3") };
+    let terms = DepositTerms { early: Some(withdrawal), ..certificate(12, "3") };
     let mut deposit = deposit(&[("2025-01-15", "10000")], "2025-01-15", "2026-01-15", &terms);
     deposit.closed_on = Some(day("2025-07-15"));
     let earned = interest(&deposit).unwrap();
@@ -34,12 +34,12 @@ fn a_part_taken_out_early_leaves_the_rest_as_it_was() {
     deposit.movements.push(Movement { on: day("2025-07-15"), amount: -400_000, booked_on: None });
     assert_eq!(interest(&deposit).unwrap(), earned);
     deposit.closed_on = None;
-    deposit.terms.early = Some(Early { part: None, ..way });
+    deposit.terms.early = Some(Early { part: None, ..withdrawal });
     assert_eq!(interest(&deposit).unwrap(), earned);
 }
 
 #[test]
-fn interest_paid_out_before_is_taken_back() {
+fn early_withdrawal_claws_back_paid_interest() {
     let other = Early { annual_rate: Some(rate("1")), ..early(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         early: Some(other),
@@ -47,7 +47,7 @@ fn interest_paid_out_before_is_taken_back() {
         compounding: Compounding::None,
         ..certificate(36, "4")
     };
-    let earned = closed(&[("2023-03-10", "10000")], "2025-09-10", &terms);
+    let earned = calculate_closed(&[("2023-03-10", "10000")], "2025-09-10", &terms);
     assert_eq!(
         lines(&earned),
         ["2024-03-10 interest 400.00", "2025-03-10 interest 400.00", "2025-09-10 taken_back 550.00"]
@@ -56,20 +56,20 @@ fn interest_paid_out_before_is_taken_back() {
 }
 
 #[test]
-fn money_that_stays_after_maturity() {
+fn balance_earns_after_maturity() {
     let after = |on| Some(AfterMaturity { annual_rate: rate("0.36"), on });
     let terms = DepositTerms { after_maturity: after(MaturedOn::Deposit), ..certificate(12, "3") };
-    let stayed = |terms: &DepositTerms| lines(&reckon(&[("2025-01-15", "10000")], "2026-03-20", terms));
+    let postings = |terms: &DepositTerms| lines(&calculate(&[("2025-01-15", "10000")], "2026-03-20", terms));
     // The 64 days of the calendar, as on a current account: by whole months they would be 65.
-    assert_eq!(stayed(&terms), ["2026-01-15 interest 300.00", "2026-03-20 interest 6.40"]);
+    assert_eq!(postings(&terms), ["2026-01-15 interest 300.00", "2026-03-20 interest 6.40"]);
     let terms = DepositTerms { after_maturity: after(MaturedOn::DepositAndInterest), ..terms };
-    assert_eq!(stayed(&terms)[1], "2026-03-20 interest 6.59");
+    assert_eq!(postings(&terms)[1], "2026-03-20 interest 6.59");
     let terms = DepositTerms { after_maturity: None, ..terms };
-    assert_eq!(stayed(&terms), ["2026-01-15 interest 300.00"]);
+    assert_eq!(postings(&terms), ["2026-01-15 interest 300.00"]);
 }
 
 #[test]
-fn a_late_booking_is_posted_anew_or_made_good() {
+fn backdated_movement_is_rebooked_or_corrected() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
         day_count: Counting::Days(DayCount::Thirty360),
@@ -97,7 +97,7 @@ fn a_late_booking_is_posted_anew_or_made_good() {
 
 /// 10,000.00 at 12 % by months of 30 days; 300.00 went on 10 February, 100.00 of them January's interest, and were taken back on the 20th.
 #[test]
-fn once_a_payment_is_taken_back_it_has_taken_no_interest() {
+fn reversal_restores_withdrawn_interest() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
         day_count: Counting::Days(DayCount::Thirty360),
@@ -106,16 +106,16 @@ fn once_a_payment_is_taken_back_it_has_taken_no_interest() {
     };
     let movements = [("2026-01-01", "10000"), ("2026-02-10", "-300"), ("2026-02-20", "300")];
     let mut deposit = deposit(&movements, "2026-01-01", "2026-05-01", &terms);
-    let mut back = TakenBack { paid_on: day("2026-02-10"), back_on: day("2026-02-20"), amount: -30_000 };
-    let earned = |deposit: &Deposit, back| {
-        let earned = interest_with_taken_back(deposit, &[back]).unwrap();
-        let told = reckoning_with_taken_back(deposit, &[back], false).unwrap();
-        assert_eq!(told.iter().map(|told| told.interest).sum::<i128>(), earned.total_interest);
+    let mut reversal = TakenBack { paid_on: day("2026-02-10"), back_on: day("2026-02-20"), amount: -30_000 };
+    let earned = |deposit: &Deposit, reversal| {
+        let earned = interest_with_taken_back(deposit, &[reversal]).unwrap();
+        let breakdown = breakdown_with_reversals(deposit, &[reversal], false).unwrap();
+        assert_eq!(breakdown.iter().map(|breakdown| breakdown.interest).sum::<i128>(), earned.total_interest);
         lines(&earned)
     };
     // For ten days 9,800.00 earned, and 10,000.00 on all others: 99.33.
     assert_eq!(
-        earned(&deposit, back),
+        earned(&deposit, reversal),
         [
             "2026-01-31 interest 100.00",
             "2026-02-28 interest 99.33",
@@ -127,16 +127,16 @@ fn once_a_payment_is_taken_back_it_has_taken_no_interest() {
     assert_eq!(lines(&interest(&deposit).unwrap())[2], "2026-03-31 interest 101.00");
     // Of 249.33 that go on 16 March, 199.33 are the interest of two months.
     deposit.movements.push(Movement { on: day("2026-03-16"), amount: -24_933, booked_on: None });
-    assert_eq!(earned(&deposit, back)[2..], ["2026-03-31 interest 99.75", "2026-04-30 interest 99.50"]);
-    back.back_on = back.paid_on;
-    deposit.movements[2].on = back.paid_on;
-    assert_eq!(earned(&deposit, back)[1], "2026-02-28 interest 100.00", "with the payment's value date");
+    assert_eq!(earned(&deposit, reversal)[2..], ["2026-03-31 interest 99.75", "2026-04-30 interest 99.50"]);
+    reversal.back_on = reversal.paid_on;
+    deposit.movements[2].on = reversal.paid_on;
+    assert_eq!(earned(&deposit, reversal)[1], "2026-02-28 interest 100.00", "with the payment's value date");
 }
 
 /// 10,000.00 at 12 % by months of 30 days: January's 100.00 are booked on 1 February, and all 10,100.00 go on that day. On an account
 /// with nothing on it no day costs anything, and what comes later earns as it is.
 #[test]
-fn interest_that_goes_on_the_day_of_its_booking_leaves_nothing_overdrawn() {
+fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };
     for overdraft in [Some(overdraft), None] {
         let terms = DepositTerms {
@@ -147,7 +147,7 @@ fn interest_that_goes_on_the_day_of_its_booking_leaves_nothing_overdrawn() {
             ..simple("12")
         };
         let movements = [("2026-01-01", "10000"), ("2026-02-01", "-10100"), ("2026-04-01", "1000")];
-        let earned = reckon(&movements, "2026-05-02", &terms);
+        let earned = calculate(&movements, "2026-05-02", &terms);
         assert_eq!(lines(&earned)[..2], ["2026-02-01 interest 100.00", "2026-05-01 interest 10.00"]);
     }
 }
@@ -155,7 +155,7 @@ fn interest_that_goes_on_the_day_of_its_booking_leaves_nothing_overdrawn() {
 #[test]
 fn minimums_and_whole_units() {
     let movements = [("2026-01-01", "1000.99"), ("2026-01-16", "-600")];
-    let with = |minimum, whole_units| {
+    let total_with = |minimum, whole_units| {
         let terms = DepositTerms {
             minimum,
             whole_units,
@@ -166,11 +166,11 @@ fn minimums_and_whole_units() {
         total(&movements, "2026-02-01", &terms)
     };
     let minimum = |amount: u128, by| Some(Minimum { amount: Money::new(amount * 100), by });
-    assert_eq!(with(None, None), "21.03");
-    assert_eq!(with(None, Some(Money::new(100))), "21.00");
-    assert_eq!(with(minimum(500, MinimumBy::Day), None), "15.01");
-    assert_eq!(with(minimum(690, MinimumBy::Average), None), "21.03");
-    assert_eq!(with(minimum(700, MinimumBy::Average), None), "0.00");
+    assert_eq!(total_with(None, None), "21.03");
+    assert_eq!(total_with(None, Some(Money::new(100))), "21.00");
+    assert_eq!(total_with(minimum(500, MinimumBy::Day), None), "15.01");
+    assert_eq!(total_with(minimum(690, MinimumBy::Average), None), "21.03");
+    assert_eq!(total_with(minimum(700, MinimumBy::Average), None), "0.00");
 }
 
 #[test]
@@ -179,18 +179,18 @@ fn an_overdraft_has_a_free_part_and_its_own_posting() {
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
     let movements = [("2026-01-01", "1000"), ("2026-01-11", "-1500"), ("2026-01-21", "450")];
     assert_eq!(
-        lines(&reckon(&movements, "2026-02-01", &terms)),
+        lines(&calculate(&movements, "2026-02-01", &terms)),
         ["2026-02-01 interest 1.00", "2026-02-01 interest -1.25"]
     );
 }
 
 #[test]
-fn savings_with_a_notice_lose_days_on_what_is_taken_without_it() {
-    let lost = Early { days: 90, ..early(EarlyWay::LostDays) };
-    let terms = DepositTerms { early: Some(lost), posting: every(PostingEvery::Year), ..simple("3.65") };
+fn withdrawal_without_notice_forfeits_days_of_interest() {
+    let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
+    let terms = DepositTerms { early: Some(forfeit), posting: every(PostingEvery::Year), ..simple("3.65") };
     let movements = [("2025-01-01", "10000"), ("2025-07-20", "-1000")];
     assert_eq!(
-        lines(&reckon(&movements, "2026-01-01", &terms)),
+        lines(&calculate(&movements, "2026-01-01", &terms)),
         ["2025-07-20 interest 20.00", "2025-07-20 penalty 9.00", "2025-12-31 interest 328.50"]
     );
 }

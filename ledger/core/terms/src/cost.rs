@@ -11,14 +11,14 @@ use crate::day::Day;
 use core::fmt;
 
 /// One, with [`PLACES`] binary places.
-const ONE: u128 = 1 << PLACES;
-const PLACES: u32 = 62;
+const ONE: u128 = 1 << FRACTION_BITS;
+const FRACTION_BITS: u32 = 62;
 
 /// Payments are scaled so that all together stay below two to this.
-const SCALE: u32 = 60;
+const SCALE_BITS: u32 = 60;
 
 /// The least worth looked for of a unit due tomorrow: about a million times the principal a year.
-const WORTH_MIN: u128 = ONE / 10_000 * 9_627;
+const DISCOUNT_FACTOR_MIN: u128 = ONE / 10_000 * 9_627;
 
 /// The interval within which the worth is known.
 const PRECISION: u128 = 1 << 10;
@@ -55,21 +55,21 @@ impl AnnualCost {
         for (_, amount) in &mut payments {
             *amount = scaled(*amount, turnover);
         }
-        let (mut low, mut high) = (WORTH_MIN, ONE);
-        if worth(&payments, low) >= 0 {
+        let (mut low, mut high) = (DISCOUNT_FACTOR_MIN, ONE);
+        if present_value(&payments, low) >= 0 {
             return None;
         }
         while high - low > PRECISION {
             let middle = low.midpoint(high);
-            if worth(&payments, middle) >= 0 {
+            if present_value(&payments, middle) >= 0 {
                 high = middle;
             } else {
                 low = middle;
             }
         }
         // A unit due in a year is worth `year`: the same unit grows to one over that.
-        let year = power(high, DAYS_PER_YEAR);
-        let growth = (ONE * ONE / year).saturating_sub(ONE);
+        let annual_discount = power(high, DAYS_PER_YEAR);
+        let growth = (ONE * ONE / annual_discount).saturating_sub(ONE);
         u64::try_from((growth * 10_000 + ONE / 2) / ONE).ok().map(Self)
     }
 }
@@ -84,17 +84,17 @@ impl fmt::Display for AnnualCost {
 /// An amount in as fine a unit as all amounts together leave room for.
 fn scaled(amount: i128, turnover: u128) -> i128 {
     let bits = u128::BITS - turnover.leading_zeros();
-    if bits > SCALE { amount >> (bits - SCALE) } else { amount << (SCALE - bits) }
+    if bits > SCALE_BITS { amount >> (bits - SCALE_BITS) } else { amount << (SCALE_BITS - bits) }
 }
 
 /// What all payments are worth on the first day, if a unit due a day later is worth so much.
-fn worth(payments: &[(Day, i128)], tomorrow: u128) -> i128 {
+fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     let mut sum = 0_i128;
     let mut later: Option<Day> = None;
     for (on, amount) in payments.iter().rev() {
         if let Some(later) = later {
             let days = u32::try_from(on.days_until(later)).unwrap_or(0);
-            sum = (sum * power(tomorrow, days).cast_signed()) >> PLACES;
+            sum = (sum * power(daily_discount, days).cast_signed()) >> FRACTION_BITS;
         }
         sum += amount;
         later = Some(*on);
@@ -103,14 +103,14 @@ fn worth(payments: &[(Day, i128)], tomorrow: u128) -> i128 {
 }
 
 /// A figure of at most one, multiplied with itself so many times.
-fn power(mut base: u128, mut times: u32) -> u128 {
+fn power(mut base: u128, mut exponent: u32) -> u128 {
     let mut result = ONE;
-    while times > 0 {
-        if times % 2 == 1 {
-            result = (result * base) >> PLACES;
+    while exponent > 0 {
+        if exponent % 2 == 1 {
+            result = (result * base) >> FRACTION_BITS;
         }
-        base = (base * base) >> PLACES;
-        times /= 2;
+        base = (base * base) >> FRACTION_BITS;
+        exponent /= 2;
     }
     result
 }
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_payment_costs() {
+    fn cost_of_a_single_repayment() {
         assert_eq!(cost(&[("2026-01-01", -100_000), ("2027-01-01", 112_000)]).unwrap(), "12.00");
         assert_eq!(cost(&[("2026-01-01", -100_000), ("2028-01-01", 125_440)]).unwrap(), "12.00");
         // 1.2 to the power of 365 / 547.
@@ -152,33 +152,33 @@ mod tests {
     proptest! {
         /// Payments at whole years make a polynomial, which rationals can tell the sign of.
         #[test]
-        fn the_rate_lies_within_half_a_hundredth(
+        fn rate_is_accurate_to_half_a_basis_point(
             lent in 1_000_i128..1_000_000_000_000,
             shares in proptest::collection::vec(1_i128..1_000, 1..12),
-            dearer in 100_i128..250,
+            repaid_percent in 100_i128..250,
         ) {
-            let all: i128 = shares.iter().sum();
+            let total_shares: i128 = shares.iter().sum();
             let start = day("2026-01-01");
             let mut payments = vec![(start, -lent)];
             for (years, share) in (1_i64..).zip(&shares) {
-                payments.push((start.plus_days(365 * years).unwrap(), lent * dearer * share / (100 * all) + 1));
+                payments.push((start.plus_days(365 * years).unwrap(), lent * repaid_percent * share / (100 * total_shares) + 1));
             }
             let cost = AnnualCost::of(&payments).unwrap().hundredths();
-            let worth = |half_hundredths: u64| -> BigRational {
-                let grown = BigRational::new(BigInt::from(20_000 + half_hundredths), BigInt::from(20_000));
+            let present_value = |half_hundredths: u64| -> BigRational {
+                let growth = BigRational::new(BigInt::from(20_000 + half_hundredths), BigInt::from(20_000));
                 payments.iter().enumerate().map(|(years, (_, amount))| {
                     let years = i32::try_from(years).unwrap();
-                    BigRational::from_integer(BigInt::from(*amount)) / grown.pow(years)
+                    BigRational::from_integer(BigInt::from(*amount)) / growth.pow(years)
                 }).sum()
             };
-            let nothing = BigRational::from_integer(0.into());
-            prop_assert!(worth(2 * cost + 1) <= nothing, "{cost} is too low");
-            prop_assert!(cost == 0 || worth(2 * cost - 1) >= nothing, "{cost} is too high");
+            let zero = BigRational::from_integer(0.into());
+            prop_assert!(present_value(2 * cost + 1) <= zero, "{cost} is too low");
+            prop_assert!(cost == 0 || present_value(2 * cost - 1) >= zero, "{cost} is too high");
         }
     }
 
     #[test]
-    fn a_schedule_of_twelve_months_costs_what_a_spreadsheet_says() {
+    fn twelve_month_schedule_matches_spreadsheet_xirr() {
         let terms = Terms {
             principal: Money::new(1_200_000),
             rate: crate::Rate::annual(crate::Percent::parse("12").unwrap()),
@@ -200,9 +200,9 @@ mod tests {
             later_draws: crate::LaterDraws::RemainingTerm,
             fees: Vec::new(),
         };
-        let paid = schedule(&terms).unwrap().instalments;
+        let instalments = schedule(&terms).unwrap().instalments;
         let mut payments = vec![(terms.disbursed_on, -1_200_000)];
-        payments.extend(paid.iter().map(|row| (row.due, i128::try_from(row.total.get()).unwrap())));
+        payments.extend(instalments.iter().map(|row| (row.due, i128::try_from(row.total.get()).unwrap())));
         assert_eq!(AnnualCost::of(&payments).unwrap().to_string(), "12.78");
     }
 }

@@ -21,14 +21,14 @@ impl Currency {
 
     /// The currency of a three-letter code such as `CNY`, or `None` where there is none.
     pub fn from_code(code: &str) -> Option<Currency> {
-        let place = TABLE.binary_search_by(|row| row.0.cmp(code)).ok()?;
-        Some(Currency { index: u8::try_from(place).ok()? })
+        let position = TABLE.binary_search_by(|row| row.0.cmp(code)).ok()?;
+        Some(Currency { index: u8::try_from(position).ok()? })
     }
 
     /// The currency of a number such as 156, or `None` where there is none.
     pub fn from_number(number: u32) -> Option<Currency> {
-        let place = TABLE.iter().position(|row| u32::from(row.1) == number)?;
-        Some(Currency { index: u8::try_from(place).ok()? })
+        let position = TABLE.iter().position(|row| u32::from(row.1) == number)?;
+        Some(Currency { index: u8::try_from(position).ok()? })
     }
 
     fn row(self) -> (&'static str, u16, u8) {
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_sorted_and_has_no_number_twice() {
+    fn table_is_sorted_and_numbers_are_unique() {
         assert!(TABLE.is_sorted_by(|a, b| a.0 < b.0));
         let mut numbers: Vec<u16> = TABLE.iter().map(|row| row.1).collect();
         numbers.sort_unstable();
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn found_by_code_and_by_number() {
+    fn lookup_by_code_and_number() {
         for row in TABLE {
             let currency = Currency::from_code(row.0).unwrap();
             assert_eq!(Currency::from_number(u32::from(row.1)), Some(currency));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_replaced_is_known_and_says_by_what() {
+    fn replaced_currency_reports_its_successor() {
         let [lev, euro] = ["BGN", "EUR"].map(|code| Currency::from_code(code).unwrap());
         assert_eq!((lev.replaced_by(), euro.replaced_by()), (Some(euro), None));
         assert_eq!(Currency::from_number(975), Some(lev));

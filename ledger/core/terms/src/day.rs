@@ -74,12 +74,12 @@ impl Day {
         if day < 1 || day > days_in_month(year, month) {
             return None;
         }
-        Self::civil(year, month, day)
+        Self::from_civil(year, month, day)
     }
 
     /// Counts the days of whole 400-year eras, then those within the era, with the year beginning on 1 March so
     /// that the leap day comes last.
-    fn civil(year: i32, month: u32, day: u32) -> Option<Day> {
+    fn from_civil(year: i32, month: u32, day: u32) -> Option<Day> {
         let shifted_year = i64::from(year) - i64::from(month <= 2);
         let era = shifted_year.div_euclid(400);
         let year_of_era = shifted_year.rem_euclid(400);
@@ -102,7 +102,7 @@ impl Day {
         let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
         let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = year_of_era + era * 400 + i64::from(month <= 2);
-        (small(year), small(month).unsigned_abs(), small(day).unsigned_abs())
+        (narrow(year), narrow(month).unsigned_abs(), narrow(day).unsigned_abs())
     }
 
     /// The day of the week.
@@ -137,11 +137,11 @@ impl Day {
         let (year, month, day) = self.ymd();
         let index = i64::from(year) * 12 + i64::from(month) - 1 + i64::from(months);
         let later_year = i32::try_from(index.div_euclid(12)).ok()?;
-        let later_month = small(index.rem_euclid(12)).unsigned_abs() + 1;
+        let later_month = narrow(index.rem_euclid(12)).unsigned_abs() + 1;
         if !(1900..=2200).contains(&later_year) {
             return None;
         }
-        Self::civil(later_year, later_month, day.min(days_in_month(later_year, later_month)))
+        Self::from_civil(later_year, later_month, day.min(days_in_month(later_year, later_month)))
     }
 
     /// The day `count` periods later, reckoned from `self` as the anchor and clamped to the month's end.
@@ -198,7 +198,7 @@ impl DueDays {
     /// The due days after `anchor`.
     pub fn after(anchor: Day, period: Period) -> DueDays {
         let (year, month, day) = anchor.ymd();
-        let month = year * 12 + small(i64::from(month)) - 1;
+        let month = year * 12 + narrow(i64::from(month)) - 1;
         DueDays { anchor, period, count: 0, month, day }
     }
 }
@@ -217,14 +217,14 @@ impl Iterator for DueDays {
                 if year > 2200 {
                     return None;
                 }
-                Day::civil(year, month, self.day.min(days_in_month(year, month)))
+                Day::from_civil(year, month, self.day.min(days_in_month(year, month)))
             }
         }
     }
 }
 
 /// Narrows a figure of the calendar, which is far within an `i32` by the range of [`Day`].
-fn small(value: i64) -> i32 {
+fn narrow(value: i64) -> i32 {
     i32::try_from(value).unwrap_or(i32::MAX)
 }
 
@@ -270,16 +270,16 @@ mod tests {
     }
 
     #[test]
-    fn every_day_of_the_range_goes_there_and_back_and_follows_the_one_before() {
-        let (mut year, mut month, mut of_month) = (1900, 1, 1);
+    fn all_days_round_trip_and_are_consecutive() {
+        let (mut year, mut month, mut day_of_month) = (1900, 1, 1);
         for number in Day::MIN.number()..=Day::MAX.number() {
             let day = Day::from_number(number).unwrap();
-            assert_eq!(day.ymd(), (year, month, of_month));
-            assert_eq!(Day::from_ymd(year, month, of_month), Some(day));
+            assert_eq!(day.ymd(), (year, month, day_of_month));
+            assert_eq!(Day::from_ymd(year, month, day_of_month), Some(day));
             assert_eq!(Day::parse(&day.to_string()), Some(day));
-            of_month += 1;
-            if of_month > days_in_month(year, month) {
-                (month, of_month) = (month + 1, 1);
+            day_of_month += 1;
+            if day_of_month > days_in_month(year, month) {
+                (month, day_of_month) = (month + 1, 1);
             }
             if month > 12 {
                 (year, month) = (year + 1, 1);
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn due_days_one_after_the_other_are_those_of_the_anchor() {
+    fn due_days_iterator_matches_plus_periods() {
         for unit in PeriodUnit::ALL {
             for (anchor, every) in
                 [("2023-12-31", 1), ("2024-02-29", 5), ("2199-01-30", 13), ("1900-01-01", 700)]

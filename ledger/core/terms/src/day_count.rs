@@ -112,9 +112,9 @@ impl DayCount {
 
     /// The choice of a name that is in common use, whatever its case: `bond basis`, `Actual/365 (Fixed)`, `30E/360`.
     pub fn from_common_name(name: &str) -> Option<Self> {
-        let letters = |letter: &char| letter.is_ascii_alphanumeric() || *letter == '/';
+        let is_significant = |character: &char| character.is_ascii_alphanumeric() || *character == '/';
         let name: String =
-            name.to_ascii_lowercase().replace("actual", "act").chars().filter(letters).collect();
+            name.to_ascii_lowercase().replace("actual", "act").chars().filter(is_significant).collect();
         match name.as_str() {
             "bondbasis" | "30/360bond" | "30/360bondbasis" | "360/360" => Some(DayCount::BondBasis),
             "eurobondbasis" | "30/360icma" | "30/360eurobond" => Some(DayCount::EurobondBasis),
@@ -159,14 +159,14 @@ pub fn whole_months(from: Day, to: Day) -> (u64, u64, u64) {
     let (to_year, to_month, _) = to.ymd();
     let calendar = (to_year - from_year) * 12 + i32::try_from(to_month).unwrap_or(0)
         - i32::try_from(from_month).unwrap_or(0);
-    let reaches = |months: i32| from.plus_months(months).filter(|day| *day <= to);
+    let anniversary = |months: i32| from.plus_months(months).filter(|day| *day <= to);
     let (months, last) = [calendar, calendar - 1]
         .into_iter()
-        .find_map(|months| Some((months, reaches(months)?)))
+        .find_map(|months| Some((months, anniversary(months)?)))
         .unwrap_or((0, from));
-    let odd_days = actual_days(last, to);
+    let remaining_days = actual_days(last, to);
     let month_days = from.plus_months(months.saturating_add(1)).map_or(31, |next| actual_days(last, next));
-    (u64::try_from(months).unwrap_or(0), odd_days, month_days.max(1))
+    (u64::try_from(months).unwrap_or(0), remaining_days, month_days.max(1))
 }
 
 /// Days between two dates by their figures, a 31st taken for the 30th; where that is said, a last day that is a 31st counts
@@ -175,19 +175,19 @@ fn bond_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
     let ((from_year, from_month, from_day), (to_year, to_month, to_day)) = (from.ymd(), to.ymd());
     let from_day = from_day.min(30);
     let to_day = if counts_last_31st && from_day < 30 { to_day } else { to_day.min(30) };
-    let whole =
+    let serial_day =
         |year: i32, month: u32, day: u32| i64::from(year) * 360 + i64::from(month) * 30 + i64::from(day);
-    let days = whole(to_year, to_month, to_day) - whole(from_year, from_month, from_day);
+    let days = serial_day(to_year, to_month, to_day) - serial_day(from_year, from_month, from_day);
     u64::try_from(days).unwrap_or(0)
 }
 
 /// Days from one day to a later one, 30 a whole month, and 30 x the share of an odd one.
 pub(crate) fn thirty_day_months(from: Day, to: Day) -> Share {
-    let (months, odd_days, month_days) = whole_months(from, to);
-    if odd_days == 0 {
+    let (months, remaining_days, month_days) = whole_months(from, to);
+    if remaining_days == 0 {
         return Share { numerator: months * 30, denominator: 1 };
     }
-    Share { numerator: months * 30 * month_days + odd_days * 30, denominator: month_days }
+    Share { numerator: months * 30 * month_days + remaining_days * 30, denominator: month_days }
 }
 
 #[cfg(test)]
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_month_counts_thirty_and_an_odd_one_its_share() {
+    fn full_month_counts_thirty_and_partial_month_pro_rata() {
         assert_eq!(fraction(DayCount::Thirty360, "2024-01-01", "2024-02-01"), (30, 360));
         assert_eq!(fraction(DayCount::Thirty365, "2024-02-01", "2024-03-01"), (30, 365));
         assert_eq!(fraction(DayCount::Thirty360, "2023-01-31", "2023-02-28"), (30, 360));
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_period_counts_as_bonds_do() {
+    fn broken_period_follows_bond_conventions() {
         use DayCount::{BondBasis, EurobondBasis};
         // ISDA's examples of 30/360 and 30E/360, but for those that are whole months.
         for (from, to, bond, eurobond) in [
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn common_names_are_known() {
+    fn common_names_are_parsed() {
         for (name, count) in [
             ("Bond Basis", DayCount::BondBasis),
             ("30A/360", DayCount::BondBasis),

@@ -7,7 +7,7 @@ use crate::terms::{Terms, TermsStatus};
 
 /// A draw with its place in the schedule.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Placed {
+pub(crate) struct ScheduledDraw {
     /// The period that holds its day; a draw on a due day belongs to the period that begins there.
     pub(crate) period: usize,
     /// Its day.
@@ -15,23 +15,23 @@ pub(crate) struct Placed {
     /// All that is paid out.
     pub(crate) drawn: Money,
     /// What is paid back on the same day.
-    pub(crate) down: Money,
+    pub(crate) down_payment: Money,
 }
 
-impl Placed {
+impl ScheduledDraw {
     /// What is left after the down payment; it bears interest.
     pub(crate) fn financed(&self) -> Money {
-        self.drawn.saturating_sub(self.down)
+        self.drawn.saturating_sub(self.down_payment)
     }
 }
 
 /// Every draw, by day.
-pub(crate) fn place(terms: &Terms, spans: &[Span]) -> Result<Vec<Placed>, TermsStatus> {
+pub(crate) fn schedule_draws(terms: &Terms, spans: &[Span]) -> Result<Vec<ScheduledDraw>, TermsStatus> {
     (terms.draws().iter())
         .map(|draw| {
             let period = spans.partition_point(|span| span.due <= draw.on);
-            let down = terms.down_payment_of(draw.amount).ok_or(TermsStatus::AmountTooLarge)?;
-            Ok(Placed { period, on: draw.on, drawn: draw.amount, down })
+            let down_payment = terms.down_payment_of(draw.amount).ok_or(TermsStatus::AmountTooLarge)?;
+            Ok(ScheduledDraw { period, on: draw.on, drawn: draw.amount, down_payment })
         })
         .collect()
 }
@@ -42,7 +42,7 @@ impl Terms {
         let Some(percent) = self.down_payment else { return Some(Money::ZERO) };
         let numerator = drawn.get().checked_mul(u128::from(percent.numerator()))?;
         let denominator = u128::from(percent.denominator()).checked_mul(100)?;
-        let down = self.rounding.mode.divide(numerator, denominator, self.rounding.instalment_unit())?;
-        Some(down.min(drawn))
+        let down_payment = self.rounding.mode.divide(numerator, denominator, self.rounding.instalment_unit())?;
+        Some(down_payment.min(drawn))
     }
 }

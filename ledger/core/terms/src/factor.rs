@@ -18,7 +18,7 @@ pub struct Factor {
 }
 
 /// The greatest common divisor.
-pub(crate) const fn divisor_in_common(mut a: u128, mut b: u128) -> u128 {
+pub(crate) const fn gcd(mut a: u128, mut b: u128) -> u128 {
     while b > 0 {
         (a, b) = (b, a % b);
     }
@@ -34,8 +34,8 @@ impl Factor {
         if denominator == 0 {
             return None;
         }
-        let common = divisor_in_common(denominator, numerator);
-        Some(Factor { numerator: numerator / common, denominator: denominator / common })
+        let divisor = gcd(denominator, numerator);
+        Some(Factor { numerator: numerator / divisor, denominator: denominator / divisor })
     }
 
     /// The numerator, in lowest terms.
@@ -86,7 +86,7 @@ impl Accruing {
                     PeriodUnit::Week => Share { numerator: every, denominator: 52 },
                     PeriodUnit::Month => Share { numerator: every, denominator: 12 },
                 };
-                (times(year, part), self.day_count.year_days())
+                (multiply(year, part), self.day_count.year_days())
             }
             (Accrual::PerPeriod, None) | (Accrual::Daily, Some(_) | None) => {
                 self.by_days(span, from, to, part)
@@ -106,7 +106,7 @@ impl Accruing {
     fn by_days(&self, span: &Span, from: Day, to: Day, part: Share) -> (Share, u64) {
         let year_days = self.day_count.year_days();
         let days = if self.day_count.counts_months() {
-            times(self.day_count.days_of_months(span.from, span.due, span.thirty_days), part)
+            multiply(self.day_count.days_of_months(span.from, span.due, span.thirty_days), part)
         } else {
             Share { numerator: actual_days(from, to), denominator: 1 }
         };
@@ -130,7 +130,7 @@ impl Accruing {
 
 /// A product of two shares. Days and years are small: three hundred years have fewer than 2^17 days, so neither side
 /// passes 2^60.
-fn times(a: Share, b: Share) -> Share {
+fn multiply(a: Share, b: Share) -> Share {
     Share { numerator: a.numerator * b.numerator, denominator: a.denominator * b.denominator }
 }
 

@@ -8,7 +8,7 @@
 //! where w(k) is what is owed at the end of period k, its interest included. With every f = g / d over one common
 //! denominator d the numerator and the denominator are whole numbers, so nothing is rounded before A itself.
 
-use crate::factor::{Factor, divisor_in_common};
+use crate::factor::{Factor, gcd};
 use crate::money::Money;
 use crate::rounding::Rounding;
 use num_bigint::BigUint;
@@ -17,12 +17,12 @@ use num_rational::BigRational;
 /// The level instalment that clears what is owed at the end of a period, its interest included, when the periods after
 /// that one bear these factors. Solved exactly and rounded once; `None` beyond 128 bits.
 pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Option<Money> {
-    let common = Common::of(later.iter().copied());
+    let common = CommonDenominator::of(later.iter().copied());
     let later = later.iter().map(|factor| common.numerator(*factor));
     let numerators: Vec<BigUint> = core::iter::once(BigUint::ZERO).chain(later).collect();
     let levels = Levels::new(&numerators, &common.denominator);
-    let owed_in_common = owed.numer().magnitude() * &common.denominator;
-    let Exact { numerator, denominator } = levels.clearing(0, &owed_in_common)?;
+    let scaled_balance = owed.numer().magnitude() * &common.denominator;
+    let ExactFraction { numerator, denominator } = levels.repaying(0, &scaled_balance)?;
     rounding.mode.divide_any(
         &numerator,
         &(denominator * owed.denom().magnitude()),
@@ -31,21 +31,21 @@ pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Optio
 }
 
 /// Factors brought to one denominator.
-pub(crate) struct Common {
+pub(crate) struct CommonDenominator {
     /// The denominator of all.
     pub(crate) denominator: BigUint,
 }
 
-impl Common {
+impl CommonDenominator {
     /// The least common denominator of all factors.
-    pub(crate) fn of(factors: impl Iterator<Item = Factor>) -> Common {
+    pub(crate) fn of(factors: impl Iterator<Item = Factor>) -> CommonDenominator {
         let mut denominator = BigUint::from(1_u8);
         for factor in factors {
             // The remainder of a division by 128 bits fits 128 bits.
             let rest = u128::try_from(&denominator % factor.denominator()).unwrap_or(0);
-            denominator *= factor.denominator() / divisor_in_common(factor.denominator(), rest);
+            denominator *= factor.denominator() / gcd(factor.denominator(), rest);
         }
-        Common { denominator }
+        CommonDenominator { denominator }
     }
 
     /// A factor's numerator over the common denominator.
@@ -61,7 +61,7 @@ pub(crate) struct Levels {
 }
 
 /// An exact figure, `numerator / denominator`.
-pub(crate) struct Exact {
+pub(crate) struct ExactFraction {
     pub(crate) numerator: BigUint,
     pub(crate) denominator: BigUint,
 }
@@ -83,9 +83,9 @@ impl Levels {
 
     /// The level from period `index` on that clears `owed`: what is owed at that period's end, interest included, as
     /// a numerator over the common denominator. `None` beyond the last period.
-    pub(crate) fn clearing(&self, index: usize, owed: &BigUint) -> Option<Exact> {
+    pub(crate) fn repaying(&self, index: usize, owed: &BigUint) -> Option<ExactFraction> {
         let (product, sum) = self.weights.get(index)?;
-        Some(Exact { numerator: owed * product, denominator: sum.clone() })
+        Some(ExactFraction { numerator: owed * product, denominator: sum.clone() })
     }
 }
 
@@ -94,23 +94,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_level_clears_what_is_owed() {
+    fn level_instalment_repays_the_balance() {
         // 100 at 10 % and 20 %: A = 110 x 1.2 / (1.2 + 1) = 60.
         let factors = [Factor::new(1, 10).unwrap(), Factor::new(1, 5).unwrap()];
-        let common = Common::of(factors.into_iter());
+        let common = CommonDenominator::of(factors.into_iter());
         assert_eq!(common.denominator, BigUint::from(10_u8));
         let numerators = factors.map(|factor| common.numerator(factor));
         let levels = Levels::new(&numerators, &common.denominator);
         let owed = BigUint::from(100_u8) * (&common.denominator + &numerators[0]);
-        let level = levels.clearing(0, &owed).unwrap();
+        let level = levels.repaying(0, &owed).unwrap();
         assert_eq!(level.numerator, level.denominator * 60_u8);
-        assert!(levels.clearing(2, &owed).is_none());
+        assert!(levels.repaying(2, &owed).is_none());
     }
 
     #[test]
-    fn one_denominator_for_all() {
+    fn common_denominator_is_the_least() {
         let factors = [(37, 12_000), (1, 365), (1, 366), (0, 1)].map(|(n, d)| Factor::new(n, d).unwrap());
-        let common = Common::of(factors.into_iter());
+        let common = CommonDenominator::of(factors.into_iter());
         assert_eq!(common.denominator, BigUint::from(12_000_u64 * 73 * 61));
         assert_eq!(common.numerator(factors[0]), BigUint::from(37_u64 * 73 * 61));
     }

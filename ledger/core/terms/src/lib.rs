@@ -42,7 +42,7 @@
 #[macro_use]
 mod named;
 
-mod bearing;
+mod period_interest;
 mod check;
 pub mod cost;
 pub mod currency;

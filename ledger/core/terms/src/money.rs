@@ -50,17 +50,17 @@ impl Money {
     /// Reads major units (`"10000.00"`, `"0.5"`, `"7"`) in a currency with `decimals` decimals. Trailing zeros
     /// beyond the currency's decimals are allowed; a fraction finer than a minor unit, a sign or an exponent is not.
     pub fn parse(text: &str, decimals: u8) -> Option<Money> {
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-        if whole.is_empty() || (text.contains('.') && fraction.is_empty()) || decimals > DECIMALS_MAX {
+        let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
+        if integer.is_empty() || (text.contains('.') && fraction.is_empty()) || decimals > DECIMALS_MAX {
             return None;
         }
-        let kept = usize::from(decimals).min(fraction.len());
-        let (fraction, finer) = fraction.split_at_checked(kept)?;
-        if finer.bytes().any(|byte| byte != b'0') {
+        let fraction_length = usize::from(decimals).min(fraction.len());
+        let (fraction, excess) = fraction.split_at_checked(fraction_length)?;
+        if excess.bytes().any(|byte| byte != b'0') {
             return None;
         }
-        let padding = usize::from(decimals) - kept;
-        let digits = whole.bytes().chain(fraction.bytes()).chain(core::iter::repeat_n(b'0', padding));
+        let padding = usize::from(decimals) - fraction_length;
+        let digits = integer.bytes().chain(fraction.bytes()).chain(core::iter::repeat_n(b'0', padding));
         let minor = digits.into_iter().try_fold(0_u128, |sum, byte| {
             let digit = byte.is_ascii_digit().then(|| u128::from(byte - b'0'))?;
             sum.checked_mul(10)?.checked_add(digit)
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn major_units_go_there_and_back() {
+    fn major_units_round_trip() {
         for (text, decimals, minor) in [
             ("10000.00", 2, 1_000_000),
             ("0.05", 2, 5),
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_amount_is_none() {
+    fn invalid_amount_is_none() {
         for text in ["", ".", "1.", ".5", "-1", "+1", "1e3", "1,000", " 1", "1.005", "é", "1.é0", "１"] {
             assert_eq!(Money::parse(text, 2), None, "{text}");
         }

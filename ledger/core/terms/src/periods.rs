@@ -28,7 +28,7 @@ impl Span {
     }
 
     /// A period that is exactly one of its kind.
-    fn whole(from: Day, due: Day, period: Period) -> Span {
+    fn regular_period(from: Day, due: Day, period: Period) -> Span {
         let thirty_days = match period.unit {
             PeriodUnit::Month => Share { numerator: u64::from(period.every) * 30, denominator: 1 },
             PeriodUnit::Day | PeriodUnit::Week => Share { numerator: actual_days(from, due), denominator: 1 },
@@ -37,7 +37,7 @@ impl Span {
     }
 
     /// A period that is longer or shorter.
-    fn odd(from: Day, due: Day, unit: Option<PeriodUnit>) -> Span {
+    fn irregular(from: Day, due: Day, unit: Option<PeriodUnit>) -> Span {
         let thirty_days = match unit {
             Some(PeriodUnit::Month) | None => thirty_day_months(from, due),
             Some(PeriodUnit::Day | PeriodUnit::Week) => {
@@ -55,22 +55,22 @@ impl Span {
             PeriodUnit::Week => due.plus_days(-7 * i64::from(period.every)),
         };
         if from.plus_periods(period, 1) == Some(due) || backwards == Some(from) {
-            Span::whole(from, due, period)
+            Span::regular_period(from, due, period)
         } else {
-            Span::odd(from, due, Some(period.unit))
+            Span::irregular(from, due, Some(period.unit))
         }
     }
 
     /// A period between listed due days. Without a stated period, one of whole months is charged as such.
     fn listed(from: Day, due: Day, period: Option<Period>) -> Span {
-        let odd = Span::odd(from, due, period.map(|period| period.unit));
-        let charged = period.or_else(|| match whole_months(from, due) {
+        let irregular = Span::irregular(from, due, period.map(|period| period.unit));
+        let charged_as = period.or_else(|| match whole_months(from, due) {
             (months, 0, _) if months > 0 => {
                 Some(Period { unit: PeriodUnit::Month, every: u16::try_from(months).ok()? })
             }
             _ => None,
         });
-        Span { charged, ..odd }
+        Span { charged: charged_as, ..irregular }
     }
 }
 
@@ -111,7 +111,7 @@ fn regular(
             }
             .ok_or(TermsStatus::DueDateOutOfRange)?;
             let span =
-                if index == 0 { Span::first(from, due, period) } else { Span::whole(from, due, period) };
+                if index == 0 { Span::first(from, due, period) } else { Span::regular_period(from, due, period) };
             from = due;
             Ok(span)
         })
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn due_days_are_the_anchor_plus_k_periods_and_not_chained() {
+    fn due_dates_are_calculated_from_the_anchor() {
         let spans = regular(day("2024-01-31"), 3, MONTHLY, None).unwrap();
         assert_eq!(due_days(&spans), ["2024-02-29", "2024-03-31", "2024-04-30"]);
         assert!(spans.iter().all(|span| span.charged == Some(MONTHLY)));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn listed_days_are_charged_as_the_months_they_are() {
+    fn explicit_due_dates_are_charged_as_whole_months() {
         let spans = listed(day("2024-01-31"), &[day("2024-02-29"), day("2024-04-30")], None).unwrap();
         assert_eq!(spans[0].charged, Some(MONTHLY));
         // 29 February to 30 April is not a whole number of months.
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_periods_are_refused() {
+    fn invalid_periods_are_rejected() {
         let start = day("2024-01-01");
         let zero = Period { unit: PeriodUnit::Day, every: 0 };
         assert_eq!(regular(start, 0, MONTHLY, None), Err(TermsStatus::PeriodsOutOfRange));

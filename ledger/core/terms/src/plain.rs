@@ -16,7 +16,7 @@ pub use walk::Walk;
 
 use crate::day::{Day, DueDays, Period, PeriodUnit};
 use crate::day_count::{DayCount, by_calendar_year};
-use crate::factor::divisor_in_common;
+use crate::factor::gcd;
 use crate::instalment::{Instalment, RowKind};
 use crate::money::Money;
 use crate::rate::RateBasis;
@@ -25,15 +25,15 @@ use crate::terms::{Accrual, Amortisation, Grace, InterestMethod, PERIODS_MAX, Te
 use crate::ticks::{Clock, DAYS_OF_YEARS, TickRate};
 
 /// Binary places of what a unit due later is worth.
-const PLACES: u32 = 63;
+const FRACTION_BITS: u32 = 63;
 /// Numerators and denominators stay below this, so that no product of two figures passes 128 bits.
-const FIGURE_MAX: u128 = 1 << 63;
+const OPERAND_MAX: u128 = 1 << 63;
 
 /// What each period counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Counted {
+enum AccrualUnit {
     /// The same in every period: `per_period`, or whole months of 30 days.
-    Alike,
+    PerPeriod,
     /// Actual days.
     Days,
     /// Actual days of common and of leap years, over 365 x 366.
@@ -47,7 +47,7 @@ pub struct Plain {
     rounding: Rounding,
     periods: u16,
     period: Period,
-    counted: Counted,
+    accrual_unit: AccrualUnit,
     /// What a unit of principal bears for each unit counted.
     numerator: u128,
     /// Over this.
@@ -63,31 +63,31 @@ impl Plain {
             && terms.down_payment.is_none()
             && terms.grace == Grace::default()
             && terms.interest == InterestMethod::Declining;
-        let too_dear = terms.rate.basis == RateBasis::Daily && terms.rate.percent.exceeds_hundred();
+        let is_rate_too_high = terms.rate.basis == RateBasis::Daily && terms.rate.percent.exceeds_hundred();
         let Timing::Regular { periods, period, first_due_on: None } = terms.timing else {
             return None;
         };
-        if !plain || too_dear || periods == 0 || periods > PERIODS_MAX || period.every == 0 {
+        if !plain || is_rate_too_high || periods == 0 || periods > PERIODS_MAX || period.every == 0 {
             return None;
         }
         if terms.check_rounding().is_err() {
             return None;
         }
-        let (counted, above, below) = units_counted(terms, period);
+        let (accrual_unit, unit_numerator, unit_denominator) = accrual_units(terms, period);
         let percent = terms.rate.percent;
-        let numerator = u128::from(percent.numerator()).checked_mul(above)?;
-        let denominator = u128::from(percent.denominator()).checked_mul(100)?.checked_mul(below)?;
-        let common = divisor_in_common(denominator, numerator);
+        let numerator = u128::from(percent.numerator()).checked_mul(unit_numerator)?;
+        let denominator = u128::from(percent.denominator()).checked_mul(100)?.checked_mul(unit_denominator)?;
+        let divisor = gcd(denominator, numerator);
         let plain = Plain {
             amortisation: terms.amortisation,
             rounding: terms.rounding,
             periods,
             period,
-            counted,
-            numerator: numerator / common,
-            denominator: denominator / common,
+            accrual_unit,
+            numerator: numerator / divisor,
+            denominator: denominator / divisor,
         };
-        (plain.numerator < FIGURE_MAX && plain.denominator < FIGURE_MAX).then_some(plain)
+        (plain.numerator < OPERAND_MAX && plain.denominator < OPERAND_MAX).then_some(plain)
     }
 
     /// How many rows a schedule has.
@@ -130,65 +130,65 @@ impl Plain {
             return (TickRate::of_days(days), row.interest);
         }
         let owed = row.outstanding.checked_add(row.principal).unwrap_or(row.outstanding);
-        let (ticks, clock) = match self.counted {
-            Counted::Alike => (u128::from(days), Clock::Days),
-            Counted::Days => (1, Clock::Days),
-            Counted::DaysOfYears => (1, Clock::DaysOfYears),
+        let (ticks, clock) = match self.accrual_unit {
+            AccrualUnit::PerPeriod => (u128::from(days), Clock::Days),
+            AccrualUnit::Days => (1, Clock::Days),
+            AccrualUnit::DaysOfYears => (1, Clock::DaysOfYears),
         };
-        (TickRate::over(self.numerator, self.denominator, ticks, clock), owed)
+        (TickRate::per_tick(self.numerator, self.denominator, ticks, clock), owed)
     }
 
     /// What a unit of principal bears from one due day to the next, over the denominator.
-    fn bears(&self, from: Day, due: Day) -> Option<u128> {
-        let count = match self.counted {
-            Counted::Alike => 1,
-            Counted::Days => u128::try_from(from.days_until(due)).ok()?,
-            Counted::DaysOfYears => {
+    fn period_factor(&self, from: Day, due: Day) -> Option<u128> {
+        let count = match self.accrual_unit {
+            AccrualUnit::PerPeriod => 1,
+            AccrualUnit::Days => u128::try_from(from.days_until(due)).ok()?,
+            AccrualUnit::DaysOfYears => {
                 // A share over 365 alone counts 366 for each day here, and the other way round.
                 let share = by_calendar_year(from, due);
                 let scale = DAYS_OF_YEARS / u128::from(share.denominator);
                 u128::from(share.numerator).checked_mul(scale)?
             }
         };
-        self.numerator.checked_mul(count).filter(|numerator| *numerator < FIGURE_MAX)
+        self.numerator.checked_mul(count).filter(|numerator| *numerator < OPERAND_MAX)
     }
 
-    fn interest(&self, owed: Money, bears: u128) -> Option<Money> {
-        self.rounding.mode.divide(owed.get().checked_mul(bears)?, self.denominator, self.rounding.to)
+    fn interest(&self, owed: Money, period_factor: u128) -> Option<Money> {
+        self.rounding.mode.divide(owed.get().checked_mul(period_factor)?, self.denominator, self.rounding.to)
     }
 
     fn bullet(&self, principal: Money, disbursed_on: Day) -> Option<Instalment> {
-        let (mut from, mut bears) = (disbursed_on, 0_u128);
+        let (mut from, mut period_factor) = (disbursed_on, 0_u128);
         let mut due_days = DueDays::after(disbursed_on, self.period);
         for _ in 0..self.periods {
             let due = due_days.next()?;
-            bears = bears.checked_add(self.bears(from, due)?)?;
+            period_factor = period_factor.checked_add(self.period_factor(from, due)?)?;
             from = due;
         }
-        let interest = self.interest(principal, bears)?;
+        let interest = self.interest(principal, period_factor)?;
         row_of(1, (disbursed_on, from), principal, interest, Money::ZERO)
     }
 
     /// The level, between two bounds.
     fn level(&self, principal: Money, disbursed_on: Day) -> Option<Money> {
-        let mut worth = 1_u128 << PLACES;
+        let mut discount = 1_u128 << FRACTION_BITS;
         let (mut sum, mut from) = (0_u128, disbursed_on);
         let mut due_days = DueDays::after(disbursed_on, self.period);
         for _ in 0..self.periods {
             let due = due_days.next()?;
-            let whole = self.denominator.checked_add(self.bears(from, due)?)?;
-            worth = worth.checked_mul(self.denominator)? / whole;
-            sum = sum.checked_add(worth)?;
+            let growth = self.denominator.checked_add(self.period_factor(from, due)?)?;
+            discount = discount.checked_mul(self.denominator)? / growth;
+            sum = sum.checked_add(discount)?;
             from = due;
         }
         // Each cut is below one, and later factors only make earlier cuts smaller: v(k) is short of the truth by less
         // than k.
         let periods = u128::from(self.periods);
-        let short = periods.checked_mul(periods.checked_add(1)?)? / 2;
-        let scaled = principal.get().checked_mul(1 << PLACES)?;
+        let error_bound = periods.checked_mul(periods.checked_add(1)?)? / 2;
+        let scaled = principal.get().checked_mul(1 << FRACTION_BITS)?;
         let unit = self.rounding.instalment_unit();
         let high = self.rounding.mode.divide(scaled, sum, unit)?;
-        let low = self.rounding.mode.divide(scaled, sum.checked_add(short)?, unit)?;
+        let low = self.rounding.mode.divide(scaled, sum.checked_add(error_bound)?, unit)?;
         (low == high).then_some(high)
     }
 }
@@ -206,29 +206,29 @@ fn row_of(
 }
 
 /// What is counted, and what each unit of it is as a fraction of what the rate is stated for.
-fn units_counted(terms: &Terms, period: Period) -> (Counted, u128, u128) {
+fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
     let every = u128::from(period.every);
     let year_days = u128::from(terms.day_count.year_days());
-    let by_year = match terms.rate.basis {
+    let year_multiplier = match terms.rate.basis {
         RateBasis::Annual => 1,
         RateBasis::Daily => year_days,
     };
-    let over_year = match terms.rate.basis {
+    let year_divisor = match terms.rate.basis {
         RateBasis::Annual => year_days,
         RateBasis::Daily => 1,
     };
     match (terms.accrual, period.unit) {
-        (Accrual::PerPeriod, PeriodUnit::Month) => (Counted::Alike, every * by_year, 12),
-        (Accrual::PerPeriod, PeriodUnit::Week) => (Counted::Alike, every * by_year, 52),
-        (Accrual::PerPeriod, PeriodUnit::Day) => (Counted::Alike, every * by_year, 365),
+        (Accrual::PerPeriod, PeriodUnit::Month) => (AccrualUnit::PerPeriod, every * year_multiplier, 12),
+        (Accrual::PerPeriod, PeriodUnit::Week) => (AccrualUnit::PerPeriod, every * year_multiplier, 52),
+        (Accrual::PerPeriod, PeriodUnit::Day) => (AccrualUnit::PerPeriod, every * year_multiplier, 365),
         (Accrual::Daily, PeriodUnit::Month) if terms.day_count.counts_months() => {
-            (Counted::Alike, every * 30, over_year)
+            (AccrualUnit::PerPeriod, every * 30, year_divisor)
         }
         (Accrual::Daily, PeriodUnit::Day | PeriodUnit::Week | PeriodUnit::Month) => {
             if terms.day_count == DayCount::ActualActual && terms.rate.basis == RateBasis::Annual {
-                (Counted::DaysOfYears, 1, DAYS_OF_YEARS)
+                (AccrualUnit::DaysOfYears, 1, DAYS_OF_YEARS)
             } else {
-                (Counted::Days, 1, over_year)
+                (AccrualUnit::Days, 1, year_divisor)
             }
         }
     }

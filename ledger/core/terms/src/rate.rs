@@ -79,13 +79,13 @@ impl Percent {
 
     /// Reads a decimal such as `"3.7"` or `"0.05"`, with up to fifteen decimals.
     pub fn parse(text: &str) -> Option<Percent> {
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+        let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
         let bare_point = text.contains('.') && fraction.is_empty();
         let fraction = fraction.trim_end_matches('0');
-        if whole.is_empty() || bare_point || fraction.len() > PERCENT_DECIMALS_MAX {
+        if integer.is_empty() || bare_point || fraction.len() > PERCENT_DECIMALS_MAX {
             return None;
         }
-        let (numerator, denominator) = (whole.bytes().map(|byte| (byte, 1)))
+        let (numerator, denominator) = (integer.bytes().map(|byte| (byte, 1)))
             .chain(fraction.bytes().map(|byte| (byte, 10)))
             .try_fold((0_u64, 1_u64), |(sum, scale), (byte, step)| {
                 let digit = byte.is_ascii_digit().then(|| u64::from(byte - b'0'))?;
@@ -118,8 +118,8 @@ impl fmt::Display for Percent {
             }
         }
         let scaled = u128::from(self.numerator) * u128::from(scale / self.denominator);
-        let (whole, fraction) = (scaled / u128::from(scale), scaled % u128::from(scale));
-        if decimals == 0 { write!(f, "{whole}") } else { write!(f, "{whole}.{fraction:0decimals$}") }
+        let (integer, fraction) = (scaled / u128::from(scale), scaled % u128::from(scale));
+        if decimals == 0 { write!(f, "{integer}") } else { write!(f, "{integer}.{fraction:0decimals$}") }
     }
 }
 
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decimals_go_there_and_back() {
+    fn decimals_round_trip() {
         for text in ["3.7", "0.05", "0", "36", "7.123456789012345", "10000"] {
             assert_eq!(Percent::parse(text).unwrap().to_string(), text);
         }
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_percentage_is_none() {
+    fn invalid_percentage_is_none() {
         for text in
             ["", ".", "1.", ".5", "-1", "1e2", "10000.1", "7.1234567890123456", "99999999999999999999"]
         {

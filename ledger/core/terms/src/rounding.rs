@@ -48,7 +48,7 @@ impl Rounding {
 impl RoundingMode {
     /// Whether a quotient with this remainder goes up. `doubled` compares twice the remainder with the divisor, the
     /// remainder not being zero.
-    const fn goes_up(self, doubled: core::cmp::Ordering, quotient_is_odd: bool) -> bool {
+    const fn rounds_up(self, doubled: core::cmp::Ordering, quotient_is_odd: bool) -> bool {
         use core::cmp::Ordering::{Equal, Greater, Less};
         match (self, doubled) {
             (Self::Up, Less | Equal | Greater)
@@ -77,7 +77,7 @@ impl RoundingMode {
             false
         } else {
             // Twice the remainder against the divisor, without doubling: remainder <=> divisor - remainder.
-            self.goes_up(remainder.cmp(&divisor.checked_sub(remainder)?), quotient % 2 == 1)
+            self.rounds_up(remainder.cmp(&divisor.checked_sub(remainder)?), quotient % 2 == 1)
         };
         quotient.checked_add(u128::from(up))?.checked_mul(unit.get()).map(Money::new)
     }
@@ -92,7 +92,7 @@ impl RoundingMode {
         let quotient = numerator / &divisor;
         let remainder = numerator - &quotient * &divisor;
         let up =
-            remainder != BigUint::ZERO && self.goes_up((&remainder * 2_u8).cmp(&divisor), quotient.bit(0));
+            remainder != BigUint::ZERO && self.rounds_up((&remainder * 2_u8).cmp(&divisor), quotient.bit(0));
         let quotient = u128::try_from(quotient).ok()?;
         quotient.checked_add(u128::from(up))?.checked_mul(unit.get()).map(Money::new)
     }
@@ -108,7 +108,7 @@ impl RoundingMode {
 mod tests {
     use super::*;
 
-    fn both(mode: RoundingMode, numerator: u128, denominator: u128, unit: u128) -> u128 {
+    fn round_both_ways(mode: RoundingMode, numerator: u128, denominator: u128, unit: u128) -> u128 {
         let unit = Money::new(unit);
         let integer = mode.divide(numerator, denominator, unit).unwrap();
         let exact = BigRational::new(numerator.into(), denominator.into());
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mode_by_quarters() {
+    fn each_mode_rounds_quarters_correctly() {
         use RoundingMode::{Down, HalfDown, HalfEven, HalfUp, Up};
         for (mode, expected) in [
             (HalfEven, [0, 0, 0, 1, 1, 1, 2, 2, 2]),
@@ -127,14 +127,14 @@ mod tests {
             (Down, [0, 0, 0, 0, 1, 1, 1, 1, 2]),
         ] {
             for (quarters, rounded) in (0_u128..).zip(expected) {
-                assert_eq!(both(mode, quarters, 4, 1), rounded, "{mode} of {quarters}/4");
-                assert_eq!(both(mode, quarters * 25, 1, 100), rounded * 100, "{mode} of {quarters}/4 to 100");
+                assert_eq!(round_both_ways(mode, quarters, 4, 1), rounded, "{mode} of {quarters}/4");
+                assert_eq!(round_both_ways(mode, quarters * 25, 1, 100), rounded * 100, "{mode} of {quarters}/4 to 100");
             }
         }
     }
 
     #[test]
-    fn what_cannot_be_rounded_is_none() {
+    fn invalid_or_overflowing_input_is_none() {
         assert_eq!(RoundingMode::Up.divide(1, 0, Money::new(1)), None);
         assert_eq!(RoundingMode::Up.divide(1, 1, Money::ZERO), None);
         assert_eq!(RoundingMode::Up.divide(u128::MAX, 1, Money::new(2)), None);

@@ -3,11 +3,11 @@
 //! The walk goes from period to period. Each bears its interest exactly; it is rounded where it is billed. Of each
 //! instalment what is not interest is principal, and the last takes the rest, so the principal parts always add up.
 
-use crate::bearing::{Bearing, Owed};
+use crate::period_interest::{PeriodInterest, Owed};
 use crate::day::Day;
-use crate::draws::{Placed, place};
+use crate::draws::{ScheduledDraw, schedule_draws};
 pub use crate::instalment::{Instalment, RowKind};
-use crate::level::Exact;
+use crate::level::ExactFraction;
 use crate::money::Money;
 use crate::periods::Span;
 use crate::plain::Plain;
@@ -53,8 +53,8 @@ fn plain_schedule(terms: &Terms) -> Option<Schedule> {
 /// The first status that says why the terms cannot be kept.
 pub fn exact_schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     let spans = terms.check()?;
-    let draws = place(terms, &spans)?;
-    let parts = Walk::new(terms, &spans, &draws).parts().ok_or(TermsStatus::AmountTooLarge)?;
+    let draws = schedule_draws(terms, &spans)?;
+    let parts = ScheduleCalculator::new(terms, &spans, &draws).parts().ok_or(TermsStatus::AmountTooLarge)?;
     rows(terms, &spans, &draws, &parts).ok_or(TermsStatus::AmountTooLarge)
 }
 
@@ -66,14 +66,14 @@ struct Part {
 }
 
 /// The walk from period to period.
-struct Walk<'a> {
+struct ScheduleCalculator<'a> {
     terms: &'a Terms,
     periods: usize,
-    draws: &'a [Placed],
-    bearing: Bearing,
+    draws: &'a [ScheduledDraw],
+    period_interest: PeriodInterest,
     owed: Owed,
     /// How many draws have been made.
-    arrived: usize,
+    draws_made: usize,
     /// Interest that was borne and is not yet billed, over the bearing's denominator.
     unbilled: BigUint,
     billed: Money,
@@ -81,17 +81,17 @@ struct Walk<'a> {
     regular: Option<Money>,
 }
 
-impl<'a> Walk<'a> {
-    fn new(terms: &'a Terms, spans: &[Span], draws: &'a [Placed]) -> Walk<'a> {
+impl<'a> ScheduleCalculator<'a> {
+    fn new(terms: &'a Terms, spans: &[Span], draws: &'a [ScheduledDraw]) -> ScheduleCalculator<'a> {
         // The draws add up to the principal, which is bounded.
         let lent = Money::new(draws.iter().map(|draw| draw.financed().get()).sum());
-        Walk {
+        ScheduleCalculator {
             terms,
             periods: spans.len(),
             draws,
-            bearing: Bearing::new(terms, spans, draws),
-            owed: Owed { before: Money::ZERO, now: Money::ZERO, lent },
-            arrived: 0,
+            period_interest: PeriodInterest::new(terms, spans, draws),
+            owed: Owed { before: Money::ZERO, current: Money::ZERO, lent },
+            draws_made: 0,
             unbilled: BigUint::ZERO,
             billed: Money::ZERO,
             regular: None,
@@ -104,19 +104,19 @@ impl<'a> Walk<'a> {
     }
 
     fn part(&mut self, index: usize) -> Option<Part> {
-        let arrived = self.arrived..self.draws.partition_point(|draw| draw.period <= index);
-        self.arrived = arrived.end;
-        self.owed.before = self.owed.now;
-        for draw in self.draws.iter().take(arrived.end).skip(arrived.start) {
-            self.owed.now = self.owed.now.checked_add(draw.financed())?;
+        let new_draws = self.draws_made..self.draws.partition_point(|draw| draw.period <= index);
+        self.draws_made = new_draws.end;
+        self.owed.before = self.owed.current;
+        for draw in self.draws.iter().take(new_draws.end).skip(new_draws.start) {
+            self.owed.current = self.owed.current.checked_add(draw.financed())?;
         }
-        if !arrived.is_empty() {
+        if !new_draws.is_empty() {
             self.regular = None;
         }
-        let own = self.bearing.period(index, self.owed.before, self.draws, arrived);
-        let principal = self.principal(index, &own)?.min(self.owed.now);
-        self.owed.now = self.owed.now.checked_sub(principal)?;
-        let interest = self.bill(index, own)?;
+        let own_interest = self.period_interest.period(index, self.owed.before, self.draws, new_draws);
+        let principal = self.principal(index, &own_interest)?.min(self.owed.current);
+        self.owed.current = self.owed.current.checked_sub(principal)?;
+        let interest = self.bill(index, own_interest)?;
         Some(Part { principal, interest })
     }
 
@@ -126,18 +126,18 @@ impl<'a> Walk<'a> {
 
     /// The interest billed with an instalment: its own and what grace has kept back, rounded once. The last one of a
     /// flat loan takes what is left of the whole.
-    fn bill(&mut self, index: usize, own: BigUint) -> Option<Money> {
-        self.unbilled += own;
-        let kept_back = match self.terms.amortisation {
+    fn bill(&mut self, index: usize, own_interest: BigUint) -> Option<Money> {
+        self.unbilled += own_interest;
+        let is_deferred = match self.terms.amortisation {
             Amortisation::Bullet => true,
             Amortisation::EqualInstalment | Amortisation::EqualPrincipal | Amortisation::InterestOnly => {
                 index < usize::from(self.terms.grace.interest)
             }
         };
-        if kept_back && !self.is_last(index) {
+        if is_deferred && !self.is_last(index) {
             return Some(Money::ZERO);
         }
-        let interest = match self.bearing.total() {
+        let interest = match self.period_interest.total() {
             Some(total) if self.is_last(index) => self.rounded(total)?.saturating_sub(self.billed),
             Some(_) | None => self.rounded(&self.unbilled)?,
         };
@@ -148,13 +148,13 @@ impl<'a> Walk<'a> {
 
     fn rounded(&self, numerator: &BigUint) -> Option<Money> {
         let rounding = &self.terms.rounding;
-        rounding.mode.divide_any(numerator, self.bearing.denominator(), rounding.to)
+        rounding.mode.divide_any(numerator, self.period_interest.denominator(), rounding.to)
     }
 
     /// The principal part of an instalment whose own interest is `own`; never more than is owed is taken of it.
-    fn principal(&mut self, index: usize, own: &BigUint) -> Option<Money> {
+    fn principal(&mut self, index: usize, own_interest: &BigUint) -> Option<Money> {
         if self.is_last(index) {
-            return Some(self.owed.now);
+            return Some(self.owed.current);
         }
         if index < usize::from(self.terms.grace.principal) {
             return Some(Money::ZERO);
@@ -172,11 +172,11 @@ impl<'a> Walk<'a> {
             Amortisation::EqualInstalment => {
                 let level = match self.regular {
                     Some(level) => level,
-                    None => self.level(index, own)?,
+                    None => self.level(index, own_interest)?,
                 };
                 // A period that bears more than the level (a very long first one) pays its interest and no
                 // principal, and the level is solved again over the rest.
-                let principal = level.checked_sub(self.rounded(own)?);
+                let principal = level.checked_sub(self.rounded(own_interest)?);
                 self.regular = principal.map(|_| level);
                 Some(principal.unwrap_or(Money::ZERO))
             }
@@ -185,18 +185,18 @@ impl<'a> Walk<'a> {
 
     fn equal_part(&self, index: usize) -> Option<Money> {
         let (amount, first) = match self.terms.later_draws {
-            LaterDraws::RemainingTerm => (self.owed.now, index),
+            LaterDraws::RemainingTerm => (self.owed.current, index),
             LaterDraws::WholeTerm => (self.owed.lent, usize::from(self.terms.grace.principal)),
         };
         let instalments = u128::try_from(self.periods.checked_sub(first)?).ok()?;
         self.terms.rounding.mode.divide(amount.get(), instalments, self.terms.rounding.to)
     }
 
-    fn level(&self, index: usize, own: &BigUint) -> Option<Money> {
-        let Exact { numerator, denominator } = match self.terms.later_draws {
-            LaterDraws::RemainingTerm => self.bearing.level(index, self.owed, own)?,
+    fn level(&self, index: usize, own_interest: &BigUint) -> Option<Money> {
+        let ExactFraction { numerator, denominator } = match self.terms.later_draws {
+            LaterDraws::RemainingTerm => self.period_interest.level(index, self.owed, own_interest)?,
             LaterDraws::WholeTerm => {
-                self.bearing.whole_term_level(usize::from(self.terms.grace.principal), self.owed)?
+                self.period_interest.whole_term_level(usize::from(self.terms.grace.principal), self.owed)?
             }
         };
         let rounding = &self.terms.rounding;
@@ -205,11 +205,11 @@ impl<'a> Walk<'a> {
 }
 
 /// Puts instalments, down payments and fees in order.
-fn rows(terms: &Terms, spans: &[Span], draws: &[Placed], parts: &[Part]) -> Option<Schedule> {
-    let mut book = Rows::new(draws);
+fn rows(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw], parts: &[Part]) -> Option<Schedule> {
+    let mut builder = RowBuilder::new(draws);
     for (index, (span, part)) in spans.iter().zip(parts).enumerate() {
-        for draw in draws.iter().filter(|draw| draw.period == index && !draw.down.is_zero()) {
-            book.push(RowKind::DownPayment, (draw.on, draw.on), draw.down, Money::ZERO)?;
+        for draw in draws.iter().filter(|draw| draw.period == index && !draw.down_payment.is_zero()) {
+            builder.push(RowKind::DownPayment, (draw.on, draw.on), draw.down_payment, Money::ZERO)?;
         }
         let is_row = match terms.amortisation {
             Amortisation::Bullet => index.saturating_add(1) == spans.len(),
@@ -218,25 +218,25 @@ fn rows(terms: &Terms, spans: &[Span], draws: &[Placed], parts: &[Part]) -> Opti
         if is_row {
             let from =
                 if terms.amortisation == Amortisation::Bullet { terms.disbursed_on } else { span.from };
-            book.push(RowKind::Instalment, (from, span.due), part.principal, part.interest)?;
+            builder.push(RowKind::Instalment, (from, span.due), part.principal, part.interest)?;
         }
     }
     for fee in &terms.fees {
-        book.charge(fee.on, fee.amount)?;
+        builder.charge(fee.on, fee.amount)?;
     }
-    book.close()
+    builder.finish()
 }
 
 /// The rows as they grow.
-struct Rows<'a> {
-    draws: &'a [Placed],
-    listed: Vec<Instalment>,
+struct RowBuilder<'a> {
+    draws: &'a [ScheduledDraw],
+    rows: Vec<Instalment>,
     repaid: Money,
 }
 
-impl<'a> Rows<'a> {
-    fn new(draws: &'a [Placed]) -> Rows<'a> {
-        Rows { draws, listed: Vec::new(), repaid: Money::ZERO }
+impl<'a> RowBuilder<'a> {
+    fn new(draws: &'a [ScheduledDraw]) -> RowBuilder<'a> {
+        RowBuilder { draws, rows: Vec::new(), repaid: Money::ZERO }
     }
 
     fn push(
@@ -249,7 +249,7 @@ impl<'a> Rows<'a> {
         self.repaid = self.repaid.checked_add(principal)?;
         let before = self.draws.iter().take_while(|draw| draw.on <= due);
         let drawn = before.map(|draw| draw.drawn).try_fold(Money::ZERO, Money::checked_add)?;
-        self.listed.push(Instalment {
+        self.rows.push(Instalment {
             kind,
             from,
             due,
@@ -268,30 +268,30 @@ impl<'a> Rows<'a> {
             RowKind::Fees => row.due == on,
             RowKind::DownPayment => false,
         };
-        if let Some(row) = self.listed.iter_mut().find(billed_with) {
+        if let Some(row) = self.rows.iter_mut().find(billed_with) {
             row.fees = row.fees.checked_add(amount)?;
             return Some(());
         }
         if amount.is_zero() {
             return Some(());
         }
-        let place = self.listed.partition_point(|row| row.due < on);
-        self.listed.insert(
-            place,
+        let position = self.rows.partition_point(|row| row.due < on);
+        self.rows.insert(
+            position,
             Instalment { kind: RowKind::Fees, from: on, due: on, fees: amount, ..Instalment::EMPTY },
         );
         Some(())
     }
 
     /// Numbers the rows and adds them up.
-    fn close(mut self) -> Option<Schedule> {
+    fn finish(mut self) -> Option<Schedule> {
         let (mut total_interest, mut total) = (Money::ZERO, Money::ZERO);
-        for (n, row) in (1_u32..).zip(&mut self.listed) {
+        for (n, row) in (1_u32..).zip(&mut self.rows) {
             row.n = n;
             row.total = row.principal.checked_add(row.interest)?.checked_add(row.fees)?;
             total_interest = total_interest.checked_add(row.interest)?;
             total = total.checked_add(row.total)?;
         }
-        Some(Schedule { instalments: self.listed, total_interest, total })
+        Some(Schedule { instalments: self.rows, total_interest, total })
     }
 }

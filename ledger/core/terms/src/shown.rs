@@ -20,8 +20,8 @@ fn grouped(digits: &str) -> String {
 
 /// `1234.50` as `1,234.50`.
 pub fn decimal(text: &str) -> String {
-    let (whole, part) = text.split_at(text.find('.').unwrap_or(text.len()));
-    grouped(whole) + part
+    let (integer_part, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
+    grouped(integer_part) + fraction
 }
 
 /// Minor units of a ledger's currency in major units, `-1,234.50`; the bare minor units where the ledger's number
@@ -35,8 +35,8 @@ pub fn money(ledger: u32, minor: i128) -> String {
 pub fn unsigned_money(ledger: u32, minor: u128) -> String {
     let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
     let digits = format!("{minor:0>width$}", width = decimals + 1);
-    let (whole, part) = digits.split_at(digits.len() - decimals);
-    if part.is_empty() { grouped(whole) } else { format!("{}.{part}", grouped(whole)) }
+    let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
+    if fraction.is_empty() { grouped(integer_part) } else { format!("{}.{fraction}", grouped(integer_part)) }
 }
 
 /// A ledger's currency, or its number.
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn money_bears_the_decimals_of_its_currency() {
+    fn money_uses_the_decimal_places_of_its_currency() {
         assert_eq!(
             (decimal("3234.56"), decimal("0.5"), decimal("1000")),
             ("3,234.56".into(), "0.5".into(), "1,000".into())

@@ -10,7 +10,7 @@
 
 use crate::day::{Day, is_leap_year};
 use crate::day_count::DayCount;
-use crate::factor::{Accruing, Factor, divisor_in_common};
+use crate::factor::{Accruing, Factor, gcd};
 use crate::periods::Span;
 use crate::rate::RateBasis;
 use crate::terms::Accrual;
@@ -36,9 +36,9 @@ impl Clock {
             Clock::Days => days,
             Clock::DaysOfYears => {
                 let (year, _, _) = day.ymd();
-                let begun = Day::from_ymd(year, 1, 1).map_or(0, |first| i64::from(first.days_until(day)));
-                let of_this_year = if is_leap_year(year) { begun } else { 0 };
-                days * 366 - (366 * leap_years_before(year) + of_this_year)
+                let elapsed_days = Day::from_ymd(year, 1, 1).map_or(0, |first| i64::from(first.days_until(day)));
+                let leap_days = if is_leap_year(year) { elapsed_days } else { 0 };
+                days * 366 - (366 * leap_years_before(year) + leap_days)
             }
         }
     }
@@ -64,8 +64,8 @@ pub struct TickRate {
 
 impl TickRate {
     /// A fraction in lowest terms over so many ticks.
-    pub(crate) fn over(numerator: u128, denominator: u128, ticks: u128, clock: Clock) -> TickRate {
-        let common = divisor_in_common(ticks, numerator);
+    pub(crate) fn per_tick(numerator: u128, denominator: u128, ticks: u128, clock: Clock) -> TickRate {
+        let common = gcd(ticks, numerator);
         // Denominators are below 2^110, and a period has fewer than 2^17 ticks.
         TickRate {
             numerator: numerator / common,
@@ -83,15 +83,15 @@ impl TickRate {
 impl Accruing {
     /// What each tick within a period bears.
     pub fn tick_rate(&self, span: &Span) -> TickRate {
-        let is_whole = self.accrual == Accrual::PerPeriod && span.charged.is_some();
-        if self.day_count == DayCount::ActualActual && self.rate.basis == RateBasis::Annual && !is_whole {
-            let (above, below) = (self.rate.percent.numerator(), self.rate.percent.denominator());
-            let rate = Factor::new(above.into(), u128::from(below) * 100 * DAYS_OF_YEARS);
+        let is_charged_per_period = self.accrual == Accrual::PerPeriod && span.charged.is_some();
+        if self.day_count == DayCount::ActualActual && self.rate.basis == RateBasis::Annual && !is_charged_per_period {
+            let (numerator, denominator) = (self.rate.percent.numerator(), self.rate.percent.denominator());
+            let rate = Factor::new(numerator.into(), u128::from(denominator) * 100 * DAYS_OF_YEARS);
             let rate = rate.unwrap_or(Factor::ZERO);
-            return TickRate::over(rate.numerator(), rate.denominator(), 1, Clock::DaysOfYears);
+            return TickRate::per_tick(rate.numerator(), rate.denominator(), 1, Clock::DaysOfYears);
         }
         let factor = self.factor(span, span.from, span.due);
         let days = u128::from(span.days().max(1));
-        TickRate::over(factor.numerator(), factor.denominator(), days, Clock::Days)
+        TickRate::per_tick(factor.numerator(), factor.denominator(), days, Clock::Days)
     }
 }

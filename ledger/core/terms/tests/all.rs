@@ -6,6 +6,6 @@ mod common;
 mod contract;
 mod plain;
 mod published;
-mod refusals;
+mod rejections;
 mod rules;
-mod wild;
+mod arbitrary;

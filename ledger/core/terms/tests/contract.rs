@@ -11,7 +11,7 @@ use fen_terms::{
 };
 
 /// 1,200 at 12 % in `periods` months from 1 January 2024, charged one twelfth of the year's interest a month.
-fn twelfths(periods: u16) -> Terms {
+fn monthly_loan(periods: u16) -> Terms {
     Terms { accrual: Accrual::PerPeriod, ..loan("1200.00", "12", periods, "2024-01-01") }
 }
 
@@ -23,7 +23,7 @@ fn totals(terms: &Terms) -> Vec<String> {
 // rounded once ... The last instalment takes the rest."
 
 #[test]
-fn the_level_answers_to_the_days_of_each_period() {
+fn level_instalment_reflects_the_days_in_each_period() {
     // 1,000 at 36.5 % over 31 and 29 days: f = 0.031 and 0.029, so A = 1,000 x 1.031 x 1.029 / 2.029 = 522.8679...
     let terms = loan("1000.00", "36.5", 2, "2024-01-01");
     expect(&terms, &[("491.87", "31.00", "508.13"), ("508.13", "14.74", "0.00")]);
@@ -31,7 +31,7 @@ fn the_level_answers_to_the_days_of_each_period() {
 }
 
 #[test]
-fn a_first_period_that_bears_more_than_the_level_pays_its_interest_and_no_principal() {
+fn first_period_with_interest_above_the_level_pays_no_principal() {
     // Two years to the first due day at 60 % a year: 1,200 of interest on 1,000.
     let timing = Timing::Regular { periods: 3, period: MONTH, first_due_on: Some(day("2025-01-01")) };
     let terms = Terms { timing, ..loan("1000.00", "60", 3, "2023-01-02") };
@@ -47,37 +47,37 @@ fn a_first_period_that_bears_more_than_the_level_pays_its_interest_and_no_princi
 #[test]
 fn instalment_to_rounds_level_totals_only() {
     let unit = rounding(RoundingMode::HalfEven, "0.01", Some("10.00"));
-    assert_eq!(totals(&Terms { rounding: unit, ..twelfths(3) }), ["410.00", "410.00", "404.02"]);
-    let flat = Terms { rounding: unit, interest: InterestMethod::Flat, ..twelfths(7) };
+    assert_eq!(totals(&Terms { rounding: unit, ..monthly_loan(3) }), ["410.00", "410.00", "404.02"]);
+    let flat = Terms { rounding: unit, interest: InterestMethod::Flat, ..monthly_loan(7) };
     // (1,200 + 84) / 7 = 183.43
     assert_eq!(totals(&flat), ["180.00", "180.00", "180.00", "180.00", "180.00", "180.00", "204.00"]);
-    let equal = Terms { rounding: unit, amortisation: Amortisation::EqualPrincipal, ..twelfths(7) };
+    let equal = Terms { rounding: unit, amortisation: Amortisation::EqualPrincipal, ..monthly_loan(7) };
     assert_eq!(schedule(&equal).unwrap().instalments[0].principal, money("171.43"));
 }
 
 #[test]
-fn to_rounds_interest_parts_and_levels() {
+fn rounding_unit_applies_to_interest_principal_and_level() {
     let unit = rounding(RoundingMode::Up, "1.00", None);
     let terms = Terms { rounding: unit, ..loan("1000.00", "36.5", 2, "2024-01-01") };
     // The level 522.87 goes up to 523, the second interest 14.732 to 15.
     expect(&terms, &[("492.00", "31.00", "508.00"), ("508.00", "15.00", "0.00")]);
-    let equal = Terms { amortisation: Amortisation::EqualPrincipal, rounding: unit, ..twelfths(7) };
+    let equal = Terms { amortisation: Amortisation::EqualPrincipal, rounding: unit, ..monthly_loan(7) };
     assert_eq!(schedule(&equal).unwrap().instalments[0].principal, money("172.00"));
 }
 
 #[test]
-fn instalments_rounded_up_may_clear_the_loan_early_and_never_below_nothing() {
+fn rounded_up_instalments_may_repay_early_but_never_overpay() {
     let unit = rounding(RoundingMode::Up, "0.01", Some("1000.00"));
-    let terms = Terms { rounding: unit, ..twelfths(3) };
+    let terms = Terms { rounding: unit, ..monthly_loan(3) };
     expect(&terms, &[("988.00", "12.00", "212.00"), ("212.00", "2.12", "0.00"), ("0.00", "0.00", "0.00")]);
 }
 
 // "`per_period` charges the annual rate / periods a year whatever the day count"
 
 #[test]
-fn per_period_is_a_share_of_the_year_whatever_the_day_count() {
+fn per_period_accrual_ignores_the_day_count() {
     for &day_count in DayCount::ALL {
-        let monthly = Terms { day_count, amortisation: Amortisation::InterestOnly, ..twelfths(3) };
+        let monthly = Terms { day_count, amortisation: Amortisation::InterestOnly, ..monthly_loan(3) };
         assert_eq!(interests(&schedule(&monthly).unwrap()), ["12.00", "12.00", "12.00"], "{day_count}");
         let quarterly = Terms { timing: period(PeriodUnit::Month, 3, 1), ..monthly.clone() };
         assert_eq!(interests(&schedule(&quarterly).unwrap()), ["36.00"]);
@@ -89,10 +89,10 @@ fn per_period_is_a_share_of_the_year_whatever_the_day_count() {
 }
 
 #[test]
-fn a_daily_rate_charged_per_period_is_first_brought_to_a_year() {
+fn daily_rate_is_annualised_for_per_period_accrual() {
     let rate = Rate::daily(Percent::parse("0.05").unwrap());
     for (day_count, interest) in [(DayCount::Actual360, "18.00"), (DayCount::Actual365, "18.25")] {
-        let terms = Terms { rate, day_count, amortisation: Amortisation::InterestOnly, ..twelfths(1) };
+        let terms = Terms { rate, day_count, amortisation: Amortisation::InterestOnly, ..monthly_loan(1) };
         assert_eq!(interests(&schedule(&terms).unwrap()), [interest]);
     }
 }
@@ -100,7 +100,7 @@ fn a_daily_rate_charged_per_period_is_first_brought_to_a_year() {
 // "a whole month counts 30 in 30/x; act/act splits at 1 January"
 
 #[test]
-fn day_counts_by_the_day() {
+fn daily_accrual_follows_the_day_count() {
     for (day_count, disbursed_on, interest) in [
         (DayCount::Actual365, "2024-01-01", "31.00"),
         (DayCount::Actual360, "2024-01-01", "31.43"),
@@ -119,7 +119,7 @@ fn day_counts_by_the_day() {
 }
 
 #[test]
-fn a_daily_rate_counts_days_and_nothing_else() {
+fn daily_rate_depends_only_on_the_number_of_days() {
     let rate = Rate::daily(Percent::parse("0.1").unwrap());
     for (day_count, interest) in [
         (DayCount::Actual360, "31.00"),
@@ -135,7 +135,7 @@ fn a_daily_rate_counts_days_and_nothing_else() {
 // "`first_due_on` re-anchors them, and a longer or shorter first period bears the day count's share."
 
 #[test]
-fn an_odd_first_period_bears_the_day_counts_share() {
+fn odd_first_period_accrues_by_day_count() {
     let due = |first: &str| Timing::Regular { periods: 2, period: MONTH, first_due_on: Some(day(first)) };
     let odd = |first, day_count, accrual| Terms {
         timing: due(first),
@@ -156,8 +156,8 @@ fn an_odd_first_period_bears_the_day_counts_share() {
     let thirty = odd("2023-02-15", DayCount::Thirty360, Accrual::Daily);
     assert_eq!(first_interest(&thirty), ["45.62", "30.42"]);
     // One month is no odd period, however it is stated.
-    let stated = odd("2023-02-01", DayCount::Actual365, Accrual::PerPeriod);
-    assert_eq!(first_interest(&stated), ["30.42", "30.42"]);
+    let explicit = odd("2023-02-01", DayCount::Actual365, Accrual::PerPeriod);
+    assert_eq!(first_interest(&explicit), ["30.42", "30.42"]);
 }
 
 #[test]
@@ -172,10 +172,10 @@ fn due_dates_may_be_listed() {
 }
 
 #[test]
-fn listed_days_that_stand_for_months_are_charged_as_months() {
+fn listed_dates_with_a_monthly_period_accrue_as_months() {
     let due_dates = vec![day("2024-02-01"), day("2024-03-04"), day("2024-04-01")];
     let timing = Timing::Dates { due_dates, period: Some(MONTH) };
-    let terms = Terms { timing, amortisation: Amortisation::InterestOnly, ..twelfths(3) };
+    let terms = Terms { timing, amortisation: Amortisation::InterestOnly, ..monthly_loan(3) };
     assert_eq!(interests(&schedule(&terms).unwrap()), ["12.00", "12.00", "12.00"]);
 }
 
@@ -183,8 +183,8 @@ fn listed_days_that_stand_for_months_are_charged_as_months() {
 // what flat interest is reckoned on."
 
 #[test]
-fn a_down_payment_bears_no_interest() {
-    let terms = Terms { down_payment: Percent::new(25, 1), ..twelfths(2) };
+fn down_payment_accrues_no_interest() {
+    let terms = Terms { down_payment: Percent::new(25, 1), ..monthly_loan(2) };
     assert_eq!(
         lines(&terms),
         [
@@ -196,19 +196,19 @@ fn a_down_payment_bears_no_interest() {
 }
 
 #[test]
-fn flat_interest_is_reckoned_on_what_is_financed_or_on_what_was_drawn() {
+fn flat_interest_uses_the_financed_or_drawn_amount() {
     let flat = |flat_base| Terms {
         flat_base,
         interest: InterestMethod::Flat,
         down_payment: Percent::new(25, 1),
-        ..twelfths(3)
+        ..monthly_loan(3)
     };
     assert_eq!(interests(&schedule(&flat(FlatBase::Financed)).unwrap()), ["0.00", "9.00", "9.00", "9.00"]);
     assert_eq!(interests(&schedule(&flat(FlatBase::Drawn)).unwrap()), ["0.00", "12.00", "12.00", "12.00"]);
 }
 
 #[test]
-fn flat_interest_by_the_day_follows_the_days_of_each_period() {
+fn daily_flat_interest_follows_the_days_in_each_period() {
     // 0.1 % a day on 1,000 over 31, 29 and 31 days, whatever was paid back; the level is a third of 1,091.
     let terms = Terms { interest: InterestMethod::Flat, ..loan("1000.00", "36.5", 3, "2024-01-01") };
     expect(
@@ -220,7 +220,7 @@ fn flat_interest_by_the_day_follows_the_days_of_each_period() {
 }
 
 #[test]
-fn flat_interest_per_period_is_one_sum_that_the_last_instalment_completes() {
+fn last_instalment_takes_the_remainder_of_flat_interest() {
     // 10 % a year on 100 are 2.50 in three months: twice 0.83, and what is left of it.
     let terms = Terms {
         interest: InterestMethod::Flat,
@@ -235,24 +235,24 @@ fn flat_interest_per_period_is_one_sum_that_the_last_instalment_completes() {
 // billed with the first instalment after; `interest_free`: not charged."
 
 #[test]
-fn grace_on_interest_moves_the_bill_and_not_the_principal() {
+fn interest_grace_defers_billing_but_not_principal() {
     let grace = Grace { interest: 2, ..Grace::default() };
-    let plain = schedule(&twelfths(4)).unwrap();
-    let moved = schedule(&Terms { grace, ..twelfths(4) }).unwrap();
+    let plain = schedule(&monthly_loan(4)).unwrap();
+    let deferred = schedule(&Terms { grace, ..monthly_loan(4) }).unwrap();
     let principal = |schedule: &fen_terms::Schedule| -> Vec<_> {
         schedule.instalments.iter().map(|row| row.principal).collect()
     };
-    assert_eq!(principal(&plain), principal(&moved));
+    assert_eq!(principal(&plain), principal(&deferred));
     assert_eq!(interests(&plain), ["12.00", "9.04", "6.06", "3.04"]);
-    assert_eq!(interests(&moved), ["0.00", "0.00", "27.10", "3.04"]);
+    assert_eq!(interests(&deferred), ["0.00", "0.00", "27.10", "3.04"]);
 }
 
 #[test]
-fn an_interest_free_period_bears_nothing_and_the_level_knows_it() {
+fn level_instalment_accounts_for_interest_free_periods() {
     let grace = Grace { interest_free: 1, ..Grace::default() };
     // 1,200 owed after the first period, then 1 %: A = 1,200 x 1.01 / 2.01 = 602.985...
-    expect(&Terms { grace, ..twelfths(2) }, &[("602.99", "0.00", "597.01"), ("597.01", "5.97", "0.00")]);
-    let equal = Terms { grace, amortisation: Amortisation::EqualPrincipal, ..twelfths(2) };
+    expect(&Terms { grace, ..monthly_loan(2) }, &[("602.99", "0.00", "597.01"), ("597.01", "5.97", "0.00")]);
+    let equal = Terms { grace, amortisation: Amortisation::EqualPrincipal, ..monthly_loan(2) };
     expect(&equal, &[("600.00", "0.00", "600.00"), ("600.00", "6.00", "0.00")]);
     let flat = Terms { interest: InterestMethod::Flat, ..equal };
     expect(&flat, &[("600.00", "0.00", "600.00"), ("600.00", "12.00", "0.00")]);
@@ -261,11 +261,11 @@ fn an_interest_free_period_bears_nothing_and_the_level_knows_it() {
 }
 
 #[test]
-fn graces_together() {
+fn grace_periods_combine() {
     // No principal in the first two, no bill for interest in the first, and that one bears none anyway.
     let grace = Grace { principal: 2, interest: 2, interest_free: 1 };
     expect(
-        &Terms { grace, ..twelfths(4) },
+        &Terms { grace, ..monthly_loan(4) },
         &[
             ("0.00", "0.00", "1200.00"),
             ("0.00", "0.00", "1200.00"),
@@ -273,7 +273,7 @@ fn graces_together() {
             ("602.99", "6.03", "0.00"),
         ],
     );
-    let flat = Terms { grace, interest: InterestMethod::Flat, ..twelfths(4) };
+    let flat = Terms { grace, interest: InterestMethod::Flat, ..monthly_loan(4) };
     expect(
         &flat,
         &[
@@ -289,12 +289,12 @@ fn graces_together() {
 
 #[test]
 fn interest_only_and_bullet() {
-    let terms = Terms { amortisation: Amortisation::InterestOnly, ..twelfths(3) };
+    let terms = Terms { amortisation: Amortisation::InterestOnly, ..monthly_loan(3) };
     expect(
         &terms,
         &[("0.00", "12.00", "1200.00"), ("0.00", "12.00", "1200.00"), ("1200.00", "12.00", "0.00")],
     );
-    let bullet = Terms { amortisation: Amortisation::Bullet, ..twelfths(3) };
+    let bullet = Terms { amortisation: Amortisation::Bullet, ..monthly_loan(3) };
     assert_eq!(lines(&bullet), ["2024-04-01 1200.00 36.00 0.00 1236.00 0.00"]);
     let flat = Terms { interest: InterestMethod::Flat, ..bullet };
     assert_eq!(lines(&flat), ["2024-04-01 1200.00 36.00 0.00 1236.00 0.00"]);
@@ -311,12 +311,12 @@ fn interest_only_and_bullet() {
 // with the last taking the rest."
 
 #[test]
-fn a_later_draw_is_spread_over_what_is_left_or_over_the_whole_term() {
+fn later_draw_is_spread_over_remaining_or_whole_term() {
     let terms = |later_draws| Terms {
         later_draws,
         amortisation: Amortisation::EqualPrincipal,
         disbursements: draws(&[("2024-01-01", "600.00"), ("2024-02-01", "600.00")]),
-        ..twelfths(4)
+        ..monthly_loan(4)
     };
     expect(
         &terms(LaterDraws::RemainingTerm),
@@ -339,12 +339,12 @@ fn a_later_draw_is_spread_over_what_is_left_or_over_the_whole_term() {
 }
 
 #[test]
-fn over_the_whole_term_no_more_is_taken_than_is_owed() {
+fn whole_term_instalments_are_capped_at_the_outstanding_amount() {
     let terms = Terms {
         later_draws: LaterDraws::WholeTerm,
         amortisation: Amortisation::EqualPrincipal,
         disbursements: draws(&[("2024-01-01", "100.00"), ("2024-03-01", "1100.00")]),
-        ..twelfths(4)
+        ..monthly_loan(4)
     };
     expect(
         &terms,
@@ -358,7 +358,7 @@ fn over_the_whole_term_no_more_is_taken_than_is_owed() {
 }
 
 #[test]
-fn a_draw_within_a_period_bears_its_share_of_it() {
+fn mid_period_draw_accrues_pro_rata() {
     let terms = |accrual, day_count| Terms {
         accrual,
         day_count,
@@ -375,11 +375,11 @@ fn a_draw_within_a_period_bears_its_share_of_it() {
 }
 
 #[test]
-fn flat_interest_on_a_later_draw_runs_from_its_day() {
+fn flat_interest_on_a_later_draw_starts_on_its_date() {
     let terms = Terms {
         interest: InterestMethod::Flat,
         disbursements: draws(&[("2024-01-01", "600.00"), ("2024-03-01", "600.00")]),
-        ..twelfths(4)
+        ..monthly_loan(4)
     };
     expect(
         &terms,
@@ -407,7 +407,7 @@ fn flat_interest_on_a_later_draw_runs_from_its_day() {
 // Fees are billed with the first instalment due on or after their day, after the last in a row of their own.
 
 #[test]
-fn fees_find_their_instalment() {
+fn fees_are_billed_with_the_next_instalment() {
     let terms = Terms {
         down_payment: Percent::new(50, 1),
         fees: fees(&[
@@ -434,10 +434,10 @@ fn fees_find_their_instalment() {
 }
 
 #[test]
-fn odd_periods_of_other_units() {
+fn odd_first_period_with_weekly_instalments() {
     let fortnights = Period { unit: PeriodUnit::Week, every: 2 };
     let timing = Timing::Regular { periods: 2, period: fortnights, first_due_on: Some(day("2024-01-11")) };
-    let terms = Terms { timing, amortisation: Amortisation::InterestOnly, ..twelfths(2) };
+    let terms = Terms { timing, amortisation: Amortisation::InterestOnly, ..monthly_loan(2) };
     // Ten days of 365, then 2/52 of the year.
     assert_eq!(interests(&schedule(&terms).unwrap()), ["3.95", "5.54"]);
 }

@@ -22,7 +22,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn plain_terms_come_to_the_same_either_way(terms in plain_terms()) {
+    fn fast_and_exact_paths_agree_on_plain_terms(terms in plain_terms()) {
         if let Some(rows) = fast(&terms) {
             prop_assert_eq!(rows, exact_schedule(&terms).unwrap().instalments);
         }
@@ -30,7 +30,7 @@ proptest! {
     }
 
     #[test]
-    fn terms_that_are_not_plain_are_left_alone(terms in any_terms()) {
+    fn fast_path_declines_or_agrees_on_any_terms(terms in any_terms()) {
         if let Some(rows) = fast(&terms) {
             prop_assert_eq!(rows, exact_schedule(&terms).unwrap().instalments);
         }
@@ -39,18 +39,18 @@ proptest! {
 
 /// How many of `cases` random plain terms the fast way answers.
 #[test]
-fn the_fast_way_answers_almost_always() {
+fn fast_path_handles_most_plain_terms() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let (mut answered, cases) = (0, 2_000);
+    let (mut handled, cases) = (0, 2_000);
     for _ in 0..cases {
         let terms = plain_terms().new_tree(&mut runner).unwrap().current();
-        answered += usize::from(fast(&terms).is_some());
+        handled += usize::from(fast(&terms).is_some());
     }
-    assert!(answered * 100 > cases * 90, "{answered} of {cases}");
+    assert!(handled * 100 > cases * 90, "{handled} of {cases}");
 }
 
 #[test]
-fn a_tie_is_left_to_the_exact_way() {
+fn rounding_tie_falls_back_to_the_exact_path() {
     // 0.03 in two parts without interest: 0.015 is a tie, and no bound can tell.
     let tie = loan("0.03", "0", 2, "2024-01-01");
     assert_eq!(tie.rounding.mode, RoundingMode::HalfEven);
@@ -59,7 +59,7 @@ fn a_tie_is_left_to_the_exact_way() {
 }
 
 #[test]
-fn no_room_no_answer() {
+fn fast_path_declines_a_buffer_that_is_too_small() {
     let terms = Terms { amortisation: Amortisation::EqualPrincipal, ..loan("100.00", "12", 5, "2024-01-01") };
     let plain = Plain::of(&terms).unwrap();
     let mut rows = [Instalment::EMPTY; 4];

@@ -39,7 +39,7 @@ fn a_microloan_drawn_on_1_february_pays_2230() {
 }
 
 #[test]
-fn a_microloan_of_2500_pays_by_the_days_of_its_periods() {
+fn microloan_interest_follows_the_days_in_each_period() {
     // Periods of 31, 30, 31, 31 and 30 days.
     let terms = microloan("2500.00", "2019-05-20");
     let rows = schedule(&terms).unwrap();
@@ -193,7 +193,7 @@ fn fineract_down_payment_in_whole_units() {
 }
 
 #[test]
-fn fineract_down_payment_with_flat_interest_on_what_was_drawn() {
+fn fineract_down_payment_with_flat_interest_on_drawn_amount() {
     let terms = Terms {
         accrual: Accrual::PerPeriod,
         interest: InterestMethod::Flat,
@@ -256,7 +256,7 @@ fn fineract_two_draws_on_the_first_day() {
 
 /// Expects `principal interest` of every row; a row of several like `n x principal interest` stands for n rows.
 fn expect_rows(terms: &Terms, expected: &str) {
-    let got: Vec<String> = common::parts(terms)
+    let actual: Vec<String> = common::parts(terms)
         .iter()
         .map(|(principal, interest, _)| format!("{principal} {interest}"))
         .collect();
@@ -266,7 +266,7 @@ fn expect_rows(terms: &Terms, expected: &str) {
             None => vec![line.to_owned()],
         })
         .collect();
-    assert_eq!(got, expected);
+    assert_eq!(actual, expected);
 }
 
 /// 5,000 at 12 % over eighteen months, charged per period, instalments in whole units.
@@ -400,7 +400,7 @@ fn fineract_three_months_without_principal() {
 }
 
 #[test]
-fn fineract_six_months_without_principal_and_three_without_a_bill_for_interest() {
+fn fineract_six_months_principal_grace_and_three_months_interest_grace() {
     let terms = Terms { grace: Grace { principal: 6, interest: 3, interest_free: 0 }, ..eighteen_months() };
     expect_rows(
         &terms,
@@ -482,7 +482,7 @@ fn fineract_seven_per_cent_30_360() {
 }
 
 #[test]
-fn fineract_four_weeks_at_a_fifty_second_of_the_year() {
+fn fineract_four_weeks_accrued_per_period() {
     // 24 % a year is 24/52 % a week.
     let terms = Terms {
         timing: period(PeriodUnit::Week, 1, 4),
@@ -500,7 +500,7 @@ fn fineract_four_weeks_at_a_fifty_second_of_the_year() {
 
 /// numpy-financial's `pmt`, rolled forward in decimals: `check/annuity.py`.
 #[test]
-fn numpy_financial_agrees() {
+fn matches_numpy_financial() {
     for (principal, annual, periods, every, first, last, total_interest) in [
         ("300000.00", "3.7", 96, 1, "2690.06 925.00", "3604.35 11.11", "47046.16"),
         ("300000.00", "6.5", 360, 1, "271.20 1625.00", "1890.67 10.24", "382636.71"),
@@ -526,7 +526,7 @@ fn numpy_financial_agrees() {
 
 /// The level of a thirty-year mortgage, rounded up as lenders do, by the Python package mortgagemath.
 #[test]
-fn a_mortgage_calculator_agrees() {
+fn matches_mortgagemath() {
     let terms = Terms {
         accrual: Accrual::PerPeriod,
         day_count: DayCount::Thirty360,
@@ -653,7 +653,7 @@ fn fineract_a_first_period_of_seventeen_days() {
 }
 
 #[test]
-fn fineract_draws_that_come_after_the_first_day() {
+fn fineract_draws_after_the_first_day() {
     let terms = Terms {
         disbursements: draws(&[("2024-01-05", "100.00"), ("2024-01-08", "50.00"), ("2024-01-08", "25.00")]),
         principal: money("175.00"),

@@ -22,7 +22,7 @@ fn instalments(schedule: &Schedule) -> Vec<Instalment> {
 }
 
 /// The figures of each row, without its day.
-fn figures(schedule: &Schedule) -> Vec<(Money, Money, Money, Money)> {
+fn amounts(schedule: &Schedule) -> Vec<(Money, Money, Money, Money)> {
     schedule.instalments.iter().map(|row| (row.principal, row.interest, row.fees, row.outstanding)).collect()
 }
 
@@ -30,13 +30,13 @@ fn figures(schedule: &Schedule) -> Vec<(Money, Money, Money, Money)> {
 fn level_by_substitution(principal: Money, factors: &[Factor]) -> BigRational {
     let one = BigRational::from_integer(1.into());
     let mut constant = BigRational::from_integer(BigInt::from(principal.get()));
-    let mut times = BigRational::from_integer(0.into());
+    let mut coefficient = BigRational::from_integer(0.into());
     for factor in factors {
         let growth = &one + factor.to_rational();
         constant *= &growth;
-        times = times * growth + &one;
+        coefficient = coefficient * growth + &one;
     }
-    constant / times
+    constant / coefficient
 }
 
 proptest! {
@@ -86,14 +86,14 @@ proptest! {
         let exact = level_by_substitution(terms.principal, &factors);
         let level = terms.rounding.mode.round(&exact, terms.rounding.instalment_unit()).unwrap();
         // Where a period bears more than the level, it pays interest only and a new level follows.
-        let kept = rows[..rows.len() - 1].iter().take_while(|row| row.interest <= level);
-        for row in kept {
+        let level_rows = rows[..rows.len() - 1].iter().take_while(|row| row.interest <= level);
+        for row in level_rows {
             prop_assert!(row.total == level || row.outstanding.is_zero());
         }
     }
 
     #[test]
-    fn money_has_no_scale(terms in any_terms(), scale in 2_u128..1_000) {
+    fn schedule_scales_linearly_with_amounts(terms in any_terms(), scale in 2_u128..1_000) {
         let times = |money: Money| Money::new(money.get() * scale);
         let mut scaled = terms.clone();
         scaled.principal = times(terms.principal);
@@ -103,20 +103,20 @@ proptest! {
         scaled.fees.iter_mut().for_each(|fee| fee.amount = times(fee.amount));
         let (plain, scaled) = (schedule(&terms).unwrap(), schedule(&scaled).unwrap());
         let expected: Vec<_> =
-            figures(&plain).into_iter().map(|(a, b, c, d)| (times(a), times(b), times(c), times(d))).collect();
-        prop_assert_eq!(figures(&scaled), expected);
+            amounts(&plain).into_iter().map(|(a, b, c, d)| (times(a), times(b), times(c), times(d))).collect();
+        prop_assert_eq!(amounts(&scaled), expected);
     }
 
     #[test]
-    fn only_the_length_of_periods_counts_in_days_and_weeks(terms in plain_terms(), days in 1_i64..4_000) {
+    fn daily_and_weekly_schedules_do_not_depend_on_the_start_date(terms in plain_terms(), days in 1_i64..4_000) {
         let regular = matches!(&terms.timing, Timing::Regular { period, .. } if period.unit != PeriodUnit::Month);
         prop_assume!(regular && terms.day_count != DayCount::ActualActual);
-        let moved = Terms { disbursed_on: terms.disbursed_on.plus_days(days).unwrap(), ..terms.clone() };
-        prop_assert_eq!(figures(&schedule(&moved).unwrap()), figures(&schedule(&terms).unwrap()));
+        let shifted = Terms { disbursed_on: terms.disbursed_on.plus_days(days).unwrap(), ..terms.clone() };
+        prop_assert_eq!(amounts(&schedule(&shifted).unwrap()), amounts(&schedule(&terms).unwrap()));
     }
 
     #[test]
-    fn a_daily_rate_is_a_yearly_one_over_the_days_of_the_year(terms in any_terms()) {
+    fn daily_rate_equals_its_annualised_rate(terms in any_terms()) {
         prop_assume!(terms.day_count != DayCount::ActualActual && terms.rate.basis == RateBasis::Daily);
         let percent = terms.rate.percent;
         let yearly = Percent::new(percent.numerator() * terms.day_count.year_days(), percent.denominator()).unwrap();
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn listed_due_days_come_to_the_same(terms in plain_terms()) {
+    fn listed_due_dates_give_the_same_schedule(terms in plain_terms()) {
         // Periods of days and weeks count 30 days a month only once nobody says what they are.
         prop_assume!(terms.accrual == Accrual::Daily && !terms.day_count.counts_months());
         let mut listed = terms.clone();
@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn two_draws_on_a_day_are_one(terms in any_terms(), split in 1_u128..99) {
+    fn draws_on_the_same_day_are_equivalent_to_one(terms in any_terms(), split in 1_u128..99) {
         prop_assume!(terms.down_payment.is_none());
         let mut parts = terms.clone();
         parts.disbursements = (terms.draws().iter())
@@ -148,20 +148,20 @@ proptest! {
     }
 
     #[test]
-    fn fees_change_nothing_but_totals(terms in any_terms()) {
+    fn fees_affect_only_totals(terms in any_terms()) {
         let without = schedule(&Terms { fees: Vec::new(), ..terms.clone() }).unwrap();
         let with = schedule(&terms).unwrap();
         let parts = |row: &Instalment| (row.due, row.principal, row.interest, row.outstanding);
-        let kept = with.instalments.iter().filter(|row| row.kind != RowKind::Fees);
+        let level_rows = with.instalments.iter().filter(|row| row.kind != RowKind::Fees);
         prop_assert_eq!(
-            kept.map(parts).collect::<Vec<_>>(),
+            level_rows.map(parts).collect::<Vec<_>>(),
             without.instalments.iter().map(parts).collect::<Vec<_>>()
         );
         prop_assert_eq!(with.total_interest, without.total_interest);
     }
 
     #[test]
-    fn grace_on_interest_moves_no_principal(terms in any_terms()) {
+    fn interest_grace_does_not_affect_principal(terms in any_terms()) {
         let billed = Terms { grace: fen_terms::Grace { interest: 0, ..terms.grace }, ..terms.clone() };
         let principal = |terms: &Terms| schedule(terms).unwrap().instalments.iter().map(|row| row.principal).collect::<Vec<_>>();
         prop_assert_eq!(principal(&billed), principal(&terms));
@@ -184,13 +184,13 @@ proptest! {
     }
 
     #[test]
-    fn no_rate_no_interest(terms in any_terms()) {
+    fn zero_rate_accrues_no_interest(terms in any_terms()) {
         let free = Terms { rate: Rate::annual(Percent::ZERO), ..terms };
         prop_assert!(schedule(&free).unwrap().total_interest.is_zero());
     }
 
     #[test]
-    fn a_single_draw_is_spread_alike_over_the_whole_or_the_remaining_term(terms in any_terms()) {
+    fn single_draw_is_the_same_over_whole_or_remaining_term(terms in any_terms()) {
         prop_assume!(terms.disbursements.is_empty() && terms.interest == InterestMethod::Flat);
         let spread = |later_draws| schedule(&Terms { later_draws, ..terms.clone() }).unwrap();
         let (remaining, whole) = (spread(LaterDraws::RemainingTerm), spread(LaterDraws::WholeTerm));

@@ -18,17 +18,17 @@ use std::path::Path;
 use std::process::Command;
 
 const MAGIC: &[u8; 8] = b"FENSEAL1";
-const NAME_BYTES: usize = 8;
+const KEY_ID_BYTES: usize = 8;
 const SALT_BYTES: usize = 32;
-pub(crate) const HEAD_BYTES: usize = MAGIC.len() + NAME_BYTES + SALT_BYTES;
+pub(crate) const HEADER_BYTES: usize = MAGIC.len() + KEY_ID_BYTES + SALT_BYTES;
 const TAG_BYTES: usize = 16;
 const KEY_BYTES: usize = 32;
 
 /// By so much a sealed file is longer.
-pub const SEAL_BYTES: u64 = (HEAD_BYTES + TAG_BYTES) as u64;
+pub const SEAL_OVERHEAD_BYTES: u64 = (HEADER_BYTES + TAG_BYTES) as u64;
 
 struct FileKey {
-    name: [u8; NAME_BYTES],
+    id: [u8; KEY_ID_BYTES],
     secret: [u8; KEY_BYTES],
 }
 
@@ -42,11 +42,11 @@ impl std::fmt::Debug for Keys {
 }
 
 /// What [`Keys::open`] says where the key is another one.
-pub const NOT_GIVEN: &str = "it is encrypted under a key that was not given";
+pub const UNKNOWN_KEY_ERROR: &str = "it is encrypted under a key that was not given";
 
 /// Whether a file's bytes are sealed.
 pub fn is_sealed(bytes: &[u8]) -> bool {
-    bytes.starts_with(MAGIC) && bytes.len() >= HEAD_BYTES + TAG_BYTES
+    bytes.starts_with(MAGIC) && bytes.len() >= HEADER_BYTES + TAG_BYTES
 }
 
 impl Keys {
@@ -57,20 +57,20 @@ impl Keys {
     pub fn read(text: &str) -> Result<Self, String> {
         let lines = text.lines().map(str::trim).enumerate();
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-        let key = |(place, line): (usize, &str)| {
+        let key = |(index, line): (usize, &str)| {
             let secret =
                 HEXLOWER_PERMISSIVE.decode(line.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
             let secret: [u8; KEY_BYTES] = secret.ok_or_else(|| {
                 format!(
                     "line {}: a key is 64 hexadecimal digits, as `openssl rand -hex 32` makes them",
-                    place + 1
+                    index + 1
                 )
             })?;
-            let mut name = [0; NAME_BYTES];
+            let mut name = [0; KEY_ID_BYTES];
             name.copy_from_slice(
-                &digest(&SHA256, &[b"fen key ", &secret[..]].concat()).as_ref()[..NAME_BYTES],
+                &digest(&SHA256, &[b"fen key ", &secret[..]].concat()).as_ref()[..KEY_ID_BYTES],
             );
-            Ok(FileKey { name, secret })
+            Ok(FileKey { id: name, secret })
         };
         let keys = lines.map(key).collect::<Result<Vec<_>, String>>()?;
         if keys.is_empty() { Err("there is no key in it".to_owned()) } else { Ok(Self(keys)) }
@@ -80,7 +80,7 @@ impl Keys {
     ///
     /// # Errors
     /// It cannot be read, or as [`Keys::read`].
-    pub fn in_file(file: &Path) -> Result<Self, String> {
+    pub fn from_file(file: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
         text.and_then(|text| Self::read(&text)).map_err(|reason| format!("{}: {reason}", file.display()))
     }
@@ -89,42 +89,42 @@ impl Keys {
     ///
     /// # Errors
     /// It fails, or as [`Keys::read`].
-    pub fn of_command(command: &str) -> Result<Self, String> {
-        let told = Command::new("sh")
+    pub fn from_command(command: &str) -> Result<Self, String> {
+        let output = Command::new("sh")
             .args(["-c", command])
             .output()
             .map_err(|error| format!("{command}: {error}"))?;
-        if !told.status.success() {
-            let words = String::from_utf8_lossy(&told.stderr);
-            return Err(format!("{command}: {}: {}", told.status, words.trim()));
+        if !output.status.success() {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            return Err(format!("{command}: {}: {}", output.status, stderr.trim()));
         }
-        Self::read(&String::from_utf8_lossy(&told.stdout)).map_err(|reason| format!("{command}: {reason}"))
+        Self::read(&String::from_utf8_lossy(&output.stdout)).map_err(|reason| format!("{command}: {reason}"))
     }
 
     /// Whether the first key has sealed it.
     pub fn is_newest(&self, bytes: &[u8]) -> bool {
         self.0
             .first()
-            .is_some_and(|key| bytes.get(MAGIC.len()..).is_some_and(|rest| rest.starts_with(&key.name)))
+            .is_some_and(|key| bytes.get(MAGIC.len()..).is_some_and(|rest| rest.starts_with(&key.id)))
     }
 
     /// Seals what is to lie under a name.
     ///
     /// # Errors
     /// The system has no randomness.
-    pub fn seal(&self, name: &str, plain: &[u8]) -> Result<Vec<u8>, String> {
+    pub fn seal(&self, name: &str, plaintext: &[u8]) -> Result<Vec<u8>, String> {
         let failed = |_| "the system has no randomness, or the cipher fails".to_owned();
         let key = self.0.first().ok_or("there is no key")?;
         let mut salt = [0; SALT_BYTES];
         SystemRandom::new().fill(&mut salt).map_err(failed)?;
-        let mut sealed = Vec::with_capacity(HEAD_BYTES + plain.len() + TAG_BYTES);
+        let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + TAG_BYTES);
         sealed.extend_from_slice(MAGIC);
-        sealed.extend_from_slice(&key.name);
+        sealed.extend_from_slice(&key.id);
         sealed.extend_from_slice(&salt);
-        sealed.extend_from_slice(plain);
-        let (head, content) = sealed.split_at_mut(HEAD_BYTES);
-        let about = Aad::from([&*head, name.as_bytes()].concat());
-        let tag = key.cipher(&salt)?.seal_in_place_separate_tag(once(), about, content).map_err(failed)?;
+        sealed.extend_from_slice(plaintext);
+        let (header, content) = sealed.split_at_mut(HEADER_BYTES);
+        let associated_data = Aad::from([&*header, name.as_bytes()].concat());
+        let tag = key.cipher(&salt)?.seal_in_place_separate_tag(fixed_nonce(), associated_data, content).map_err(failed)?;
         sealed.extend_from_slice(tag.as_ref());
         Ok(sealed)
     }
@@ -134,21 +134,21 @@ impl Keys {
     /// # Errors
     /// In words: another key, another name, or changed bytes.
     pub fn open(&self, name: &str, mut sealed: Vec<u8>) -> Result<Vec<u8>, String> {
-        let (head, content) = sealed.split_at_mut_checked(HEAD_BYTES).ok_or("it is cut off")?;
-        let key = self.0.iter().find(|key| head[MAGIC.len()..].starts_with(&key.name));
-        let key = key.ok_or(NOT_GIVEN)?;
+        let (header, content) = sealed.split_at_mut_checked(HEADER_BYTES).ok_or("it is cut off")?;
+        let key = self.0.iter().find(|key| header[MAGIC.len()..].starts_with(&key.id));
+        let key = key.ok_or(UNKNOWN_KEY_ERROR)?;
         let mut salt = [0; SALT_BYTES];
-        salt.copy_from_slice(&head[HEAD_BYTES - SALT_BYTES..]);
-        let about = Aad::from([&*head, name.as_bytes()].concat());
-        let opened = key.cipher(&salt)?.open_in_place(once(), about, content);
+        salt.copy_from_slice(&header[HEADER_BYTES - SALT_BYTES..]);
+        let associated_data = Aad::from([&*header, name.as_bytes()].concat());
+        let opened = key.cipher(&salt)?.open_in_place(fixed_nonce(), associated_data, content);
         let length = opened.map_err(|_| "it is damaged, or was put in another one's place")?.len();
-        sealed.truncate(HEAD_BYTES + length);
-        Ok(sealed.split_off(HEAD_BYTES))
+        sealed.truncate(HEADER_BYTES + length);
+        Ok(sealed.split_off(HEADER_BYTES))
     }
 }
 
 /// A key that follows from a salt seals one file only.
-fn once() -> Nonce {
+fn fixed_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
 
@@ -169,28 +169,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_opens_with_its_key_in_its_place_and_unchanged() {
+    fn decryption_needs_the_right_key_name_and_bytes() {
         let (old, new) = ("11".repeat(32), "22".repeat(32));
-        let before = Keys::read(&format!("# of 2026\n{old}\n")).unwrap();
-        let after = Keys::read(&format!("{new}\n{old}")).unwrap();
-        for plain in [&b""[..], b"a page", &vec![7; 100_000]] {
-            let sealed = before.seal("page", plain).unwrap();
-            assert_eq!(sealed.len() as u64, plain.len() as u64 + SEAL_BYTES);
-            assert!(is_sealed(&sealed) && !sealed.ends_with(plain) || plain.is_empty());
-            assert_eq!(after.open("page", sealed.clone()).unwrap(), plain, "the old key still opens");
-            assert!(before.is_newest(&sealed) && !after.is_newest(&sealed));
-            assert!(after.open("another", sealed.clone()).unwrap_err().contains("another one's place"));
+        let old_keys = Keys::read(&format!("# of 2026\n{old}\n")).unwrap();
+        let rotated_keys = Keys::read(&format!("{new}\n{old}")).unwrap();
+        for plaintext in [&b""[..], b"a page", &vec![7; 100_000]] {
+            let sealed = old_keys.seal("page", plaintext).unwrap();
+            assert_eq!(sealed.len() as u64, plaintext.len() as u64 + SEAL_OVERHEAD_BYTES);
+            assert!(is_sealed(&sealed) && !sealed.ends_with(plaintext) || plaintext.is_empty());
+            assert_eq!(rotated_keys.open("page", sealed.clone()).unwrap(), plaintext, "the old key still opens");
+            assert!(old_keys.is_newest(&sealed) && !rotated_keys.is_newest(&sealed));
+            assert!(rotated_keys.open("another", sealed.clone()).unwrap_err().contains("another one's place"));
             assert!(
                 Keys::read(&new).unwrap().open("page", sealed.clone()).unwrap_err().contains("not given")
             );
-            for place in [0, 9, 20, HEAD_BYTES, sealed.len() - 1] {
-                let mut changed = sealed.clone();
-                changed[place] ^= 1;
-                assert!(after.open("page", changed).is_err(), "changed at {place}");
+            for offset in [0, 9, 20, HEADER_BYTES, sealed.len() - 1] {
+                let mut tampered = sealed.clone();
+                tampered[offset] ^= 1;
+                assert!(rotated_keys.open("page", tampered).is_err(), "changed at {offset}");
             }
         }
         assert!(Keys::read("").is_err() && Keys::read("abc").unwrap_err().contains("line 1"));
-        assert_eq!(format!("{after:?}"), "2 keys");
-        assert!(Keys::of_command("exit 3").is_err() && Keys::of_command(&format!("echo {old}")).is_ok());
+        assert_eq!(format!("{rotated_keys:?}"), "2 keys");
+        assert!(Keys::from_command("exit 3").is_err() && Keys::from_command(&format!("echo {old}")).is_ok());
     }
 }

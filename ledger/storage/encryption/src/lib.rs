@@ -4,7 +4,7 @@
 //! end and read at places, as payment files are.
 
 pub mod keys;
-pub mod pieces;
+pub mod chunked;
 
 pub use keys::Keys;
-pub use pieces::{EncryptedWriter, FileContent};
+pub use chunked::{EncryptedWriter, FileContent};

@@ -1,6 +1,6 @@
 //! Without the feature `sled`: an index that covers nothing, so that searches read all of history.
 
-use crate::{BrokenIndex, FeedFault, IndexKind, IndexSource};
+use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
 use std::marker::PhantomData;
 use std::path::Path;
 
@@ -43,7 +43,7 @@ impl Lookup {
         _kind: IndexKind,
         _source: &S,
         _is_wanted: &dyn Fn() -> bool,
-    ) -> Result<(), FeedFault> {
+    ) -> Result<(), FeedError> {
         Ok(())
     }
 }
@@ -61,7 +61,7 @@ impl KeyPlaces<'_> {
     }
 
     /// There is nothing left to tell.
-    pub fn untold(&self) -> std::ops::Range<u64> {
+    pub fn remaining(&self) -> std::ops::Range<u64> {
         0..0
     }
 }

@@ -9,13 +9,13 @@ use bincode::{Decode, Encode};
 /// The largest table, so that damaged lengths cost no memory.
 const BYTES_MAX: usize = 16 << 20;
 
-const FORM: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
+const CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
     bincode::config::standard().with_fixed_int_encoding().with_limit::<BYTES_MAX>();
 
 /// A table's bytes. `sum` is its checksum, over version and content.
 pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
-    let content = bincode::encode_to_vec(table, FORM).expect("a table of plain numbers can be written");
+    let content = bincode::encode_to_vec(table, CONFIG).expect("a table of plain numbers can be written");
     bytes.extend_from_slice(&content);
     let sum = sum(&bytes[4..]);
     bytes[..4].copy_from_slice(&sum);
@@ -24,11 +24,11 @@ pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -
 
 /// The table that [`pack`] made, if it holds and has this version.
 pub fn unpack<T: Decode<()>>(version: u8, bytes: &[u8], sum: impl Fn(&[u8]) -> [u8; 4]) -> Option<T> {
-    let (stated, body) = bytes.split_first_chunk::<4>()?;
-    let (found, content) = body.split_first()?;
-    if *stated != sum(body) || *found != version {
+    let (stored_checksum, body) = bytes.split_first_chunk::<4>()?;
+    let (stored_version, content) = body.split_first()?;
+    if *stored_checksum != sum(body) || *stored_version != version {
         return None;
     }
-    let (table, read) = bincode::decode_from_slice(content, FORM).ok()?;
-    (read == content.len()).then_some(table)
+    let (table, consumed) = bincode::decode_from_slice(content, CONFIG).ok()?;
+    (consumed == content.len()).then_some(table)
 }

@@ -22,22 +22,22 @@ mod absent;
 #[cfg(feature = "sled")]
 pub mod cold;
 #[cfg(feature = "sled")]
-mod index_folder;
+mod index_dir;
 #[cfg(feature = "sled")]
 mod run;
 #[cfg(all(test, feature = "sled"))]
 mod tests;
 
 #[cfg(not(feature = "sled"))]
-pub use absent::{KeyPlaces, Lookup};
+pub use absent::{KeyPositions, Lookup};
 #[cfg(feature = "sled")]
-pub use index_folder::{KeyPlaces, Lookup};
+pub use index_dir::{KeyPositions, Lookup};
 
 use std::fmt;
 use std::sync::Arc;
 
 /// Places in a unit.
-pub const UNIT_PLACES: u32 = 65_536;
+pub const UNIT_POSITIONS: u32 = 65_536;
 /// Units in the largest run.
 pub const RUN_UNITS_MAX: u32 = 64;
 
@@ -61,7 +61,7 @@ impl IndexKind {
 }
 
 /// What a unit is known by: equal names mean equal entries.
-pub type UnitName = [u8; 32];
+pub type UnitFingerprint = [u8; 32];
 
 /// A key, and the place in its unit that bears it.
 pub type IndexEntry = (u128, u32);
@@ -69,25 +69,25 @@ pub type IndexEntry = (u128, u32);
 /// What an index is made from.
 pub trait IndexSource {
     /// Why a unit cannot be told.
-    type Fault: fmt::Display;
+    type Error: fmt::Display;
 
     /// How many complete units there are.
     ///
     /// # Errors
     /// Where the source is gone.
-    fn units(&self) -> Result<u32, Self::Fault>;
+    fn units(&self) -> Result<u32, Self::Error>;
 
     /// What a unit is known by; `None` where that cannot be told now.
     ///
     /// # Errors
     /// Where the source is gone.
-    fn name(&self, unit: u32) -> Result<Option<UnitName>, Self::Fault>;
+    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, Self::Error>;
 
     /// A unit's entries, in any order.
     ///
     /// # Errors
     /// Where the unit cannot be read.
-    fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, Self::Fault>;
+    fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, Self::Error>;
 }
 
 /// The index cannot answer; it is made again.
@@ -97,7 +97,7 @@ pub struct BrokenIndex(pub Arc<str>);
 
 /// Why feeding stopped.
 #[derive(Debug, thiserror::Error)]
-pub enum FeedFault {
+pub enum FeedError {
     /// The index broke; the next feeding begins with an empty one.
     #[error(transparent)]
     Broken(#[from] BrokenIndex),

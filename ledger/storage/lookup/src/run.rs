@@ -3,7 +3,7 @@
 //! A bucket's pages are values of sled, at most [`PAGE_ENTRIES`] entries each, far below the sizes that sled keeps in
 //! files of their own. Each begins with a crc32c over its key and what follows, and says how many pages its bucket has.
 
-use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_PLACES, cold};
+use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_POSITIONS, cold};
 use bincode::{Decode, Encode};
 use std::ops::Range;
 
@@ -14,10 +14,10 @@ const BUCKET_ENTRIES: usize = 128;
 /// Four of hash, three of place.
 const ENTRY_BYTES: usize = 7;
 /// Checksum and count of pages.
-const HEAD_BYTES: usize = 8;
+const HEADER_BYTES: usize = 8;
 
 /// An entry as it is kept: the key's hash, and the place, counted from the first of its run.
-pub(crate) type Hashed = (u32, u32);
+pub(crate) type HashedEntry = (u32, u32);
 
 const fn multiply_mix(value: u64) -> u64 {
     let mixed = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -49,13 +49,13 @@ impl IndexRun {
     }
 
     /// The place of an entry, counted over all units.
-    pub(crate) fn place(&self, offset: u32) -> u64 {
-        u64::from(self.first) * u64::from(UNIT_PLACES) + u64::from(offset)
+    pub(crate) fn position(&self, offset: u32) -> u64 {
+        u64::from(self.first) * u64::from(UNIT_POSITIONS) + u64::from(offset)
     }
 
     /// Its places.
-    pub(crate) fn places(&self) -> Range<u64> {
-        self.place(0)..u64::from(self.last + 1) * u64::from(UNIT_PLACES)
+    pub(crate) fn positions(&self) -> Range<u64> {
+        self.position(0)..u64::from(self.last + 1) * u64::from(UNIT_POSITIONS)
     }
 
     /// The bucket of a hash.
@@ -76,33 +76,33 @@ pub(crate) fn bits_for(entries: usize) -> Option<u8> {
 }
 
 /// The hashed entries of a unit that is `unit_offset` units behind the first of its run.
-pub(crate) fn hashed(entries: &[IndexEntry], unit_offset: u32) -> impl Iterator<Item = Hashed> + '_ {
-    entries.iter().map(move |(key, place)| (hash(*key), unit_offset * UNIT_PLACES + place))
+pub(crate) fn hashed(entries: &[IndexEntry], unit_offset: u32) -> impl Iterator<Item = HashedEntry> + '_ {
+    entries.iter().map(move |(key, position)| (hash(*key), unit_offset * UNIT_POSITIONS + position))
 }
 
 /// The key of a page of a run's bucket. Pages sort by run, bucket and number.
 pub(crate) fn page_key(run: &IndexRun, bucket: u32, page: u32) -> [u8; 17] {
     let mut key = [1; 17];
-    for (place, part) in key[1..].chunks_exact_mut(4).zip([run.first, run.last, bucket, page]) {
-        place.copy_from_slice(&part.to_be_bytes());
+    for (slot, part) in key[1..].chunks_exact_mut(4).zip([run.first, run.last, bucket, page]) {
+        slot.copy_from_slice(&part.to_be_bytes());
     }
     key
 }
 
-fn sum(key: &[u8], body: &[u8]) -> [u8; 4] {
+fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
     crc32c::crc32c_append(crc32c::crc32c(key), body).to_le_bytes()
 }
 
 /// A page's value.
-fn page_value(key: &[u8], pages: u32, entries: &[Hashed]) -> Vec<u8> {
+fn page_value(key: &[u8], pages: u32, entries: &[HashedEntry]) -> Vec<u8> {
     let mut value = vec![0; 4];
     value.extend_from_slice(&pages.to_le_bytes());
     for (hash, offset) in entries {
         value.extend_from_slice(&hash.to_le_bytes());
         value.extend_from_slice(&offset.to_le_bytes()[..3]);
     }
-    let sum = sum(key, &value[4..]);
-    value[..4].copy_from_slice(&sum);
+    let crc = checksum(key, &value[4..]);
+    value[..4].copy_from_slice(&crc);
     value
 }
 
@@ -110,12 +110,12 @@ fn page_value(key: &[u8], pages: u32, entries: &[Hashed]) -> Vec<u8> {
 pub(crate) fn pages<'a>(
     run: &'a IndexRun,
     bucket: u32,
-    entries: &'a [Hashed],
+    entries: &'a [HashedEntry],
 ) -> impl Iterator<Item = ([u8; 17], Vec<u8>)> + 'a {
     let count = u32::try_from(entries.len().div_ceil(PAGE_ENTRIES).max(1)).unwrap_or(u32::MAX);
-    (0..count).zip((0usize..).step_by(PAGE_ENTRIES)).map(move |(page, begin)| {
+    (0..count).zip((0usize..).step_by(PAGE_ENTRIES)).map(move |(page, start)| {
         let key = page_key(run, bucket, page);
-        let part = &entries[begin..entries.len().min(begin + PAGE_ENTRIES)];
+        let part = &entries[start..entries.len().min(start + PAGE_ENTRIES)];
         let value = page_value(&key, count, part);
         (key, value)
     })
@@ -125,14 +125,14 @@ pub(crate) fn pages<'a>(
 pub(crate) fn read_page<'a>(
     key: &[u8],
     value: &'a [u8],
-) -> Option<(u32, impl Iterator<Item = Hashed> + use<'a>)> {
-    let (stated, body) = value.split_first_chunk::<4>()?;
-    if *stated != sum(key, body) || value.len() < HEAD_BYTES {
+) -> Option<(u32, impl Iterator<Item = HashedEntry> + use<'a>)> {
+    let (stored_checksum, body) = value.split_first_chunk::<4>()?;
+    if *stored_checksum != checksum(key, body) || value.len() < HEADER_BYTES {
         return None;
     }
     let (count, entries) = body.split_first_chunk::<4>()?;
     let entries = entries.chunks_exact(ENTRY_BYTES).map(|entry| {
-        let byte = |at: usize| entry.get(at).copied().unwrap_or(0);
+        let byte = |index: usize| entry.get(index).copied().unwrap_or(0);
         let hash = u32::from_le_bytes([byte(0), byte(1), byte(2), byte(3)]);
         (hash, u32::from_le_bytes([byte(4), byte(5), byte(6), 0]))
     });
@@ -146,20 +146,20 @@ const LIST_VERSION: u8 = 2;
 
 /// The list of runs as a value.
 pub(crate) fn list_value(runs: &[IndexRun]) -> Vec<u8> {
-    cold::pack(LIST_VERSION, &runs, |bytes| sum(&LIST_KEY, bytes))
+    cold::pack(LIST_VERSION, &runs, |bytes| checksum(&LIST_KEY, bytes))
 }
 
 /// The list of runs, if the value holds and they lie in a row from the first unit on.
 pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
-    let runs: Vec<IndexRun> = cold::unpack(LIST_VERSION, value, |bytes| sum(&LIST_KEY, bytes))?;
+    let runs: Vec<IndexRun> = cold::unpack(LIST_VERSION, value, |bytes| checksum(&LIST_KEY, bytes))?;
     let mut next = 0;
     for run in &runs {
-        let is_sound = run.first == next
+        let is_valid = run.first == next
             && run.last >= run.first
             && run.last < u32::MAX
             && run.units() <= RUN_UNITS_MAX
             && run.bits.is_none_or(|bits| bits <= 16);
-        if !is_sound {
+        if !is_valid {
             return None;
         }
         next = run.last + 1;
@@ -168,10 +168,10 @@ pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
 }
 
 /// The neighbouring runs that are to become one: eight of one size, not yet of the largest.
-pub(crate) fn due(runs: &[IndexRun]) -> Option<Range<usize>> {
+pub(crate) fn runs_to_merge(runs: &[IndexRun]) -> Option<Range<usize>> {
     const FAN_IN: usize = 8;
     let last = runs.last()?;
-    let of_its_size = runs.iter().rev().take_while(|run| run.units() == last.units()).count();
-    let merges = of_its_size >= FAN_IN && last.units() < RUN_UNITS_MAX;
-    merges.then(|| runs.len() - FAN_IN..runs.len())
+    let same_size_count = runs.iter().rev().take_while(|run| run.units() == last.units()).count();
+    let should_merge = same_size_count >= FAN_IN && last.units() < RUN_UNITS_MAX;
+    should_merge.then(|| runs.len() - FAN_IN..runs.len())
 }

@@ -1,7 +1,7 @@
 //! The index against a plain map, with its files damaged, cut off and gone.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
-use crate::{IndexEntry, IndexKind, IndexSource, Lookup, UNIT_PLACES, UnitName};
+use crate::{IndexEntry, IndexKind, IndexSource, Lookup, UNIT_POSITIONS, UnitFingerprint};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,18 +13,18 @@ use std::sync::Mutex;
 struct Units {
     units: Vec<Vec<IndexEntry>>,
     /// Part of every name: books that differ.
-    books: u8,
+    ledger_tag: u8,
 }
 
 impl IndexSource for Units {
-    type Fault = String;
+    type Error = String;
 
     fn units(&self) -> Result<u32, String> {
         Ok(u32::try_from(self.units.len()).unwrap())
     }
 
-    fn name(&self, unit: u32) -> Result<Option<UnitName>, String> {
-        let mut name = [self.books; 32];
+    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, String> {
+        let mut name = [self.ledger_tag; 32];
         name[..4].copy_from_slice(&unit.to_le_bytes());
         Ok(Some(name))
     }
@@ -36,26 +36,26 @@ impl IndexSource for Units {
 
 impl Units {
     /// Units with keys below `keys`, each of them in many places; every fifth unit has none.
-    fn drawn(count: u32, entries: u32, keys: u32) -> Self {
+    fn random(count: u32, entries: u32, keys: u32) -> Self {
         let mut seed = 1u64;
-        let mut draw = |below: u32| {
+        let mut next_random = |bound: u32| {
             seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            u32::try_from((seed >> 33) % u64::from(below)).unwrap()
+            u32::try_from((seed >> 33) % u64::from(bound)).unwrap()
         };
         let mut unit = |number: u32| {
             let entries = if number % 5 == 4 { 0 } else { entries };
-            (0..entries).map(|_| (u128::from(draw(keys)) << 60, draw(UNIT_PLACES))).collect()
+            (0..entries).map(|_| (u128::from(next_random(keys)) << 60, next_random(UNIT_POSITIONS))).collect()
         };
-        Self { units: (0..count).map(&mut unit).collect(), books: 0 }
+        Self { units: (0..count).map(&mut unit).collect(), ledger_tag: 0 }
     }
 
-    fn places(&self, key: u128) -> BTreeSet<u64> {
-        let mut places = BTreeSet::new();
+    fn positions(&self, key: u128) -> BTreeSet<u64> {
+        let mut positions = BTreeSet::new();
         for (unit, entries) in (0u64..).zip(&self.units) {
             let of_key = entries.iter().filter(|(other, _)| *other == key);
-            places.extend(of_key.map(|(_, place)| unit * u64::from(UNIT_PLACES) + u64::from(*place)));
+            positions.extend(of_key.map(|(_, position)| unit * u64::from(UNIT_POSITIONS) + u64::from(*position)));
         }
-        places
+        positions
     }
 }
 
@@ -71,57 +71,57 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
         for is_reversed in [false, true] {
             let Ok(found) = lookup.find(KIND, key, is_reversed) else { return };
             let covered = found.covered();
-            let mut told = Vec::new();
-            for places in found {
-                let Ok(places) = places else { return };
-                told.extend(places);
+            let mut returned = Vec::new();
+            for positions in found {
+                let Ok(positions) = positions else { return };
+                returned.extend(positions);
             }
             // Another key's hash may be the same: more may be told, never less.
-            let told_set: BTreeSet<u64> = told.iter().copied().collect();
-            let mut wanted = units.places(key).into_iter().filter(|place| *place < covered);
-            assert!(wanted.all(|place| told_set.contains(&place)), "key {key:x} is told short");
-            assert!(told.is_sorted_by(|one, next| if is_reversed { one >= next } else { one <= next }));
+            let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
+            let mut expected = units.positions(key).into_iter().filter(|position| *position < covered);
+            assert!(expected.all(|position| returned_set.contains(&position)), "key {key:x} is told short");
+            assert!(returned.is_sorted_by(|one, next| if is_reversed { one >= next } else { one <= next }));
         }
     }
 }
 
-fn is_whole(lookup: &Lookup, units: &Units) -> bool {
-    lookup.covered(KIND) == units.units.len() as u64 * u64::from(UNIT_PLACES)
+fn is_complete(lookup: &Lookup, units: &Units) -> bool {
+    lookup.covered(KIND) == units.units.len() as u64 * u64::from(UNIT_POSITIONS)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(6))]
 
     #[test]
-    fn the_index_tells_what_a_plain_map_tells(
+    fn index_matches_a_plain_map(
         steps in prop::collection::vec((0u32..30, 0u32..300, any::<bool>()), 1..6),
         keys in 1u32..40,
     ) {
         let directory = tempfile::tempdir().unwrap();
         let mut lookup = Lookup::new(directory.path());
         let mut units = Units::default();
-        for (count, entries, closes) in steps {
-            units.units.extend(Units::drawn(count, entries, keys).units);
+        for (count, entries, reopens) in steps {
+            units.units.extend(Units::random(count, entries, keys).units);
             feed(&lookup, &units);
-            if closes {
+            if reopens {
                 drop(lookup);
                 lookup = Lookup::new(directory.path());
                 feed(&lookup, &units);
             }
-            prop_assert!(is_whole(&lookup, &units));
+            prop_assert!(is_complete(&lookup, &units));
             check(&lookup, &units, keys);
         }
     }
 }
 
 #[test]
-fn runs_grow_and_a_key_that_is_everywhere_is_told() {
+fn runs_merge_and_a_very_frequent_key_is_found() {
     let directory = tempfile::tempdir().unwrap();
     let lookup = Lookup::new(directory.path());
-    let mut units = Units::drawn(70, 40, 7);
-    units.units[3] = (0..UNIT_PLACES).map(|place| (1 << 60, place)).collect();
+    let mut units = Units::random(70, 40, 7);
+    units.units[3] = (0..UNIT_POSITIONS).map(|position| (1 << 60, position)).collect();
     feed(&lookup, &units);
-    assert!(is_whole(&lookup, &units));
+    assert!(is_complete(&lookup, &units));
     let found: Vec<u64> = lookup.find(KIND, 1 << 60, false).unwrap().flat_map(Result::unwrap).collect();
     assert!(found.len() > 65_536);
     check(&lookup, &units, 7);
@@ -135,31 +135,31 @@ fn wait_until_closed(directory: &Path) {
 }
 
 #[test]
-fn other_books_are_not_answered_from_this_index() {
+fn index_of_a_different_ledger_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
-    let units = Units::drawn(9, 50, 9);
+    let units = Units::random(9, 50, 9);
     feed(&Lookup::new(directory.path()), &units);
-    for other in [Units { books: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), books: 0 }] {
+    for other in [Units { ledger_tag: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), ledger_tag: 0 }] {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());
         assert_eq!(lookup.covered(KIND), 0, "nothing is told before it was held against the books");
         assert!(lookup.feed(KIND, &other, &|| true).is_err());
         assert!(lookup.find(KIND, 0, false).is_err());
         feed(&lookup, &other);
-        assert!(is_whole(&lookup, &other));
+        assert!(is_complete(&lookup, &other));
         check(&lookup, &other, 9);
     }
 }
 
 #[test]
-fn a_folder_that_is_gone_costs_only_time() {
+fn deleted_directory_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
-    let units = Units::drawn(20, 100, 9);
+    let units = Units::random(20, 100, 9);
     feed(&Lookup::new(directory.path()), &units);
     fs::remove_dir_all(directory.path()).unwrap();
     let lookup = Lookup::new(directory.path());
     feed(&lookup, &units);
-    assert!(is_whole(&lookup, &units));
+    assert!(is_complete(&lookup, &units));
     check(&lookup, &units, 9);
 }
 
@@ -174,13 +174,13 @@ fn files(directory: &Path) -> Vec<std::path::PathBuf> {
 }
 
 /// Whatever the files say: nothing is told short, and after two feedings the index is whole.
-fn survives(directory: &Path, units: &Units, keys: u32, what: &str) {
+fn assert_recovers(directory: &Path, units: &Units, keys: u32, description: &str) {
     let lookup = Lookup::new(directory);
     let _first = lookup.feed(KIND, units, &|| true);
     check(&lookup, units, keys);
     let _second = lookup.feed(KIND, units, &|| true);
     feed(&lookup, units);
-    assert!(is_whole(&lookup, units), "{what}");
+    assert!(is_complete(&lookup, units), "{description}");
     check(&lookup, units, keys);
 }
 
@@ -193,43 +193,43 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_damaged_file_is_noticed_and_the_index_made_again() {
+fn corrupt_file_is_detected_and_index_rebuilt() {
     let origin = tempfile::tempdir().unwrap();
-    let units = Units::drawn(10, 300, 60);
+    let units = Units::random(10, 300, 60);
     feed(&Lookup::new(origin.path()), &units);
     for (file, path) in files(origin.path()).into_iter().enumerate() {
         let bytes = fs::read(&path).unwrap();
         let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         let step = (used / 24).max(1);
-        for at in (0..used).step_by(step) {
+        for offset in (0..used).step_by(step) {
             let directory = tempfile::tempdir().unwrap();
             copy(origin.path(), directory.path());
             let mut bytes = bytes.clone();
-            for byte in bytes.iter_mut().skip(at).take(1 + at % 64) {
+            for byte in bytes.iter_mut().skip(offset).take(1 + offset % 64) {
                 *byte ^= 0x40;
             }
             fs::write(directory.path().join(path.strip_prefix(origin.path()).unwrap()), bytes).unwrap();
-            survives(directory.path(), &units, 60, &format!("file {file} damaged at {at}"));
+            assert_recovers(directory.path(), &units, 60, &format!("file {file} damaged at {offset}"));
         }
     }
 }
 
 #[test]
-fn cut_off_at_any_moment_it_begins_where_its_list_ends() {
+fn index_resumes_after_a_crash_at_any_point() {
     let origin = tempfile::tempdir().unwrap();
-    let units = Units::drawn(18, 200, 30);
+    let units = Units::random(18, 200, 30);
     let copies: Mutex<Vec<tempfile::TempDir>> = Mutex::default();
     let lookup = Lookup::new(origin.path());
     // What the disk has between two units, while sled is at work.
-    let photograph = || {
+    let take_snapshot = || {
         let directory = tempfile::tempdir().unwrap();
         copy(origin.path(), directory.path());
         copies.lock().unwrap().push(directory);
         true
     };
-    lookup.feed(KIND, &units, &photograph).unwrap();
-    for (moment, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
-        if moment % 2 == 1 {
+    lookup.feed(KIND, &units, &take_snapshot).unwrap();
+    for (snapshot_index, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
+        if snapshot_index % 2 == 1 {
             // A write that was under way is torn.
             for path in files(directory.path()).into_iter().filter(|path| path.ends_with("db")) {
                 let file = fs::OpenOptions::new().write(true).open(path).unwrap();
@@ -237,6 +237,6 @@ fn cut_off_at_any_moment_it_begins_where_its_list_ends() {
                 file.set_len(length - length / 7).unwrap();
             }
         }
-        survives(directory.path(), &units, 30, &format!("cut off at moment {moment}"));
+        assert_recovers(directory.path(), &units, 30, &format!("cut off at moment {snapshot_index}"));
     }
 }

@@ -16,7 +16,7 @@
 #[allow(deprecated, reason = "programs written for release 0.2.0 know them by these names")]
 pub use crate::released::{LedgerTotals, Sum};
 
-use crate::fault::ProofFault;
+use crate::error::ProofError;
 use crate::note::{self, PublicKey, SigningKey};
 use crate::text::{TextLines, hash, is_decimal, leaf_count, number};
 use crate::tree::TreeHead;
@@ -119,21 +119,21 @@ impl Digest {
     ///
     /// # Errors
     /// Any [`ProofFault`] of notes and digests.
-    pub fn open(note: &str, key: &PublicKey) -> Result<Self, ProofFault> {
+    pub fn open(note: &str, key: &PublicKey) -> Result<Self, ProofError> {
         Self::open_at(note, 1, key)
     }
 
-    pub(crate) fn open_at(note: &str, first_line: usize, key: &PublicKey) -> Result<Self, ProofFault> {
+    pub(crate) fn open_at(note: &str, first_line: usize, key: &PublicKey) -> Result<Self, ProofError> {
         let digest = Self::parse(note::open(note, first_line, key)?, first_line)?;
         let shard = digest.origin.strip_prefix(key.name()).and_then(|rest| rest.strip_prefix("/shard/"));
         if shard.and_then(number::<u32>).is_none() {
-            return Err(ProofFault::Origin { origin: digest.origin, name: key.name().to_owned() });
+            return Err(ProofError::Origin { origin: digest.origin, name: key.name().to_owned() });
         }
         let unbalanced = |line: &&DigestTotals| {
             line.debits_posted != line.credits_posted || line.debits_pending != line.credits_pending
         };
         if let Some(line) = digest.totals.iter().find(unbalanced) {
-            return Err(ProofFault::Unbalanced { ledger: line.ledger });
+            return Err(ProofError::Unbalanced { ledger: line.ledger });
         }
         Ok(digest)
     }
@@ -142,17 +142,17 @@ impl Digest {
     ///
     /// # Errors
     /// [`ProofFault::Malformed`], [`ProofFault::Spelling`].
-    pub fn read_unchecked(note: &str) -> Result<Self, ProofFault> {
-        let blank = note.find("\n\n").ok_or(ProofFault::UnknownKind)?;
+    pub fn read_unchecked(note: &str) -> Result<Self, ProofError> {
+        let blank = note.find("\n\n").ok_or(ProofError::UnknownKind)?;
         Self::parse(&note[..=blank], 1)
     }
 
     /// Whose history it is: origin and directory.
-    pub(crate) fn whose(&self) -> String {
+    pub(crate) fn describe_origin(&self) -> String {
         format!("{} (identity {:016x})", self.origin, self.identity)
     }
 
-    fn parse(text: &str, first_line: usize) -> Result<Self, ProofFault> {
+    fn parse(text: &str, first_line: usize) -> Result<Self, ProofError> {
         let mut lines = TextLines::new(text, first_line);
         let origin = lines.take("whose digest it is", |line| (!line.is_empty()).then(|| line.to_owned()))?;
         let size = lines.take("the number of records", leaf_count)?;
@@ -172,12 +172,12 @@ impl Digest {
             books: None,
             totals: Vec::new(),
         };
-        let what = "`total <ledger> <accounts> <four sums>`, by rising ledger";
+        let expected = "`total <ledger> <accounts> <four sums>`, by rising ledger";
         while !lines.is_empty() {
-            let may_be_books = digest.totals.is_empty() && digest.books.is_none();
+            let allows_state_hash = digest.totals.is_empty() && digest.books.is_none();
             let last = digest.totals.last().map(|line| line.ledger);
-            let line = lines.take(what, |line| match line.strip_prefix("books ") {
-                Some(books) if may_be_books => parse_hex(books).map(Extension::Books),
+            let line = lines.take(expected, |line| match line.strip_prefix("books ") {
+                Some(books) if allows_state_hash => parse_hex(books).map(Extension::Books),
                 Some(_) | None => parse_total(line)
                     .filter(|total| last.is_none_or(|last| last < total.ledger))
                     .map(Extension::Total),
@@ -185,11 +185,11 @@ impl Digest {
             match line {
                 Extension::Books(books) => digest.books = Some(books),
                 Extension::Total(total) if digest.totals.len() < TOTALS_MAX => digest.totals.push(total),
-                Extension::Total(_) => return Err(ProofFault::Spelling),
+                Extension::Total(_) => return Err(ProofError::Spelling),
             }
         }
         // Whatever was read in a second spelling (capital digits, say) is refused here.
-        if digest.to_text() == text { Ok(digest) } else { Err(ProofFault::Spelling) }
+        if digest.to_text() == text { Ok(digest) } else { Err(ProofError::Spelling) }
     }
 }
 
@@ -207,22 +207,22 @@ fn parse_date(text: &str) -> Option<Option<String>> {
     if text == "none" {
         return Some(None);
     }
-    let shape = |(index, byte): (usize, u8)| match index {
+    let has_expected_format = |(index, byte): (usize, u8)| match index {
         4 | 7 => byte == b'-',
         _ => byte.is_ascii_digit(),
     };
-    let fits = text.len() == 10 && text.bytes().enumerate().all(shape);
-    fits.then(|| Some(text.to_owned()))
+    let is_valid = text.len() == 10 && text.bytes().enumerate().all(has_expected_format);
+    is_valid.then(|| Some(text.to_owned()))
 }
 
 fn parse_total(line: &str) -> Option<DigestTotals> {
-    let mut words = line.strip_prefix("total ")?.split(' ');
-    let ledger = number(words.next()?)?;
-    let accounts = number(words.next()?)?;
-    let mut sum = || DecimalSum::parse(words.next()?);
+    let mut fields = line.strip_prefix("total ")?.split(' ');
+    let ledger = number(fields.next()?)?;
+    let accounts = number(fields.next()?)?;
+    let mut sum = || DecimalSum::parse(fields.next()?);
     let (debits_posted, credits_posted) = (sum()?, sum()?);
     let (debits_pending, credits_pending) = (sum()?, sum()?);
     let line =
         DigestTotals { ledger, accounts, debits_posted, credits_posted, debits_pending, credits_pending };
-    words.next().is_none().then_some(line)
+    fields.next().is_none().then_some(line)
 }

@@ -16,8 +16,8 @@
 //! Limit: [`NEIGHBOURS_MAX`] records; a name is told anew more often.
 
 use crate::digest::Digest;
-use crate::fault::ProofFault;
-use crate::file::{RECORD_BYTES, put_path, split, take_path};
+use crate::error::ProofError;
+use crate::file::{RECORD_BYTES, write_path, split, read_path};
 use crate::note::PublicKey;
 use crate::text::{TextLines, base64, from_base64, leaf_count, number};
 use crate::tree::{NEIGHBOURS_MAX, TreeHash, check_neighbours};
@@ -51,7 +51,7 @@ impl Excerpt {
             // Writing to a string cannot fail.
             let _ = writeln!(out, "{}", base64(record));
         }
-        put_path(&self.path, &mut out);
+        write_path(&self.path, &mut out);
         out + &self.note
     }
 
@@ -59,7 +59,7 @@ impl Excerpt {
     ///
     /// # Errors
     /// Any [`ProofFault`]: then the file proves nothing.
-    pub fn check(text: &str, key: &PublicKey) -> Result<(Self, Digest), ProofFault> {
+    pub fn check(text: &str, key: &PublicKey) -> Result<(Self, Digest), ProofError> {
         let (head, note, note_line) = split(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.take("`fen/excerpt@v1`", |line| Some(line).filter(|line| *line == KIND))?;
@@ -70,13 +70,13 @@ impl Excerpt {
         })?;
         let record = |_| lines.take("a record, base64 of 128 bytes", from_base64);
         let records = (0..count).map(record).collect::<Result<Vec<[u8; RECORD_BYTES]>, _>>()?;
-        let path = take_path(&mut lines)?;
+        let path = read_path(&mut lines)?;
         let digest = Digest::open_at(note, note_line, key)?;
         let leaves = records.iter().map(|record| TreeHash::leaf(record)).collect();
         check_neighbours(leaves, first, digest.head.size, &path, &digest.head.root)?;
         let excerpt = Self { first, records, path, note: note.to_owned() };
         if excerpt.to_text() != text {
-            return Err(ProofFault::Spelling);
+            return Err(ProofError::Spelling);
         }
         Ok((excerpt, digest))
     }

@@ -10,7 +10,7 @@
 //! ```
 
 use crate::digest::Digest;
-use crate::fault::ProofFault;
+use crate::error::ProofError;
 use crate::note::PublicKey;
 use crate::text::{TextLines, base64, from_base64, hash, leaf_count};
 use crate::tree::{TreeHash, check_consistency, check_inclusion};
@@ -69,7 +69,7 @@ pub enum Checked {
     },
 }
 
-pub(crate) fn put_path(path: &[TreeHash], out: &mut String) {
+pub(crate) fn write_path(path: &[TreeHash], out: &mut String) {
     for hash in path {
         // Writing to a string cannot fail.
         let _ = writeln!(out, "{hash}");
@@ -77,7 +77,7 @@ pub(crate) fn put_path(path: &[TreeHash], out: &mut String) {
     out.push('\n');
 }
 
-pub(crate) fn take_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, ProofFault> {
+pub(crate) fn read_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, ProofError> {
     let mut path = Vec::new();
     while !lines.is_empty() {
         path.push(lines.take("a hash, base64 of 32 bytes", hash)?);
@@ -86,10 +86,10 @@ pub(crate) fn take_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, Proo
 }
 
 /// The part up to the first blank line, the rest, and the line where the rest begins.
-pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize), ProofFault> {
+pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize), ProofError> {
     let lines = |part: &str| first_line + part.matches('\n').count();
     let malformed =
-        || ProofFault::Malformed { line: lines(text), what: "a blank line, then a signed digest" };
+        || ProofError::Malformed { line: lines(text), what: "a blank line, then a signed digest" };
     let blank = text.find("\n\n").ok_or_else(malformed)?;
     Ok((&text[..=blank], &text[blank + 2..], lines(&text[..blank + 2])))
 }
@@ -98,11 +98,11 @@ impl Inclusion {
     /// The file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{INCLUSION}\nextra {}\nindex {}\n", base64(&self.record), self.index);
-        put_path(&self.path, &mut out);
+        write_path(&self.path, &mut out);
         out + &self.note
     }
 
-    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofFault> {
+    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
         let (head, note, note_line) = split(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.take("the kind of proof", Some)?;
@@ -111,13 +111,13 @@ impl Inclusion {
         })?;
         let index =
             lines.take("`index` and the record's number", |line| leaf_count(line.strip_prefix("index ")?))?;
-        let path = take_path(&mut lines)?;
+        let path = read_path(&mut lines)?;
         let digest = Digest::open_at(note, note_line, key)?;
         let size = digest.head.size;
         check_inclusion(&TreeHash::leaf(&record), index, size, &path, &digest.head.root)?;
         let proof = Self { record, index, path, note: note.to_owned() };
         if proof.to_text() != text {
-            return Err(ProofFault::Spelling);
+            return Err(ProofError::Spelling);
         }
         Ok(Checked::Inclusion { record: Box::new(record), index, digest })
     }
@@ -127,15 +127,15 @@ impl Consistency {
     /// The file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{CONSISTENCY}\n");
-        put_path(&self.path, &mut out);
+        write_path(&self.path, &mut out);
         format!("{out}{}\n{}", self.older, self.newer)
     }
 
-    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofFault> {
+    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
         let (head, notes, older_line) = split(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.take("the kind of proof", Some)?;
-        let path = take_path(&mut lines)?;
+        let path = read_path(&mut lines)?;
         // A digest has one blank line; the next one ends it.
         let (older_text, rest, signature_line) = split(notes, older_line)?;
         let (signatures, newer, newer_line) = split(rest, signature_line)?;
@@ -143,29 +143,29 @@ impl Consistency {
         let proof = Self { path, older, newer: newer.to_owned() };
         let older = Digest::open_at(&proof.older, older_line, key)?;
         let newer = Digest::open_at(newer, newer_line, key)?;
-        follows(&older, &newer)?;
+        check_successor(&older, &newer)?;
         check_consistency(&older.head, &newer.head, &proof.path)?;
         if proof.to_text() != text {
-            return Err(ProofFault::Spelling);
+            return Err(ProofError::Spelling);
         }
         Ok(Checked::Consistency { older, newer })
     }
 }
 
 /// Whether the newer digest can be a later one of the same ledger.
-fn follows(older: &Digest, newer: &Digest) -> Result<(), ProofFault> {
+fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
     if (&older.origin, older.identity) != (&newer.origin, newer.identity) {
-        return Err(ProofFault::TwoLedgers { older: older.whose(), newer: newer.whose() });
+        return Err(ProofError::TwoLedgers { older: older.describe_origin(), newer: newer.describe_origin() });
     }
     if older.head.size > newer.head.size {
-        return Err(ProofFault::OlderIsLarger { older: older.head.size, newer: newer.head.size });
+        return Err(ProofError::OlderIsLarger { older: older.head.size, newer: newer.head.size });
     }
     if newer.clock < older.clock {
-        return Err(ProofFault::GoesBack { what: "clock" });
+        return Err(ProofError::GoesBack { what: "clock" });
     }
     // Dates of one length compare as texts do; books that had one never lose it.
     if newer.date < older.date {
-        return Err(ProofFault::GoesBack { what: "business date" });
+        return Err(ProofError::GoesBack { what: "business date" });
     }
     Ok(())
 }
@@ -174,11 +174,11 @@ fn follows(older: &Digest, newer: &Digest) -> Result<(), ProofFault> {
 ///
 /// # Errors
 /// Any [`ProofFault`]: then the file proves nothing.
-pub fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofFault> {
+pub fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
     match text.lines().next() {
         Some(INCLUSION) => Inclusion::check(text, key),
         Some(CONSISTENCY) => Consistency::check(text, key),
         Some(line) if line.contains("/shard/") => Digest::open(text, key).map(Checked::Digest),
-        Some(_) | None => Err(ProofFault::UnknownKind),
+        Some(_) | None => Err(ProofError::UnknownKind),
     }
 }

@@ -20,7 +20,7 @@
 pub mod digest;
 #[cfg(feature = "ring")]
 pub mod excerpt;
-mod fault;
+mod error;
 #[cfg(feature = "ring")]
 mod file;
 mod hash;
@@ -35,7 +35,7 @@ pub mod tree;
 pub use digest::{DecimalSum, Digest, DigestTotals};
 #[cfg(feature = "ring")]
 pub use excerpt::Excerpt;
-pub use fault::ProofFault;
+pub use error::ProofError;
 #[cfg(feature = "ring")]
 pub use file::{Checked, Consistency, Inclusion, RECORD_BYTES, check};
 #[cfg(feature = "ring")]
@@ -44,3 +44,7 @@ pub use note::{PublicKey, SigningKey};
 #[allow(deprecated, reason = "programs written for release 0.2.0 know them by these names")]
 pub use released::{LedgerTotals, Sum};
 pub use tree::TreeHash;
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{ProofError as ProofFault};

@@ -9,7 +9,7 @@
 //!
 //! Both spellings of keys are those of the Go module `sumdb/note`, so its tools sign and check these too.
 
-use crate::fault::ProofFault;
+use crate::error::ProofError;
 use crate::text::{base64, from_base64};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
@@ -35,9 +35,9 @@ fn hex(id: KeyId) -> String {
 }
 
 /// Names are non-empty and without blanks, pluses and control characters; ours are short.
-fn is_name(name: &str) -> bool {
-    let fits = |character: char| !character.is_whitespace() && !character.is_control() && character != '+';
-    !name.is_empty() && name.len() <= 200 && name.chars().all(fits)
+fn is_valid_name(name: &str) -> bool {
+    let is_allowed = |character: char| !character.is_whitespace() && !character.is_control() && character != '+';
+    !name.is_empty() && name.len() <= 200 && name.chars().all(is_allowed)
 }
 
 /// Name, id and the 32 bytes of a key as it is written.
@@ -45,7 +45,7 @@ fn parse_key(text: &str) -> Option<(&str, &str, [u8; 32])> {
     let (name, rest) = text.split_once('+')?;
     let (id, key) = rest.split_once('+')?;
     let [kind, key @ ..] = from_base64::<33>(key)?;
-    (kind == ED25519_KIND && is_name(name)).then_some((name, id, key))
+    (kind == ED25519_KIND && is_valid_name(name)).then_some((name, id, key))
 }
 
 fn with_kind(key: &[u8; 32]) -> String {
@@ -66,17 +66,17 @@ impl PublicKey {
     ///
     /// # Errors
     /// [`ProofFault::Key`].
-    pub fn parse(text: &str) -> Result<Self, ProofFault> {
+    pub fn parse(text: &str) -> Result<Self, ProofError> {
         let text = text.trim();
         if text.starts_with(PRIVATE) {
-            return Err(ProofFault::Key {
+            return Err(ProofError::Key {
                 what: "it is the private one; give the public key, and keep this one secret",
             });
         }
-        let what = "a public key is written <name>+<id>+<base64>, on one line";
-        let (name, id, key) = parse_key(text).ok_or(ProofFault::Key { what })?;
+        let message = "a public key is written <name>+<id>+<base64>, on one line";
+        let (name, id, key) = parse_key(text).ok_or(ProofError::Key { what: message })?;
         if id != hex(key_id(name, &key)) {
-            return Err(ProofFault::Key { what: "its id is not that of its name and bytes: it was changed" });
+            return Err(ProofError::Key { what: "its id is not that of its name and bytes: it was changed" });
         }
         Ok(Self { name: name.to_owned(), key })
     }
@@ -114,10 +114,10 @@ impl SigningKey {
     ///
     /// # Errors
     /// [`ProofFault::Key`], where the name cannot be one or the system has no random numbers.
-    pub fn generate(name: &str) -> Result<Self, ProofFault> {
+    pub fn generate(name: &str) -> Result<Self, ProofError> {
         let mut seed = [0; 32];
         let filled = SystemRandom::new().fill(&mut seed);
-        filled.map_err(|_| ProofFault::Key { what: "the system gives no random numbers" })?;
+        filled.map_err(|_| ProofError::Key { what: "the system gives no random numbers" })?;
         Self::from_seed(name, seed)
     }
 
@@ -125,14 +125,14 @@ impl SigningKey {
     ///
     /// # Errors
     /// [`ProofFault::Key`], where the name cannot be one.
-    pub fn from_seed(name: &str, seed: [u8; 32]) -> Result<Self, ProofFault> {
-        if !is_name(name) {
-            return Err(ProofFault::Key { what: "a name is 1 to 200 bytes without blanks and pluses" });
+    pub fn from_seed(name: &str, seed: [u8; 32]) -> Result<Self, ProofError> {
+        if !is_valid_name(name) {
+            return Err(ProofError::Key { what: "a name is 1 to 200 bytes without blanks and pluses" });
         }
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed)
-            .map_err(|_| ProofFault::Key { what: "its seed is none" })?;
+            .map_err(|_| ProofError::Key { what: "its seed is none" })?;
         let key = pair.public_key().as_ref().try_into();
-        let key = key.map_err(|_| ProofFault::Key { what: "its public key has not 32 bytes" })?;
+        let key = key.map_err(|_| ProofError::Key { what: "its public key has not 32 bytes" })?;
         Ok(Self { public: PublicKey { name: name.to_owned(), key }, seed, pair })
     }
 
@@ -140,13 +140,13 @@ impl SigningKey {
     ///
     /// # Errors
     /// [`ProofFault::Key`].
-    pub fn parse(text: &str) -> Result<Self, ProofFault> {
-        let what = "a signing key is written PRIVATE+KEY+<name>+<id>+<base64>, on one line";
+    pub fn parse(text: &str) -> Result<Self, ProofError> {
+        let message = "a signing key is written PRIVATE+KEY+<name>+<id>+<base64>, on one line";
         let rest = text.trim().strip_prefix(PRIVATE);
-        let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofFault::Key { what })?;
+        let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofError::Key { what: message })?;
         let key = Self::from_seed(name, seed)?;
         if id != hex(key.public.id()) {
-            return Err(ProofFault::Key { what: "its id is not that of its name and bytes: it was changed" });
+            return Err(ProofError::Key { what: "its id is not that of its name and bytes: it was changed" });
         }
         Ok(key)
     }
@@ -190,7 +190,7 @@ fn parse_signature(line: &str) -> Option<Signature<'_>> {
     let (name, signature) = line.strip_prefix("— ")?.split_once(' ')?;
     let bytes = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, signature).ok()?;
     let (id, bytes) = bytes.split_first_chunk::<4>()?;
-    is_name(name).then(|| Signature { name, id: *id, bytes: bytes.to_vec() })
+    is_valid_name(name).then(|| Signature { name, id: *id, bytes: bytes.to_vec() })
 }
 
 /// The text of a note that the key has signed.
@@ -199,11 +199,11 @@ fn parse_signature(line: &str) -> Option<Signature<'_>> {
 ///
 /// # Errors
 /// [`ProofFault::Malformed`], [`ProofFault::OtherKey`], [`ProofFault::Signature`].
-pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a str, ProofFault> {
-    let malformed = |line, what| ProofFault::Malformed { line, what };
-    let line_of = |at: usize| first_line + note[..at].matches('\n').count();
-    if let Some(at) = note.find(|character: char| character.is_ascii_control() && character != '\n') {
-        return Err(malformed(line_of(at), "text without control characters"));
+pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a str, ProofError> {
+    let malformed = |line, message| ProofError::Malformed { line, what: message };
+    let line_of = |offset: usize| first_line + note[..offset].matches('\n').count();
+    if let Some(offset) = note.find(|character: char| character.is_ascii_control() && character != '\n') {
+        return Err(malformed(line_of(offset), "text without control characters"));
     }
     let blank = note.rfind("\n\n");
     let blank = blank.ok_or(malformed(line_of(note.len()), "a blank line, then signatures"))?;
@@ -216,17 +216,17 @@ pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a
     for (line, number) in lines.lines().zip(first..) {
         signatures.push(parse_signature(line).ok_or(malformed(number, "a signature, `— name base64`"))?);
     }
-    let is_ours = |signature: &&Signature<'_>| signature.name == key.name && signature.id == key.id();
-    let mut ours = signatures.iter().filter(is_ours);
-    let Some(signature) = ours.next() else {
+    let is_match = |signature: &&Signature<'_>| signature.name == key.name && signature.id == key.id();
+    let mut matching = signatures.iter().filter(is_match);
+    let Some(signature) = matching.next() else {
         let found = signatures.iter().map(|signature| format!("{}+{}", signature.name, hex(signature.id)));
         let found = found.collect::<Vec<_>>().join(", ");
-        return Err(ProofFault::OtherKey { wanted: key.label(), found });
+        return Err(ProofError::OtherKey { wanted: key.label(), found });
     };
-    if ours.next().is_some() {
+    if matching.next().is_some() {
         return Err(malformed(first, "one signature of the key, not two"));
     }
-    let holds = UnparsedPublicKey::new(&ED25519, &key.key).verify(text.as_bytes(), &signature.bytes);
-    holds.map_err(|_| ProofFault::Signature { name: key.name.clone() })?;
+    let verified = UnparsedPublicKey::new(&ED25519, &key.key).verify(text.as_bytes(), &signature.bytes);
+    verified.map_err(|_| ProofError::Signature { name: key.name.clone() })?;
     Ok(text)
 }

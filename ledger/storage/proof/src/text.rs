@@ -1,7 +1,7 @@
 //! Texts that can be written in one way only: numbers without leading zeros, base64 with its padding and no spare
 //! bits.
 
-use crate::fault::ProofFault;
+use crate::error::ProofError;
 use crate::hash::TreeHash;
 use crate::tree::LEAVES_MAX;
 use base64::Engine as _;
@@ -54,11 +54,11 @@ impl<'a> TextLines<'a> {
     /// The next line as `read` understands it.
     pub(crate) fn take<T>(
         &mut self,
-        what: &'static str,
+        expected: &'static str,
         read: impl FnOnce(&'a str) -> Option<T>,
-    ) -> Result<T, ProofFault> {
-        let fault = ProofFault::Malformed { line: self.number, what };
+    ) -> Result<T, ProofError> {
+        let error = ProofError::Malformed { line: self.number, what: expected };
         self.number += 1;
-        self.rest.next().and_then(read).ok_or(fault)
+        self.rest.next().and_then(read).ok_or(error)
     }
 }

@@ -11,7 +11,7 @@
 //! **Invariants.** Makers and checkers are written from the two different descriptions that the RFCs give of them
 //! (recursive and by bits) and are held against each other by tests.
 
-use crate::fault::ProofFault;
+use crate::error::ProofError;
 pub use crate::hash::TreeHash;
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
 pub use crate::released::Head;
@@ -39,20 +39,20 @@ fn split(length: u64) -> u64 {
 }
 
 /// The hash over the leaves from `first` up to `end`, a range that the tree's own splits lead to.
-fn span<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHash, S::Fault> {
+fn range_hash<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHash, S::Fault> {
     let length = end - first;
     if length.is_power_of_two() {
         assert!(first.is_multiple_of(length), "splits lead to whole subtrees at multiples of their length");
         return trees.whole(length.ilog2(), first >> length.ilog2());
     }
     let middle = first + split(length);
-    let left = span(trees, first, middle)?;
-    Ok(TreeHash::node(&left, &span(trees, middle, end)?))
+    let left = range_hash(trees, first, middle)?;
+    Ok(TreeHash::node(&left, &range_hash(trees, middle, end)?))
 }
 
 /// The root of the tree of the first `size` leaves.
 pub fn root<S: Subtrees>(trees: &mut S, size: u64) -> Result<TreeHash, S::Fault> {
-    if size == 0 { Ok(TreeHash::empty()) } else { span(trees, 0, size) }
+    if size == 0 { Ok(TreeHash::empty()) } else { range_hash(trees, 0, size) }
 }
 
 /// The inclusion proof of leaf `index` in the tree of `size` leaves: from its sibling up to a child of the root.
@@ -65,10 +65,10 @@ pub fn inclusion<S: Subtrees>(trees: &mut S, index: u64, size: u64) -> Result<Ve
     while end - first > 1 {
         let middle = first + split(end - first);
         if index < middle {
-            path.push(span(trees, middle, end)?);
+            path.push(range_hash(trees, middle, end)?);
             end = middle;
         } else {
-            path.push(span(trees, first, middle)?);
+            path.push(range_hash(trees, first, middle)?);
             first = middle;
         }
     }
@@ -92,7 +92,7 @@ pub fn neighbours<S: Subtrees>(
         if end == 0 {
             break;
         }
-        let mut node = |at: u64| span(trees, at << level, ((at + 1) << level).min(size));
+        let mut node = |position: u64| range_hash(trees, position << level, ((position + 1) << level).min(size));
         if first & 1 == 1 {
             path.push(node(first - 1)?);
         }
@@ -120,46 +120,46 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
     while rest < end - first {
         let middle = first + split(end - first);
         if rest <= middle - first {
-            path.push(span(trees, middle, end)?);
+            path.push(range_hash(trees, middle, end)?);
             end = middle;
         } else {
-            path.push(span(trees, first, middle)?);
+            path.push(range_hash(trees, first, middle)?);
             rest -= middle - first;
             first = middle;
             is_known = false;
         }
     }
     if !is_known {
-        path.push(span(trees, first, end)?);
+        path.push(range_hash(trees, first, end)?);
     }
     path.reverse();
     Ok(path)
 }
 
 /// Where a path has come to: a leaf's (or subtree's) number and the last number, at one level of the tree.
-struct Climb {
-    at: u64,
+struct PathCursor {
+    position: u64,
     last: u64,
 }
 
-impl Climb {
+impl PathCursor {
     /// Whether the next hash of the path stands to the left; goes up to the level where that is decided.
     fn is_left(&mut self) -> bool {
-        if self.at & 1 == 1 {
+        if self.position & 1 == 1 {
             return true;
         }
-        if self.at != self.last {
+        if self.position != self.last {
             return false;
         }
         // The right edge: levels at which there is no sibling are passed.
-        while self.at != 0 && self.at & 1 == 0 {
+        while self.position != 0 && self.position & 1 == 0 {
             self.up();
         }
         true
     }
 
     fn up(&mut self) {
-        self.at >>= 1;
+        self.position >>= 1;
         self.last >>= 1;
     }
 }
@@ -174,23 +174,23 @@ pub fn check_inclusion(
     size: u64,
     path: &[TreeHash],
     root: &TreeHash,
-) -> Result<(), ProofFault> {
+) -> Result<(), ProofError> {
     if index >= size {
-        return Err(ProofFault::IndexBeyondTree { index, size });
+        return Err(ProofError::IndexBeyondTree { index, size });
     }
-    let mut climb = Climb { at: index, last: size - 1 };
+    let mut cursor = PathCursor { position: index, last: size - 1 };
     let mut hash = *leaf;
     for step in path {
-        if climb.last == 0 {
-            return Err(ProofFault::PathLength);
+        if cursor.last == 0 {
+            return Err(ProofError::PathLength);
         }
-        hash = if climb.is_left() { TreeHash::node(step, &hash) } else { TreeHash::node(&hash, step) };
-        climb.up();
+        hash = if cursor.is_left() { TreeHash::node(step, &hash) } else { TreeHash::node(&hash, step) };
+        cursor.up();
     }
-    if climb.last != 0 {
-        return Err(ProofFault::PathLength);
+    if cursor.last != 0 {
+        return Err(ProofError::PathLength);
     }
-    if hash == *root { Ok(()) } else { Err(ProofFault::RecordNotInTree { found: hash, stated: *root }) }
+    if hash == *root { Ok(()) } else { Err(ProofError::RecordNotInTree { found: hash, stated: *root }) }
 }
 
 /// Checks that these are the leaves from number `first` on, as [`neighbours`] proves it.
@@ -203,29 +203,29 @@ pub fn check_neighbours(
     size: u64,
     path: &[TreeHash],
     root: &TreeHash,
-) -> Result<(), ProofFault> {
-    let beyond = u64::try_from(leaves.len()).ok().and_then(|count| first.checked_add(count));
-    let beyond = beyond.filter(|beyond| *beyond <= size && first < *beyond);
-    beyond.ok_or(ProofFault::IndexBeyondTree { index: first, size })?;
-    let (mut nodes, mut at, mut end, mut steps) = (leaves, first, size - 1, path.iter());
+) -> Result<(), ProofError> {
+    let range_end = u64::try_from(leaves.len()).ok().and_then(|count| first.checked_add(count));
+    let range_end = range_end.filter(|range_end| *range_end <= size && first < *range_end);
+    range_end.ok_or(ProofError::IndexBeyondTree { index: first, size })?;
+    let (mut nodes, mut position, mut end, mut steps) = (leaves, first, size - 1, path.iter());
     while end > 0 {
-        if at & 1 == 1 {
-            nodes.insert(0, *steps.next().ok_or(ProofFault::PathLength)?);
-            at -= 1;
+        if position & 1 == 1 {
+            nodes.insert(0, *steps.next().ok_or(ProofError::PathLength)?);
+            position -= 1;
         }
         // Every second one is a left one; the last of a level may have no sibling, and goes up as it is.
         let is_odd = nodes.len() & 1 == 1;
-        if is_odd && at.saturating_add(u64::try_from(nodes.len()).unwrap_or(u64::MAX)) <= end {
-            nodes.push(*steps.next().ok_or(ProofFault::PathLength)?);
+        if is_odd && position.saturating_add(u64::try_from(nodes.len()).unwrap_or(u64::MAX)) <= end {
+            nodes.push(*steps.next().ok_or(ProofError::PathLength)?);
         }
-        let above = |pair: &[TreeHash]| pair.get(1).map_or(pair[0], |right| TreeHash::node(&pair[0], right));
-        nodes = nodes.chunks(2).map(above).collect();
-        (at, end) = (at >> 1, end >> 1);
+        let parent = |pair: &[TreeHash]| pair.get(1).map_or(pair[0], |right| TreeHash::node(&pair[0], right));
+        nodes = nodes.chunks(2).map(parent).collect();
+        (position, end) = (position >> 1, end >> 1);
     }
     match (&nodes[..], steps.next()) {
         ([found], None) if found == root => Ok(()),
-        ([found], None) => Err(ProofFault::RecordNotInTree { found: *found, stated: *root }),
-        _ => Err(ProofFault::PathLength),
+        ([found], None) => Err(ProofError::RecordNotInTree { found: *found, stated: *root }),
+        _ => Err(ProofError::PathLength),
     }
 }
 
@@ -243,61 +243,61 @@ pub struct TreeHead {
 /// # Errors
 /// [`ProofFault::OlderIsLarger`], [`ProofFault::TwoHistories`], [`ProofFault::PathLength`],
 /// [`ProofFault::NotAnExtension`].
-pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) -> Result<(), ProofFault> {
+pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) -> Result<(), ProofError> {
     if older.size > newer.size {
-        return Err(ProofFault::OlderIsLarger { older: older.size, newer: newer.size });
+        return Err(ProofError::OlderIsLarger { older: older.size, newer: newer.size });
     }
     if older.size == newer.size && older.root != newer.root {
-        return Err(ProofFault::TwoHistories { size: older.size });
+        return Err(ProofError::TwoHistories { size: older.size });
     }
     if older.size == newer.size || older.size == 0 {
         let is_empty_tree = older.size != 0 || older.root == TreeHash::empty();
         return match (path, is_empty_tree) {
             ([], true) => Ok(()),
-            ([], false) => Err(ProofFault::NotAnExtension { older: older.size, newer: newer.size }),
-            ([_, ..], _) => Err(ProofFault::PathLength),
+            ([], false) => Err(ProofError::NotAnExtension { older: older.size, newer: newer.size }),
+            ([_, ..], _) => Err(ProofError::PathLength),
         };
     }
-    let mut climb = Climb { at: older.size - 1, last: newer.size - 1 };
-    while climb.at & 1 == 1 {
-        climb.up();
+    let mut cursor = PathCursor { position: older.size - 1, last: newer.size - 1 };
+    while cursor.position & 1 == 1 {
+        cursor.up();
     }
     // Where the older tree is one whole subtree, its root is where the path begins, and is not repeated in it.
     let (start, steps) = if older.size.is_power_of_two() {
         (older.root, path)
     } else {
-        let (start, steps) = path.split_first().ok_or(ProofFault::PathLength)?;
+        let (start, steps) = path.split_first().ok_or(ProofError::PathLength)?;
         (*start, steps)
     };
     let (mut old, mut new) = (start, start);
     for step in steps {
-        if climb.last == 0 {
-            return Err(ProofFault::PathLength);
+        if cursor.last == 0 {
+            return Err(ProofError::PathLength);
         }
-        if climb.is_left() {
+        if cursor.is_left() {
             old = TreeHash::node(step, &old);
             new = TreeHash::node(step, &new);
         } else {
             new = TreeHash::node(&new, step);
         }
-        climb.up();
+        cursor.up();
     }
-    if climb.last != 0 {
-        return Err(ProofFault::PathLength);
+    if cursor.last != 0 {
+        return Err(ProofError::PathLength);
     }
     if old == older.root && new == newer.root {
         return Ok(());
     }
-    Err(ProofFault::NotAnExtension { older: older.size, newer: newer.size })
+    Err(ProofError::NotAnExtension { older: older.size, newer: newer.size })
 }
 
 /// All hashes of one whole tree, for a number of leaves that is a power of two.
-pub struct WholeTree {
+pub struct PerfectTree {
     /// The leaves, then the level above, up to the root.
     levels: Vec<Vec<TreeHash>>,
 }
 
-impl WholeTree {
+impl PerfectTree {
     /// Over these leaves' hashes.
     ///
     /// # Panics
@@ -323,3 +323,7 @@ impl WholeTree {
         self.levels.last().and_then(|level| level.first()).copied().unwrap_or_else(TreeHash::empty)
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{PerfectTree as WholeTree};

@@ -3,9 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
 use fen_proof::digest::origin;
-use fen_proof::tree::{Subtrees, TreeHead, WholeTree, consistency, inclusion, neighbours, root};
+use fen_proof::tree::{Subtrees, TreeHead, PerfectTree, consistency, inclusion, neighbours, root};
 use fen_proof::{
-    Checked, Consistency, DecimalSum, Digest, DigestTotals, Excerpt, Inclusion, ProofFault, PublicKey,
+    Checked, Consistency, DecimalSum, Digest, DigestTotals, Excerpt, Inclusion, ProofError, PublicKey,
     RECORD_BYTES, SigningKey, TreeHash, check, note,
 };
 use proptest::prelude::*;
@@ -35,7 +35,7 @@ impl Subtrees for History {
 
     fn whole(&mut self, level: u32, index: u64) -> Result<TreeHash, Self::Fault> {
         let first = usize::try_from(index).unwrap() << level;
-        Ok(WholeTree::new(self.0[first..first + (1 << level)].to_vec()).root())
+        Ok(PerfectTree::new(self.0[first..first + (1 << level)].to_vec()).root())
     }
 }
 
@@ -88,19 +88,19 @@ fn is_accepted(text: &str) -> bool {
     }
 }
 
-fn refusal(text: &str) -> ProofFault {
+fn rejection(text: &str) -> ProofError {
     check(text, key().public()).unwrap_err()
 }
 
 #[test]
-fn what_is_right_is_told() {
+fn valid_files_are_accepted() {
     let public = key().public().clone();
     let text = digest(9).sign(&key());
     assert_eq!(check(&text, &public), Ok(Checked::Digest(digest(9))));
     assert_eq!(Digest::read_unchecked(&text), Ok(digest(9)));
     let proved = check(&inclusion_file(5, 9).to_text(), &public).unwrap();
-    let wanted = Checked::Inclusion { record: Box::new(record(5)), index: 5, digest: digest(9) };
-    assert_eq!(proved, wanted);
+    let expected = Checked::Inclusion { record: Box::new(record(5)), index: 5, digest: digest(9) };
+    assert_eq!(proved, expected);
     let excerpt = excerpt_file(3, 4, 9);
     assert_eq!(Excerpt::check(&excerpt.to_text(), &public), Ok((excerpt, digest(9))));
     for (older, newer) in [(0, 0), (0, 4), (3, 9), (8, 9), (9, 9)] {
@@ -110,7 +110,7 @@ fn what_is_right_is_told() {
 }
 
 #[test]
-fn a_note_of_the_first_implementation_is_read_and_written() {
+fn note_from_the_reference_implementation_round_trips() {
     let public = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
     let secret = "PRIVATE+KEY+PeterNeumann+c74f20a3+AYEKFALVFGyNhPJEMzD1QIDr+Y7hfZx09iUvxdXHKDFz";
     let text = "If you think cryptography is the answer to your problem,\nthen you don't know what your problem is.\n";
@@ -125,84 +125,84 @@ fn a_note_of_the_first_implementation_is_read_and_written() {
 }
 
 #[test]
-fn keys_are_checked_before_they_are_used() {
+fn invalid_keys_are_rejected() {
     let generated = SigningKey::generate(NAME).unwrap();
     assert_eq!(SigningKey::parse(&generated.to_secret_text()).unwrap().public(), generated.public());
     let text = generated.public().to_string();
     assert_eq!(PublicKey::parse(&format!("{text}\n")).unwrap(), *generated.public());
-    for wrong in ["", "a+b", &text.replace("retail", "corporate"), &generated.to_secret_text(), &text[..50]] {
-        assert!(matches!(PublicKey::parse(wrong), Err(ProofFault::Key { .. })), "{wrong}");
+    for invalid in ["", "a+b", &text.replace("retail", "corporate"), &generated.to_secret_text(), &text[..50]] {
+        assert!(matches!(PublicKey::parse(invalid), Err(ProofError::Key { .. })), "{invalid}");
     }
     for name in ["", "two words", "a+b", "a\nb"] {
-        assert!(matches!(SigningKey::generate(name), Err(ProofFault::Key { .. })), "{name}");
+        assert!(matches!(SigningKey::generate(name), Err(ProofError::Key { .. })), "{name}");
     }
 }
 
 #[test]
-fn another_keys_signature_is_named() {
+fn signature_by_another_key_is_reported() {
     let other = SigningKey::from_seed(NAME, [8; 32]).unwrap();
-    let stranger = SigningKey::from_seed("other.example", [7; 32]).unwrap();
-    for other in [other, stranger] {
-        let fault = check(&inclusion_file(5, 9).to_text(), other.public()).unwrap_err();
-        assert!(matches!(fault, ProofFault::OtherKey { .. }), "{fault}");
+    let unrelated_key = SigningKey::from_seed("other.example", [7; 32]).unwrap();
+    for other in [other, unrelated_key] {
+        let error = check(&inclusion_file(5, 9).to_text(), other.public()).unwrap_err();
+        assert!(matches!(error, ProofError::OtherKey { .. }), "{error}");
     }
     // A key speaks for its own ledger only.
-    let stranger = SigningKey::from_seed("other.example", [7; 32]).unwrap();
-    let fault = check(&digest(3).sign(&stranger), stranger.public()).unwrap_err();
-    assert!(matches!(fault, ProofFault::Origin { .. }), "{fault}");
+    let unrelated_key = SigningKey::from_seed("other.example", [7; 32]).unwrap();
+    let error = check(&digest(3).sign(&unrelated_key), unrelated_key.public()).unwrap_err();
+    assert!(matches!(error, ProofError::Origin { .. }), "{error}");
 }
 
 #[test]
-fn a_witness_may_sign_beside_the_ledger() {
+fn witness_cosignature_is_accepted() {
     let witness = SigningKey::from_seed("witness.example", [9; 32]).unwrap();
     let text = digest(9).to_text();
     let line = witness.sign(&text).rsplit_once("\n\n").unwrap().1.to_owned();
     let both = digest(9).sign(&key()) + &line;
     assert_eq!(check(&both, key().public()), Ok(Checked::Digest(digest(9))));
-    let own = digest(9).sign(&key());
-    let twice = format!("{own}{}", own.rsplit_once("\n\n").unwrap().1);
-    assert!(matches!(refusal(&twice), ProofFault::Malformed { .. }));
+    let signed = digest(9).sign(&key());
+    let twice = format!("{signed}{}", signed.rsplit_once("\n\n").unwrap().1);
+    assert!(matches!(rejection(&twice), ProofError::Malformed { .. }));
 }
 
 #[test]
-fn each_lie_has_its_name() {
+fn each_forgery_has_a_specific_error() {
     let record_changed = Inclusion { record: record(6), ..inclusion_file(5, 9) };
-    assert!(matches!(refusal(&record_changed.to_text()), ProofFault::RecordNotInTree { .. }));
-    let elsewhere = Inclusion { index: 4, ..inclusion_file(5, 9) };
-    assert!(matches!(refusal(&elsewhere.to_text()), ProofFault::RecordNotInTree { .. }));
+    assert!(matches!(rejection(&record_changed.to_text()), ProofError::RecordNotInTree { .. }));
+    let wrong_index = Inclusion { index: 4, ..inclusion_file(5, 9) };
+    assert!(matches!(rejection(&wrong_index.to_text()), ProofError::RecordNotInTree { .. }));
     let beyond = Inclusion { index: 9, ..inclusion_file(5, 9) };
-    assert_eq!(refusal(&beyond.to_text()), ProofFault::IndexBeyondTree { index: 9, size: 9 });
+    assert_eq!(rejection(&beyond.to_text()), ProofError::IndexBeyondTree { index: 9, size: 9 });
     let other_note = Inclusion { note: digest(10).sign(&key()), ..inclusion_file(5, 9) };
     assert!(check(&other_note.to_text(), key().public()).is_err());
     let edited = inclusion_file(5, 9).to_text().replace("date 2026-03-02", "date 2026-03-03");
-    assert_eq!(refusal(&edited), ProofFault::Signature { name: NAME.to_owned() });
+    assert_eq!(rejection(&edited), ProofError::Signature { name: NAME.to_owned() });
     let backwards = consistency_file(3, 9);
     let backwards = Consistency { older: backwards.newer, newer: backwards.older, ..backwards };
-    assert_eq!(refusal(&backwards.to_text()), ProofFault::OlderIsLarger { older: 9, newer: 3 });
+    assert_eq!(rejection(&backwards.to_text()), ProofError::OlderIsLarger { older: 9, newer: 3 });
     let mut rewritten = digest(9);
     rewritten.head.root = root(&mut History::of(7), 7).unwrap();
     let rewritten = Consistency { newer: rewritten.sign(&key()), ..consistency_file(3, 9) };
-    assert_eq!(refusal(&rewritten.to_text()), ProofFault::NotAnExtension { older: 3, newer: 9 });
+    assert_eq!(rejection(&rewritten.to_text()), ProofError::NotAnExtension { older: 3, newer: 9 });
     let foreign = Digest { identity: 1, ..digest(9) };
     let foreign = Consistency { newer: foreign.sign(&key()), ..consistency_file(3, 9) };
-    assert!(matches!(refusal(&foreign.to_text()), ProofFault::TwoLedgers { .. }));
-    for (earlier, what) in [
+    assert!(matches!(rejection(&foreign.to_text()), ProofError::TwoLedgers { .. }));
+    for (earlier, field) in [
         (Digest { clock: 7, ..digest(9) }, "clock"),
         (Digest { date: Some("2026-03-01".to_owned()), ..digest(9) }, "business date"),
         (Digest { date: None, ..digest(9) }, "business date"),
     ] {
         let earlier = Consistency { newer: earlier.sign(&key()), ..consistency_file(3, 9) };
-        assert_eq!(refusal(&earlier.to_text()), ProofFault::GoesBack { what });
+        assert_eq!(rejection(&earlier.to_text()), ProofError::GoesBack { what: field });
     }
     let mut unbalanced = digest(9);
     unbalanced.totals[1].debits_posted = DecimalSum::parse("6").unwrap();
-    assert_eq!(refusal(&unbalanced.sign(&key())), ProofFault::Unbalanced { ledger: 840 });
-    assert_eq!(refusal(""), ProofFault::UnknownKind);
-    assert_eq!(refusal("hello\n"), ProofFault::UnknownKind);
+    assert_eq!(rejection(&unbalanced.sign(&key())), ProofError::Unbalanced { ledger: 840 });
+    assert_eq!(rejection(""), ProofError::UnknownKind);
+    assert_eq!(rejection("hello\n"), ProofError::UnknownKind);
 }
 
 #[test]
-fn signed_nonsense_is_refused_with_its_line() {
+fn signed_malformed_digest_reports_its_line() {
     let text = digest(9).to_text();
     for (from, to, line) in [
         ("\n9\n", "\n09\n", 2),
@@ -214,21 +214,21 @@ fn signed_nonsense_is_refused_with_its_line() {
         ("total 840", "total 155", 9),
         ("total 840 12 5 5 0 0", "total 840 12 5 5 0 0 0", 9),
     ] {
-        let nonsense = text.replacen(from, to, 1);
-        assert_ne!(nonsense, text);
-        let fault = refusal(&key().sign(&nonsense));
+        let malformed = text.replacen(from, to, 1);
+        assert_ne!(malformed, text);
+        let error = rejection(&key().sign(&malformed));
         assert!(
-            matches!(fault, ProofFault::Malformed { line: found, .. } if found == line),
-            "{from}: {fault}"
+            matches!(error, ProofError::Malformed { line: found, .. } if found == line),
+            "{from}: {error}"
         );
     }
     let capital = text.replace("books ab", "books AB");
-    assert_eq!(refusal(&key().sign(&capital)), ProofFault::Spelling);
+    assert_eq!(rejection(&key().sign(&capital)), ProofError::Spelling);
 }
 
 /// Every file with any one bit changed is refused: the digest bears one signature, and each text has one spelling.
 #[test]
-fn every_flipped_bit_is_seen() {
+fn every_bit_flip_is_detected() {
     let files =
         [inclusion_file(5, 9).to_text(), consistency_file(3, 9).to_text(), excerpt_file(5, 2, 9).to_text()];
     for text in files.into_iter().chain([digest(9).sign(&key())]) {
@@ -246,37 +246,37 @@ fn every_flipped_bit_is_seen() {
 
 proptest! {
     #[test]
-    fn any_file_with_any_bit_changed_is_refused(size in 1u64..200, at: u64, place: usize, bit in 0u8..8, kind in 0..3) {
-        let at = at % size;
+    fn any_file_with_any_bit_changed_is_rejected(size in 1u64..200, index: u64, offset: usize, bit in 0u8..8, kind in 0..3) {
+        let index = index % size;
         let text = match kind {
             0 => digest(size).sign(&key()),
-            1 => inclusion_file(at, size).to_text(),
-            _ => consistency_file(at, size).to_text(),
+            1 => inclusion_file(index, size).to_text(),
+            _ => consistency_file(index, size).to_text(),
         };
         prop_assert!(check(&text, key().public()).is_ok());
         let mut bytes = text.into_bytes();
-        let place = place % bytes.len();
-        bytes[place] ^= 1 << bit;
+        let offset = offset % bytes.len();
+        bytes[offset] ^= 1 << bit;
         if let Ok(text) = std::str::from_utf8(&bytes) {
             prop_assert!(check(text, key().public()).is_err(), "{}", text);
         }
     }
 
     #[test]
-    fn any_file_cut_anywhere_is_refused(place: usize, kind in 0..3) {
+    fn truncated_files_are_rejected(offset: usize, kind in 0..3) {
         let text = match kind {
             0 => digest(9).sign(&key()),
             1 => inclusion_file(4, 9).to_text(),
             _ => consistency_file(4, 9).to_text(),
         };
-        let cut = place % text.len();
+        let cut = offset % text.len();
         if let Some(text) = text.get(..cut) {
             prop_assert!(check(text, key().public()).is_err());
         }
     }
 
     #[test]
-    fn any_text_is_read_without_panic(text in "[ -~\n—]{0,400}", head in 0usize..5) {
+    fn arbitrary_text_never_panics(text in "[ -~\n—]{0,400}", head in 0usize..5) {
         let kinds =
             ["", "c2sp.org/tlog-proof@v1\n", "fen/consistency-proof@v1\n", "a/shard/0\n", "fen/excerpt@v1\nfirst 0\n"];
         let file = format!("{}{text}", kinds[head]);

@@ -3,10 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
 use fen_proof::tree::{
-    Subtrees, TreeHead, WholeTree, check_consistency, check_inclusion, check_neighbours, consistency,
+    Subtrees, TreeHead, PerfectTree, check_consistency, check_inclusion, check_neighbours, consistency,
     inclusion, neighbours, root,
 };
-use fen_proof::{ProofFault, TreeHash};
+use fen_proof::{ProofError, TreeHash};
 use proptest::prelude::*;
 
 /// Leaves, and whole subtrees worked out anew for each question.
@@ -18,7 +18,7 @@ impl Subtrees for Leaves {
     fn whole(&mut self, level: u32, index: u64) -> Result<TreeHash, Self::Fault> {
         let length = 1usize << level;
         let first = usize::try_from(index).unwrap() * length;
-        Ok(WholeTree::new(self.0[first..first + length].to_vec()).root())
+        Ok(PerfectTree::new(self.0[first..first + length].to_vec()).root())
     }
 }
 
@@ -46,7 +46,7 @@ fn root_of(count: u64) -> TreeHash {
 }
 
 #[test]
-fn the_roots_that_every_implementation_shares() {
+fn roots_match_the_standard_test_vectors() {
     let inputs: [&[u8]; 8] = [
         b"",
         b"\x00",
@@ -68,35 +68,35 @@ fn the_roots_that_every_implementation_shares() {
         "5dc9da79a70659a9ad559cb701ded9a2ab9d823aad2f4960cfe370eff4604328",
     ];
     let mut leaves = Leaves(inputs.iter().map(|data| TreeHash::leaf(data)).collect());
-    for (size, wanted) in (1..).zip(roots) {
-        let found = root(&mut leaves, size).unwrap();
-        let bytes = (0..32).map(|at| u8::from_str_radix(&wanted[2 * at..2 * at + 2], 16).unwrap());
-        assert!(bytes.eq(found.bytes().iter().copied()), "{wanted}");
+    for (size, expected) in (1..).zip(roots) {
+        let actual = root(&mut leaves, size).unwrap();
+        let bytes = (0..32).map(|position| u8::from_str_radix(&expected[2 * position..2 * position + 2], 16).unwrap());
+        assert!(bytes.eq(actual.bytes().iter().copied()), "{expected}");
     }
 }
 
 #[test]
-fn every_leaf_of_every_small_tree_is_proved() {
+fn inclusion_proofs_verify_for_all_small_trees() {
     for size in 0..70 {
         let mut tree = leaves(size);
-        let top = root(&mut tree, size).unwrap();
-        assert_eq!(top, definition(&tree.0));
+        let root_hash = root(&mut tree, size).unwrap();
+        assert_eq!(root_hash, definition(&tree.0));
         for index in 0..size {
             let leaf = tree.0[usize::try_from(index).unwrap()];
             let path = inclusion(&mut tree, index, size).unwrap();
-            check_inclusion(&leaf, index, size, &path, &top).unwrap();
+            check_inclusion(&leaf, index, size, &path, &root_hash).unwrap();
             for other in (0..size).filter(|other| *other != index) {
-                assert!(check_inclusion(&leaf, other, size, &path, &top).is_err(), "{index} is not {other}");
+                assert!(check_inclusion(&leaf, other, size, &path, &root_hash).is_err(), "{index} is not {other}");
             }
         }
     }
 }
 
 #[test]
-fn every_run_of_every_small_tree_is_proved() {
+fn range_proofs_verify_for_all_small_trees() {
     for size in 1..20 {
         let mut tree = leaves(size);
-        let top = root(&mut tree, size).unwrap();
+        let root_hash = root(&mut tree, size).unwrap();
         let run = |first: u64, end: u64| {
             leaves(size).0[usize::try_from(first).unwrap()..usize::try_from(end).unwrap()].to_vec()
         };
@@ -107,23 +107,23 @@ fn every_run_of_every_small_tree_is_proved() {
             );
             for end in first + 1..=size {
                 let path = neighbours(&mut tree, &(first..end), size).unwrap();
-                check_neighbours(run(first, end), first, size, &path, &top).unwrap();
+                check_neighbours(run(first, end), first, size, &path, &root_hash).unwrap();
                 for other in (0..size).filter(|other| *other != first) {
-                    assert!(check_neighbours(run(first, end), other, size, &path, &top).is_err());
+                    assert!(check_neighbours(run(first, end), other, size, &path, &root_hash).is_err());
                 }
-                let mut less = run(first, end);
-                less.remove(less.len() / 2);
-                assert!(check_neighbours(less, first, size, &path, &top).is_err(), "one is left out");
-                let longer = [&path[..], &[top]].concat();
-                let fault = check_neighbours(run(first, end), first, size, &longer, &top);
-                assert_eq!(fault, Err(ProofFault::PathLength));
+                let mut incomplete = run(first, end);
+                incomplete.remove(incomplete.len() / 2);
+                assert!(check_neighbours(incomplete, first, size, &path, &root_hash).is_err(), "one is left out");
+                let longer = [&path[..], &[root_hash]].concat();
+                let error = check_neighbours(run(first, end), first, size, &longer, &root_hash);
+                assert_eq!(error, Err(ProofError::PathLength));
             }
         }
     }
 }
 
 #[test]
-fn every_small_tree_begins_with_every_smaller_one_and_no_other() {
+fn consistency_proofs_verify_only_for_true_prefixes() {
     let roots: Vec<TreeHash> = (0..40).map(root_of).collect();
     let head = |size: u64| TreeHead { size, root: roots[usize::try_from(size).unwrap()] };
     for newer in 0..40 {
@@ -131,52 +131,52 @@ fn every_small_tree_begins_with_every_smaller_one_and_no_other() {
             let path = consistency(&mut leaves(newer), older, newer).unwrap();
             check_consistency(&head(older), &head(newer), &path).unwrap();
             for other in (0..40).filter(|other| *other != older) {
-                let lie = TreeHead { size: older, root: head(other).root };
-                assert!(check_consistency(&lie, &head(newer), &path).is_err(), "{older} {newer} {other}");
+                let forged = TreeHead { size: older, root: head(other).root };
+                assert!(check_consistency(&forged, &head(newer), &path).is_err(), "{older} {newer} {other}");
             }
             for other in (older..40).filter(|other| *other != newer && older != 0) {
-                let lie = TreeHead { size: newer, root: head(other).root };
-                assert!(check_consistency(&head(older), &lie, &path).is_err(), "{older} {newer} {other}");
+                let forged = TreeHead { size: newer, root: head(other).root };
+                assert!(check_consistency(&head(older), &forged, &path).is_err(), "{older} {newer} {other}");
             }
         }
     }
 }
 
 #[test]
-fn what_cannot_be_is_named() {
+fn impossible_proofs_have_specific_errors() {
     let (three, four) = (TreeHead { size: 3, root: root_of(3) }, TreeHead { size: 4, root: root_of(4) });
-    assert_eq!(check_consistency(&four, &three, &[]), Err(ProofFault::OlderIsLarger { older: 4, newer: 3 }));
+    assert_eq!(check_consistency(&four, &three, &[]), Err(ProofError::OlderIsLarger { older: 4, newer: 3 }));
     let other = TreeHead { size: 4, root: root_of(5) };
-    assert_eq!(check_consistency(&four, &other, &[]), Err(ProofFault::TwoHistories { size: 4 }));
-    assert_eq!(check_consistency(&three, &four, &[]), Err(ProofFault::PathLength));
+    assert_eq!(check_consistency(&four, &other, &[]), Err(ProofError::TwoHistories { size: 4 }));
+    assert_eq!(check_consistency(&three, &four, &[]), Err(ProofError::PathLength));
     let leaf = TreeHash::leaf(b"");
-    let beyond = Err(ProofFault::IndexBeyondTree { index: 4, size: 4 });
+    let beyond = Err(ProofError::IndexBeyondTree { index: 4, size: 4 });
     assert_eq!(check_inclusion(&leaf, 4, 4, &[], &four.root), beyond);
-    assert_eq!(check_inclusion(&leaf, 0, 4, &[leaf], &four.root), Err(ProofFault::PathLength));
-    assert_eq!(check_inclusion(&leaf, 0, 4, &[leaf; 3], &four.root), Err(ProofFault::PathLength));
+    assert_eq!(check_inclusion(&leaf, 0, 4, &[leaf], &four.root), Err(ProofError::PathLength));
+    assert_eq!(check_inclusion(&leaf, 0, 4, &[leaf; 3], &four.root), Err(ProofError::PathLength));
 }
 
 proptest! {
     #[test]
-    fn any_leaf_is_proved_and_any_change_is_seen(size in 1u64..3_000, at: u64, step: usize, bit in 0usize..256) {
-        let index = at % size;
+    fn inclusion_proof_verifies_and_detects_tampering(size in 1u64..3_000, position: u64, step: usize, bit in 0usize..256) {
+        let index = position % size;
         let mut tree = leaves(size);
-        let top = root(&mut tree, size).unwrap();
-        prop_assert_eq!(top, definition(&tree.0));
+        let root_hash = root(&mut tree, size).unwrap();
+        prop_assert_eq!(root_hash, definition(&tree.0));
         let leaf = tree.0[usize::try_from(index).unwrap()];
         let mut path = inclusion(&mut tree, index, size).unwrap();
-        check_inclusion(&leaf, index, size, &path, &top).unwrap();
+        check_inclusion(&leaf, index, size, &path, &root_hash).unwrap();
         if let Some(hash) = step.checked_rem(path.len()).and_then(|step| path.get_mut(step)) {
             let mut bytes = *hash.bytes();
             bytes[bit / 8] ^= 1 << (bit % 8);
             *hash = TreeHash::new(bytes);
-            prop_assert!(check_inclusion(&leaf, index, size, &path, &top).is_err());
+            prop_assert!(check_inclusion(&leaf, index, size, &path, &root_hash).is_err());
         }
     }
 
     #[test]
-    fn any_growth_is_proved_and_any_change_is_seen(newer in 1u64..3_000, at: u64, step: usize, bit in 0usize..256) {
-        let older = at % (newer + 1);
+    fn consistency_proof_verifies_and_detects_tampering(newer in 1u64..3_000, position: u64, step: usize, bit in 0usize..256) {
+        let older = position % (newer + 1);
         let mut tree = leaves(newer);
         let heads = [older, newer].map(|size| TreeHead { size, root: root(&mut tree, size).unwrap() });
         let mut path = consistency(&mut tree, older, newer).unwrap();

@@ -5,7 +5,7 @@
 
 use fen_book::{
     Account, AccountFilter, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode,
-    OpeningBalance, QueryFilter, RecordNumber, Stamp, Transfer, TransferId,
+    OpeningBalance, QueryFilter, RecordNumber, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, RealDisk};
 use fen_store::journal::Journal;
@@ -18,25 +18,25 @@ use std::time::{Duration, Instant};
 /// How transfer ids are chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Ids {
-    Rising,
+    Sequential,
     Random,
 }
 
 /// Makes chunks from a seed.
-struct Bank {
+struct Workload {
     seed: u64,
     ids: Ids,
     accounts: Vec<Account>,
     chunks: u32,
     transfers: u128,
-    stamp: u64,
+    timestamp: u64,
 }
 
-impl Bank {
+impl Workload {
     fn new(accounts: u32, ids: Ids) -> Self {
         let account = |slot: u32| Account { id: AccountId::new(u128::from(slot) + 1), ..Account::default() };
         let accounts = (0..accounts).map(account).collect();
-        Self { seed: 42, ids, accounts, chunks: 0, transfers: 0, stamp: 1_700_000_000_000_000_000 }
+        Self { seed: 42, ids, accounts, chunks: 0, transfers: 0, timestamp: 1_700_000_000_000_000_000 }
     }
 
     fn random(&mut self) -> u64 {
@@ -74,7 +74,7 @@ impl Bank {
         self.chunks += 1;
         let mut ids = Vec::new();
         for position in 0..CHUNK_RECORDS {
-            self.stamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
+            self.timestamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
             self.transfers += 1;
             let debit = self.below(self.accounts.len());
             let credit = (debit + 1 + self.below(self.accounts.len() - 1)) % self.accounts.len();
@@ -85,7 +85,7 @@ impl Bank {
             self.accounts[credit].credits_posted =
                 Amount::new(self.accounts[credit].credits_posted.get() + amount);
             let id = match self.ids {
-                Ids::Rising => self.transfers,
+                Ids::Sequential => self.transfers,
                 Ids::Random => u128::from(self.random()) << 64 | u128::from(self.random()),
             };
             chunk.records.push(Transfer {
@@ -95,7 +95,7 @@ impl Bank {
                 amount: Amount::new(amount),
                 ledger: LedgerCode::new(156),
                 code: Code::new(u16::try_from(1 + self.random() % 4).expect("small")),
-                timestamp: Stamp::new(self.stamp),
+                timestamp: Timestamp::new(self.timestamp),
                 ..Transfer::default()
             });
             chunk.slots.push(slots);
@@ -106,27 +106,27 @@ impl Bank {
 
 /// The median of several timings of the same work.
 fn median(times: usize, mut work: impl FnMut()) -> Duration {
-    let mut taken: Vec<Duration> = (0..times)
+    let mut timings: Vec<Duration> = (0..times)
         .map(|_| {
-            let begin = Instant::now();
+            let started = Instant::now();
             work();
-            begin.elapsed()
+            started.elapsed()
         })
         .collect();
-    taken.sort_unstable();
-    taken[times / 2]
+    timings.sort_unstable();
+    timings[times / 2]
 }
 
-fn per(duration: Duration, count: usize) -> u128 {
+fn nanos_per_item(duration: Duration, count: usize) -> u128 {
     duration.as_nanos() / u128::try_from(count).expect("small")
 }
 
 fn segments(accounts: u32, ids: Ids) {
-    let mut bank = Bank::new(accounts, ids);
+    let mut workload = Workload::new(accounts, ids);
     for _ in 0..4 {
-        bank.chunk();
+        workload.chunk();
     }
-    let (chunk, account_ids) = bank.chunk();
+    let (chunk, account_ids) = workload.chunk();
     let mut bytes = Vec::new();
     let encoding = median(7, || bytes = encode(black_box(&chunk), &account_ids));
     let hashing = median(7, || {
@@ -139,13 +139,13 @@ fn segments(accounts: u32, ids: Ids) {
     file.write_at(&bytes, 0).expect("written");
     let segment = Arc::new(Segment::open(file, path).expect("a segment"));
     let positions: Vec<u32> =
-        (0..10_000).map(|_| u32::try_from(bank.below(CHUNK_RECORDS)).expect("small")).collect();
+        (0..10_000).map(|_| u32::try_from(workload.below(CHUNK_RECORDS)).expect("small")).collect();
     let reading = median(5, || {
         for position in &positions {
             black_box(segment.record(*position).expect("a record"));
         }
     });
-    let touching = median(5, || {
+    let opening_balance_time = median(5, || {
         for touch in chunk.touches.iter().take(10_000) {
             black_box(segment.opening_of(touch.slot).expect("an opening balance"));
         }
@@ -154,30 +154,30 @@ fn segments(accounts: u32, ids: Ids) {
         "{accounts} accounts, {ids:?} ids: {:.1} bytes a transfer; encode {} ns, hash {} ns a transfer; \
          one record {} ns, one opening balance {} ns",
         f64::from(u32::try_from(bytes.len()).expect("small")) / 65_536.0,
-        per(encoding, CHUNK_RECORDS),
-        per(hashing, CHUNK_RECORDS),
-        per(reading, positions.len()),
-        per(touching, chunk.touches.len().min(10_000)),
+        nanos_per_item(encoding, CHUNK_RECORDS),
+        nanos_per_item(hashing, CHUNK_RECORDS),
+        nanos_per_item(reading, positions.len()),
+        nanos_per_item(opening_balance_time, chunk.touches.len().min(10_000)),
     );
 }
 
 /// Seals so many chunks and asks the journal.
 fn journal(accounts: u32, ids: Ids, chunks: u32) {
-    let mut bank = Bank::new(accounts, ids);
+    let mut workload = Workload::new(accounts, ids);
     let directory = tempfile::tempdir().expect("a directory for the bench");
     let disk = Arc::new(RealDisk::open(directory.path()).expect("a disk"));
     let journal = Journal::open(disk.clone(), Path::new("journal")).expect("a journal");
     let mut known = Vec::new();
     let (mut sealing, mut merging) = (Duration::ZERO, Duration::ZERO);
     for _ in 0..chunks {
-        let (chunk, account_ids) = bank.chunk();
+        let (chunk, account_ids) = workload.chunk();
         known.push(chunk.records[77].id);
-        let begin = Instant::now();
+        let started = Instant::now();
         journal.seal(&chunk, &account_ids).expect("sealed");
-        sealing += begin.elapsed();
-        let begin = Instant::now();
+        sealing += started.elapsed();
+        let started = Instant::now();
         while journal.merge_once(u32::MAX).expect("merged") {}
-        merging += begin.elapsed();
+        merging += started.elapsed();
     }
     let records = CHUNK_RECORDS * usize::try_from(chunks).expect("small");
     let files = std::fs::read_dir(directory.path().join("journal")).expect("a directory");
@@ -187,11 +187,11 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
          seal {} ns, merge {} ns a transfer",
         f64::from(u32::try_from(bytes / 1_000).expect("small")) * 1_000.0
             / f64::from(u32::try_from(records).expect("small")),
-        per(sealing, records),
-        per(merging, records),
+        nanos_per_item(sealing, records),
+        nanos_per_item(merging, records),
     );
-    look_up(&mut bank, &journal, &known);
-    walk(&journal, &bank);
+    bench_lookups(&mut workload, &journal, &known);
+    bench_scans(&journal, &workload);
     drop(journal);
     let opening = median(5, || {
         black_box(Journal::open(disk.clone(), Path::new("journal")).expect("a journal"));
@@ -201,38 +201,38 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
 
 /// A full page of the statement of an account that has a thousandth of ten million transfers, newest first.
 fn page() {
-    let mut bank = Bank::new(2_000, Ids::Random);
+    let mut workload = Workload::new(2_000, Ids::Random);
     let directory = tempfile::tempdir().expect("a directory for the bench");
     let disk = Arc::new(RealDisk::open(directory.path()).expect("a disk"));
     let journal = Journal::open(disk, Path::new("journal")).expect("a journal");
     for _ in 0..153 {
-        let (chunk, account_ids) = bank.chunk();
+        let (chunk, account_ids) = workload.chunk();
         journal.seal(&chunk, &account_ids).expect("sealed");
     }
-    walk(&journal, &bank);
+    bench_scans(&journal, &workload);
 }
 
-fn look_up(bank: &mut Bank, journal: &Journal, known: &[TransferId]) {
+fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId]) {
     let random: Vec<TransferId> = (0..8_189)
-        .map(|_| TransferId::new(u128::from(bank.random()) << 64 | u128::from(bank.random())))
+        .map(|_| TransferId::new(u128::from(workload.random()) << 64 | u128::from(workload.random())))
         .collect();
-    let rising: Vec<TransferId> = (1..8_190).map(|next| TransferId::new(bank.transfers + next)).collect();
-    for (name, ids) in [("random absent", &random), ("rising absent", &rising)] {
+    let sequential: Vec<TransferId> = (1..8_190).map(|next| TransferId::new(workload.transfers + next)).collect();
+    for (name, ids) in [("random absent", &random), ("rising absent", &sequential)] {
         journal.find_transfers(ids).expect("an answer");
-        let asking = median(9, || {
+        let lookup_time = median(9, || {
             black_box(journal.find_transfers(ids).expect("an answer"));
         });
-        println!("  one of 8,189 {name} ids: {} ns", per(asking, ids.len()));
+        println!("  one of 8,189 {name} ids: {} ns", nanos_per_item(lookup_time, ids.len()));
     }
-    let asking = median(9, || {
+    let lookup_time = median(9, || {
         for id in known {
             black_box(journal.find_transfer(*id).expect("an answer").expect("it is there"));
         }
     });
-    println!("  one present id: {} ns", per(asking, known.len()));
+    println!("  one present id: {} ns", nanos_per_item(lookup_time, known.len()));
 }
 
-fn walk(journal: &Journal, bank: &Bank) {
+fn bench_scans(journal: &Journal, workload: &Workload) {
     let newest = Some(journal.chunks() - 1);
     let filter = AccountFilter {
         debits: true,
@@ -251,22 +251,22 @@ fn walk(journal: &Journal, bank: &Bank) {
     });
     println!(
         "  a statement of {entries} entries of one of {} accounts: {} us; with balances {} us",
-        bank.accounts.len(),
+        workload.accounts.len(),
         transfers.as_micros(),
         balances.as_micros(),
     );
-    let begin = Instant::now();
+    let started = Instant::now();
     let records =
         journal.records(RecordNumber::ZERO).map(|found| found.expect("a record")).fold(0, |count, found| {
             black_box(found);
             count + 1
         });
-    println!("  reading all: {} ns a record", per(begin.elapsed(), records));
+    println!("  reading all: {} ns a record", nanos_per_item(started.elapsed(), records));
     let rare = QueryFilter { user_data_64: 7, limit: 10, ..QueryFilter::default() };
-    let begin = Instant::now();
+    let started = Instant::now();
     let end = journal.end();
     assert_eq!(journal.query_transfers(&rare, end).count(), 0, "no transfer has it");
-    println!("  a query that zones answer: {} us", begin.elapsed().as_micros());
+    println!("  a query that zones answer: {} us", started.elapsed().as_micros());
 }
 
 fn main() {
@@ -275,20 +275,20 @@ fn main() {
     }
     println!("seed 42; one thread; page cache warm; sealing syncs every file");
     // `segments`, `page` or `journal` asks for that part alone.
-    let asked: Vec<String> = std::env::args().skip(1).filter(|part| !part.starts_with('-')).collect();
-    let is_asked = |part: &str| asked.is_empty() || asked.iter().any(|name| name == part);
+    let requested: Vec<String> = std::env::args().skip(1).filter(|part| !part.starts_with('-')).collect();
+    let is_requested = |part: &str| requested.is_empty() || requested.iter().any(|name| name == part);
     for accounts in [10_000, 1_000_000] {
-        for ids in [Ids::Rising, Ids::Random] {
-            if is_asked("segments") {
+        for ids in [Ids::Sequential, Ids::Random] {
+            if is_requested("segments") {
                 segments(accounts, ids);
             }
         }
     }
-    if is_asked("page") {
+    if is_requested("page") {
         page();
     }
-    if is_asked("journal") {
-        journal(10_000, Ids::Rising, 153);
+    if is_requested("journal") {
+        journal(10_000, Ids::Sequential, 153);
         journal(1_000_000, Ids::Random, 153);
     }
 }

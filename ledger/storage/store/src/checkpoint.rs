@@ -21,15 +21,15 @@
 //! bytes as a manifest.
 
 mod draft;
-mod fault;
+mod error;
 mod generation;
 mod manifest;
 #[cfg(test)]
 mod tests;
 
 pub use draft::Draft;
-pub use fault::CheckpointFault;
-pub use generation::{Generation, PageVisitor, Placed};
+pub use error::CheckpointError;
+pub use generation::{Generation, PageVisitor, PageLocation};
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
 use manifest::{Manifest, name_of, number_of};
@@ -49,7 +49,7 @@ pub const HEADER_BYTES_MAX: usize = 65_536;
 const PAGES_NAME: &str = "pages";
 
 /// A manifest before it is whole.
-const ASIDE_NAME: &str = "MANIFEST.new";
+const TEMP_MANIFEST_NAME: &str = "MANIFEST.new";
 
 /// Names a page: the table it belongs to and its number there.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -67,7 +67,7 @@ pub struct PageStore {
     current: Arc<Generation>,
     previous: Option<Arc<Generation>>,
     /// Generations that someone may still read.
-    lent: Vec<Weak<Generation>>,
+    readers: Vec<Weak<Generation>>,
     /// The highest generation that ever had a manifest here.
     last_number: u64,
     poison: Option<String>,
@@ -78,7 +78,7 @@ impl PageStore {
     ///
     /// # Errors
     /// See [`CheckpointFault`]. If the newest manifest is damaged, [`Self::open_generation`] may open the one before.
-    pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, CheckpointFault> {
+    pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, CheckpointError> {
         let numbers = Self::prepare(&disk, directory)?;
         let newest = numbers.last().copied();
         Self::open_at(disk, directory, &numbers, newest)
@@ -92,10 +92,10 @@ impl PageStore {
         disk: Arc<dyn Disk>,
         directory: &Path,
         number: u64,
-    ) -> Result<Self, CheckpointFault> {
+    ) -> Result<Self, CheckpointError> {
         let numbers = Self::prepare(&disk, directory)?;
         if !numbers.contains(&number) {
-            return Err(CheckpointFault::Missing { file: name_of(number) });
+            return Err(CheckpointError::Missing { file: name_of(number) });
         }
         Self::open_at(disk, directory, &numbers, Some(number))
     }
@@ -104,18 +104,18 @@ impl PageStore {
     ///
     /// # Errors
     /// [`CheckpointFault::Disk`].
-    pub fn generations(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, CheckpointFault> {
-        let place = directory.display().to_string();
-        let names = disk.list(directory).map_err(CheckpointFault::disk(&place, "listing"))?;
+    pub fn generations(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
+        let location = directory.display().to_string();
+        let names = disk.list(directory).map_err(CheckpointError::disk(&location, "listing"))?;
         Ok(names.iter().filter_map(|name| number_of(name)).collect())
     }
 
-    fn prepare(disk: &Arc<dyn Disk>, directory: &Path) -> Result<Vec<u64>, CheckpointFault> {
-        let place = directory.display().to_string();
-        disk.create_dir(directory).map_err(CheckpointFault::disk(&place, "creating"))?;
+    fn prepare(disk: &Arc<dyn Disk>, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
+        let location = directory.display().to_string();
+        disk.create_dir(directory).map_err(CheckpointError::disk(&location, "creating"))?;
         let parent = directory.parent().unwrap_or(Path::new(""));
-        disk.sync_dir(parent).map_err(CheckpointFault::disk(&place, "creating"))?;
-        disk.sync_dir(directory).map_err(CheckpointFault::disk(&place, "syncing"))?;
+        disk.sync_dir(parent).map_err(CheckpointError::disk(&location, "creating"))?;
+        disk.sync_dir(directory).map_err(CheckpointError::disk(&location, "syncing"))?;
         Self::generations(disk.as_ref(), directory)
     }
 
@@ -124,9 +124,9 @@ impl PageStore {
         directory: &Path,
         numbers: &[u64],
         number: Option<u64>,
-    ) -> Result<Self, CheckpointFault> {
+    ) -> Result<Self, CheckpointError> {
         let pages = Self::open_pages(disk.as_ref(), directory, number.is_some())?;
-        let load = |number: u64| -> Result<Arc<Generation>, CheckpointFault> {
+        let load = |number: u64| -> Result<Arc<Generation>, CheckpointError> {
             let manifest = Manifest::read(disk.as_ref(), directory, number)?;
             Ok(Arc::new(Generation::open(manifest, Arc::clone(&pages))?))
         };
@@ -138,30 +138,30 @@ impl PageStore {
         let older = numbers.iter().copied().rfind(|older| *older < current.number());
         let previous = older.and_then(|older| load(older).ok());
         let last_number = numbers.last().copied().unwrap_or(0);
-        let (directory, lent) = (directory.to_owned(), Vec::new());
-        Ok(Self { disk, directory, current, previous, lent, last_number, poison: None })
+        let (directory, readers) = (directory.to_owned(), Vec::new());
+        Ok(Self { disk, directory, current, previous, readers, last_number, poison: None })
     }
 
     fn open_pages(
         disk: &dyn Disk,
         directory: &Path,
         must_exist: bool,
-    ) -> Result<Arc<dyn File>, CheckpointFault> {
+    ) -> Result<Arc<dyn File>, CheckpointError> {
         let path = directory.join(PAGES_NAME);
         let opened = match disk.open(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound && must_exist => {
-                return Err(CheckpointFault::Missing { file: PAGES_NAME.to_owned() });
+                return Err(CheckpointError::Missing { file: PAGES_NAME.to_owned() });
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => disk.create(&path),
             opened => opened,
         };
-        opened.map_err(CheckpointFault::disk(PAGES_NAME, "opening"))
+        opened.map_err(CheckpointError::disk(PAGES_NAME, "opening"))
     }
 
     /// The checkpoint that was opened or written last, to be read by any thread for as long as it likes.
     pub fn current(&mut self) -> Arc<Generation> {
-        self.lent.retain(|lent| lent.strong_count() > 0);
-        self.lent.push(Arc::downgrade(&self.current));
+        self.readers.retain(|readers| readers.strong_count() > 0);
+        self.readers.push(Arc::downgrade(&self.current));
         Arc::clone(&self.current)
     }
 
@@ -189,7 +189,7 @@ impl PageStore {
     ///
     /// # Errors
     /// As [`Generation::load`].
-    pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointFault> {
+    pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         self.current.load(visit)
     }
 
@@ -197,9 +197,9 @@ impl PageStore {
     ///
     /// # Errors
     /// [`CheckpointFault::Poisoned`] after a failed write or sync.
-    pub fn draft(&mut self) -> Result<Draft<'_>, CheckpointFault> {
-        if let Some(because) = &self.poison {
-            return Err(CheckpointFault::Poisoned { because: because.clone() });
+    pub fn draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
+        if let Some(cause) = &self.poison {
+            return Err(CheckpointError::Poisoned { cause: cause.clone() });
         }
         Draft::begin(self)
     }
@@ -208,9 +208,9 @@ impl PageStore {
     ///
     /// # Errors
     /// As [`Self::draft`].
-    pub fn draft_of_whole_pages(&mut self) -> Result<Draft<'_>, CheckpointFault> {
+    pub fn uncompressed_draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
         let mut draft = self.draft()?;
-        draft.write_whole_pages();
+        draft.disable_compression();
         Ok(draft)
     }
 
@@ -222,7 +222,7 @@ impl PageStore {
         &mut self,
         pages: impl IntoIterator<Item = (PageId, &'p [u8])>,
         header: &[u8],
-    ) -> Result<u64, CheckpointFault> {
+    ) -> Result<u64, CheckpointError> {
         let mut draft = self.draft()?;
         for (id, page) in pages {
             draft.put(id, page)?;
@@ -233,11 +233,11 @@ impl PageStore {
     /// Which slots must not be written: those of both kept generations and of all that someone still reads.
     fn slots_in_use(&self) -> Vec<bool> {
         let mut used = Vec::new();
-        let lent: Vec<_> = self.lent.iter().filter_map(Weak::upgrade).collect();
-        for generation in lent.iter().chain(&self.previous).chain([&self.current]) {
-            for (_, placed) in generation.pages() {
-                let slot = usize::try_from(placed.slot).unwrap_or(usize::MAX);
-                let end = slot + placed.slots();
+        let readers: Vec<_> = self.readers.iter().filter_map(Weak::upgrade).collect();
+        for generation in readers.iter().chain(&self.previous).chain([&self.current]) {
+            for (_, location) in generation.pages() {
+                let slot = usize::try_from(location.slot).unwrap_or(usize::MAX);
+                let end = slot + location.slots();
                 if used.len() < end {
                     used.resize(end, false);
                 }
@@ -248,11 +248,11 @@ impl PageStore {
     }
 
     /// Remembers a fault after which nothing more is written; a full disk is none.
-    fn guard<T>(&mut self, done: Result<T, CheckpointFault>) -> Result<T, CheckpointFault> {
-        match &done {
-            Ok(_) | Err(CheckpointFault::Full { .. } | CheckpointFault::TooLarge { .. }) => {}
-            Err(fault) => self.poison = Some(fault.to_string()),
+    fn poison_on_error<T>(&mut self, result: Result<T, CheckpointError>) -> Result<T, CheckpointError> {
+        match &result {
+            Ok(_) | Err(CheckpointError::Full { .. } | CheckpointError::TooLarge { .. }) => {}
+            Err(error) => self.poison = Some(error.to_string()),
         }
-        done
+        result
     }
 }

@@ -13,8 +13,8 @@ mod memory;
 mod real;
 
 pub use blocks::{BLOCK_BYTES, Blocks};
-pub use memory::{Call, DiskFault, Effect, MemoryDisk};
-pub use real::{OpenFault, RealDisk};
+pub use memory::{Call, InjectedFault, Effect, MemoryDisk};
+pub use real::{OpenError, RealDisk};
 
 use std::io;
 use std::path::Path;

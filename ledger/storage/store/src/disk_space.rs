@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// How long until a full disk is asked again.
-pub const PATIENCE: Duration = Duration::from_millis(100);
+pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The room on one disk, as those who write there see it. Clones are one; who may close alone stands [beside](Self::beside).
 #[derive(Clone, Default, Debug)]
@@ -18,11 +18,11 @@ pub struct DiskSpace {
 }
 
 /// Counts one who waits, until it is dropped.
-pub struct Waiting(Arc<AtomicUsize>);
+pub struct WaitGuard(Arc<AtomicUsize>);
 
 impl DiskSpace {
     /// The same disk, for writers that are closed by themselves.
-    pub fn beside(&self) -> Self {
+    pub fn independent_handle(&self) -> Self {
         Self { closing: Arc::default(), waiting: self.waiting.clone() }
     }
 
@@ -37,18 +37,18 @@ impl DiskSpace {
     }
 
     /// Whether somebody waits for room.
-    pub fn is_short(&self) -> bool {
+    pub fn has_waiters(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
     /// Somebody waits, until the answer is dropped.
-    pub fn wait(&self) -> Waiting {
+    pub fn wait(&self) -> WaitGuard {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        Waiting(self.waiting.clone())
+        WaitGuard(self.waiting.clone())
     }
 
     /// Makes a call again and again while the disk is full for it; `None` where it is closed meanwhile.
-    pub fn until_room<T, F: Display>(
+    pub fn retry_while_full<T, F: Display>(
         &self,
         is_full: impl Fn(&F) -> bool,
         mut call: impl FnMut() -> Result<T, F>,
@@ -56,23 +56,23 @@ impl DiskSpace {
         let mut waiting = None;
         loop {
             match call() {
-                Err(fault) if is_full(&fault) => {
+                Err(error) if is_full(&error) => {
                     if self.is_closing() {
                         return None;
                     }
                     if waiting.is_none() {
-                        tracing::warn!(%fault, "no room on the disk: what follows the log waits, and the log grows meanwhile");
+                        tracing::warn!(fault = %error, "no room on the disk: what follows the log waits, and the log grows meanwhile");
                         waiting = Some(self.wait());
                     }
-                    std::thread::sleep(PATIENCE);
+                    std::thread::sleep(RETRY_INTERVAL);
                 }
-                done => return Some(done),
+                result => return Some(result),
             }
         }
     }
 }
 
-impl Drop for Waiting {
+impl Drop for WaitGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -83,20 +83,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_waits_is_seen_by_all_who_write_there_and_waits_no_longer_than_he_must() {
-        let (disk, mut left) = (DiskSpace::default(), 2);
-        let one = disk.beside();
-        let done = one.until_room(
+    fn waiters_are_visible_to_all_handles_and_stop_on_close() {
+        let (disk, mut remaining) = (DiskSpace::default(), 2);
+        let one = disk.independent_handle();
+        let result = one.retry_while_full(
             |_: &&str| true,
             || {
-                left -= 1;
-                assert_eq!(disk.is_short(), left == 0, "from the second call on");
-                if left == 0 { Ok(7) } else { Err("full") }
+                remaining -= 1;
+                assert_eq!(disk.has_waiters(), remaining == 0, "from the second call on");
+                if remaining == 0 { Ok(7) } else { Err("full") }
             },
         );
-        assert_eq!((done, disk.is_short()), (Some(Ok(7)), false));
+        assert_eq!((result, disk.has_waiters()), (Some(Ok(7)), false));
         one.close();
-        assert_eq!(one.until_room(|_: &&str| true, || Err::<(), _>("full")), None);
+        assert_eq!(one.retry_while_full(|_: &&str| true, || Err::<(), _>("full")), None);
         assert!(!disk.is_closing(), "others go on waiting");
     }
 }

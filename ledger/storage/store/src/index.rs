@@ -22,10 +22,10 @@ mod run;
 mod tests;
 
 pub(crate) use key::{Key, KeyKind};
-pub(crate) use merge::{due, merge, share_filter};
+pub(crate) use merge::{next_merge_group, merge, share_filter};
 pub(crate) use run::{Run, SegmentEntries, parse_run_name, run_name};
 
-use crate::segment::JournalFault;
+use crate::segment::JournalError;
 use fen_book::{RecordNumber, TransferId};
 use filter::Filter;
 use std::sync::Arc;
@@ -37,15 +37,15 @@ pub(crate) fn candidates(
     kind: KeyKind,
     ids: &[TransferId],
     below: RecordNumber,
-    mut found: impl FnMut(usize, RecordNumber),
-) -> Result<(), JournalFault> {
-    let Some((lowest, highest)) = key::reach(ids) else { return Ok(()) };
+    mut on_candidate: impl FnMut(usize, RecordNumber),
+) -> Result<(), JournalError> {
+    let Some((lowest, highest)) = key::range(ids) else { return Ok(()) };
     let mut keys: Vec<Key> = Vec::new();
-    let mut places = Vec::new();
+    let mut indices = Vec::new();
     // The shared filter that was asked last, and the places that it lets through.
     let (mut shared, mut passed): (Option<&Arc<Filter>>, Vec<usize>) = (None, Vec::new());
-    let may_help = |run: &&Arc<Run>| run.first() < below && run.meets(kind, lowest, highest);
-    for run in runs.iter().rev().filter(may_help) {
+    let is_relevant = |run: &&Arc<Run>| run.first() < below && run.intersects(kind, lowest, highest);
+    for run in runs.iter().rev().filter(is_relevant) {
         if keys.is_empty() {
             keys.extend(ids.iter().map(|id| Key::new(kind, *id)));
             passed.extend(0..keys.len());
@@ -55,20 +55,20 @@ pub(crate) fn candidates(
             passed.clear();
             passed.extend(0..keys.len());
             if let Some(filter) = filter {
-                filter.keep(&keys, &mut passed);
+                filter.retain_candidates(&keys, &mut passed);
             }
             shared = filter;
         }
-        places.clear();
-        places.extend(passed.iter().copied().filter(|place| run.may_hold(keys[*place])));
-        if places.is_empty() {
+        indices.clear();
+        indices.extend(passed.iter().copied().filter(|index| run.may_contain(keys[*index])));
+        if indices.is_empty() {
             continue;
         }
-        run.filter()?.keep(&keys, &mut places);
-        for place in &places {
-            run.candidates(keys[*place], |number| {
+        run.filter()?.retain_candidates(&keys, &mut indices);
+        for index in &indices {
+            run.candidates(keys[*index], |number| {
                 if number < below {
-                    found(*place, number);
+                    on_candidate(*index, number);
                 }
             })?;
         }

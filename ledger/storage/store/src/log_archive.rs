@@ -20,13 +20,13 @@ const MAGIC: [u8; 8] = *b"FENLOGAR";
 const VERSION: u32 = 1;
 /// What a file begins with.
 pub const HEADER_BYTES: usize = size_of::<Header>();
-const ENTRY_BYTES: usize = size_of::<Head>();
+const ENTRY_BYTES: usize = size_of::<EntryHeader>();
 /// The longest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 /// Whose log it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Owner {
+pub struct LogOwner {
     /// The cluster's id.
     pub cluster: u128,
     /// The group's number in it.
@@ -35,7 +35,7 @@ pub struct Owner {
 
 /// A file, by what is in it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Stretch {
+pub struct LogRange {
     /// The first entry.
     pub first: u64,
     /// The last one.
@@ -46,14 +46,14 @@ pub struct Stretch {
     pub bytes: u64,
 }
 
-impl Stretch {
+impl LogRange {
     /// The file's name.
     pub fn name(&self) -> String {
         format!("{:016}-{:016}.log", self.first, self.last)
     }
 
     /// The first and the last entry in a file of this name; `None` where it is no file of an archive.
-    pub fn places(name: &str) -> Option<(u64, u64)> {
+    pub fn parse_name(name: &str) -> Option<(u64, u64)> {
         let (first, last) = name.strip_suffix(".log")?.split_once('-')?;
         let (first, last) = (first.parse().ok()?, last.parse().ok()?);
         (first <= last).then_some((first, last))
@@ -70,7 +70,7 @@ pub struct Entry<'a> {
     /// What kind of entry, as the replication counts them.
     pub kind: u16,
     /// The leader's clock when it was proposed.
-    pub stamp: u64,
+    pub timestamp: u64,
     /// The time by which logs of several groups are cut at one moment; 0 where the entry bears none.
     pub time: u64,
     /// Its bytes.
@@ -79,26 +79,26 @@ pub struct Entry<'a> {
 
 /// Why a file of an archive cannot be written or read.
 #[derive(Debug, Error)]
-pub enum ArchiveFault {
+pub enum ArchiveError {
     /// The disk's word.
     #[error("{file}: {source}")]
-    Disk {
+    Io {
         /// Which file.
         file: String,
         /// The operating system's word.
         source: io::Error,
     },
     /// Its bytes are not those that were written.
-    #[error("{file} is damaged: {what}; copy it anew from where the archive is kept twice")]
-    Damaged {
+    #[error("{file} is damaged: {reason}; copy it anew from where the archive is kept twice")]
+    Corrupt {
         /// Which file.
         file: String,
         /// What does not hold.
-        what: &'static str,
+        reason: &'static str,
     },
     /// A newer release has written it.
     #[error("{file} has format {version}; this release knows {VERSION}: install the newer release")]
-    Newer {
+    NewerFormat {
         /// Which file.
         file: String,
         /// Its format.
@@ -130,13 +130,13 @@ const _: () = assert!(HEADER_BYTES == 80);
 /// What stands before an entry's body.
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-struct Head {
+struct EntryHeader {
     /// Over the rest of this head and the body.
     checksum: u32,
     length: u32,
     index: u64,
     term: u64,
-    stamp: u64,
+    timestamp: u64,
     time: u64,
     kind: u16,
     reserved: [u8; 6],
@@ -145,36 +145,36 @@ struct Head {
 const _: () = assert!(ENTRY_BYTES == 48);
 
 impl Header {
-    fn sum(self) -> u32 {
+    fn calculate_checksum(self) -> u32 {
         crc32c::crc32c(Self { checksum: 0, ..self }.as_bytes())
     }
 
-    fn stretch(&self) -> Stretch {
-        Stretch { first: self.first, last: self.last, time: self.time, bytes: self.bytes }
+    fn range(&self) -> LogRange {
+        LogRange { first: self.first, last: self.last, time: self.time, bytes: self.bytes }
     }
 
     /// A file's header, where it holds and is the one of `file`.
-    fn read(bytes: &[u8], owner: Owner, file: &str) -> Result<Self, ArchiveFault> {
-        let damaged = |what| ArchiveFault::Damaged { file: file.to_owned(), what };
-        let (header, _) = Self::read_from_prefix(bytes).map_err(|_| damaged("it ends within its header"))?;
+    fn read(bytes: &[u8], owner: LogOwner, file: &str) -> Result<Self, ArchiveError> {
+        let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
+        let (header, _) = Self::read_from_prefix(bytes).map_err(|_| corrupt("it ends within its header"))?;
         if header.magic != MAGIC {
-            return Err(damaged("it does not begin as such a file does"));
+            return Err(corrupt("it does not begin as such a file does"));
         }
         if header.version > VERSION {
-            return Err(ArchiveFault::Newer { file: file.to_owned(), version: header.version });
+            return Err(ArchiveError::NewerFormat { file: file.to_owned(), version: header.version });
         }
-        if header.checksum != header.sum() {
-            return Err(damaged("its header does not hold"));
+        if header.checksum != header.calculate_checksum() {
+            return Err(corrupt("its header does not hold"));
         }
         if (header.cluster, header.group) != (owner.cluster.to_be_bytes(), owner.group) {
-            return Err(damaged("it is of another group's log"));
+            return Err(corrupt("it is of another group's log"));
         }
         Ok(header)
     }
 }
 
-impl Head {
-    fn sum(self, body: &[u8]) -> u32 {
+impl EntryHeader {
+    fn calculate_checksum(self, body: &[u8]) -> u32 {
         crc32c::crc32c_append(crc32c::crc32c(&self.as_bytes()[4..]), body)
     }
 }
@@ -183,7 +183,7 @@ impl Head {
 ///
 /// # Panics
 /// Where they are none, or have a hole.
-pub fn encode(owner: Owner, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
+pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
     encode_after(owner, None, entries)
 }
 
@@ -191,26 +191,26 @@ pub fn encode(owner: Owner, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
 ///
 /// # Panics
 /// If `entries` is empty or not contiguous.
-pub fn encode_after(owner: Owner, previous: Option<NonZeroU64>, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
+pub fn encode_after(owner: LogOwner, previous: Option<NonZeroU64>, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
     let first = entries.first().expect("a stretch has an entry").index;
     let mut bytes = vec![0; HEADER_BYTES];
-    let (mut sums, mut time) = (0, 0);
+    let (mut checksums, mut time) = (0, 0);
     for (index, entry) in (first..).zip(entries) {
         assert_eq!(entry.index, index, "a stretch has no hole");
-        let head = Head {
+        let entry_header = EntryHeader {
             checksum: 0,
             length: u32::try_from(entry.body.len()).expect("an entry is shorter than 4 GiB"),
             index,
             term: entry.term,
-            stamp: entry.stamp,
+            timestamp: entry.timestamp,
             time: entry.time,
             kind: entry.kind,
             reserved: [0; 6],
         };
-        let head = Head { checksum: head.sum(entry.body), ..head };
-        sums = crc32c::crc32c_append(sums, &head.checksum.to_le_bytes());
+        let entry_header = EntryHeader { checksum: entry_header.calculate_checksum(entry.body), ..entry_header };
+        checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
         time = time.max(entry.time);
-        bytes.extend_from_slice(head.as_bytes());
+        bytes.extend_from_slice(entry_header.as_bytes());
         bytes.extend_from_slice(entry.body);
     }
     let header = Header {
@@ -223,12 +223,12 @@ pub fn encode_after(owner: Owner, previous: Option<NonZeroU64>, entries: &[Entry
         time,
         bytes: bytes.len() as u64,
         group: owner.group,
-        entries: sums,
+        entries: checksums,
         previous: previous.map_or(0, NonZeroU64::get),
     };
-    let header = Header { checksum: header.sum(), ..header };
+    let header = Header { checksum: header.calculate_checksum(), ..header };
     bytes[..HEADER_BYTES].copy_from_slice(header.as_bytes());
-    (header.stretch(), bytes)
+    (header.range(), bytes)
 }
 
 /// The entries in a file's bytes; `file` is its name, for people.
@@ -236,46 +236,46 @@ pub fn encode_after(owner: Owner, previous: Option<NonZeroU64>, entries: &[Entry
 /// # Errors
 /// Whatever is not as it was written.
 pub fn decode<'a>(
-    owner: Owner,
+    owner: LogOwner,
     bytes: &'a [u8],
     file: &str,
-) -> Result<(Stretch, Vec<Entry<'a>>), ArchiveFault> {
-    let damaged = |what| ArchiveFault::Damaged { file: file.to_owned(), what };
+) -> Result<(LogRange, Vec<Entry<'a>>), ArchiveError> {
+    let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
     let header = Header::read(bytes, owner, file)?;
     if header.bytes != bytes.len() as u64 {
-        return Err(damaged("it has another length than it says"));
+        return Err(corrupt("it has another length than it says"));
     }
-    let (mut rest, mut entries, mut sums) = (&bytes[HEADER_BYTES..], Vec::new(), 0);
+    let (mut rest, mut entries, mut checksums) = (&bytes[HEADER_BYTES..], Vec::new(), 0);
     for index in header.first..=header.last {
-        let cut = || damaged("it ends within an entry");
-        let (head, behind) = Head::read_from_prefix(rest).map_err(|_| cut())?;
-        let length = usize::try_from(head.length).map_err(|_| cut())?;
-        let (body, behind) = behind.split_at_checked(length).ok_or_else(cut)?;
-        if head.checksum != head.sum(body) || head.index != index {
-            return Err(damaged("an entry does not hold"));
+        let truncated = || corrupt("it ends within an entry");
+        let (entry_header, remaining) = EntryHeader::read_from_prefix(rest).map_err(|_| truncated())?;
+        let length = usize::try_from(entry_header.length).map_err(|_| truncated())?;
+        let (body, remaining) = remaining.split_at_checked(length).ok_or_else(truncated)?;
+        if entry_header.checksum != entry_header.calculate_checksum(body) || entry_header.index != index {
+            return Err(corrupt("an entry does not hold"));
         }
-        sums = crc32c::crc32c_append(sums, &head.checksum.to_le_bytes());
-        let Head { term, stamp, time, kind, .. } = head;
-        entries.push(Entry { index, term, kind, stamp, time, body });
-        rest = behind;
+        checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
+        let EntryHeader { term, timestamp, time, kind, .. } = entry_header;
+        entries.push(Entry { index, term, kind, timestamp, time, body });
+        rest = remaining;
     }
-    if !rest.is_empty() || sums != header.entries {
-        return Err(damaged("it has other entries than it says"));
+    if !rest.is_empty() || checksums != header.entries {
+        return Err(corrupt("it has other entries than it says"));
     }
-    Ok((header.stretch(), entries))
+    Ok((header.range(), entries))
 }
 
 /// The digest that [`encode_after`] recorded; `None` if the file has no link, as in releases up to 0.3.0.
 ///
 /// # Errors
 /// The header is corrupt.
-pub fn previous(owner: Owner, bytes: &[u8], file: &str) -> Result<Option<NonZeroU64>, ArchiveFault> {
+pub fn previous(owner: LogOwner, bytes: &[u8], file: &str) -> Result<Option<NonZeroU64>, ArchiveError> {
     Ok(NonZeroU64::new(Header::read(bytes, owner, file)?.previous))
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> ArchiveFault {
+fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
     let file = path.display().to_string();
-    move |source| ArchiveFault::Disk { file: file.clone(), source }
+    move |source| ArchiveError::Io { file: file.clone(), source }
 }
 
 /// Puts a file in its place, whole and durable, or not at all. `writer` keeps the drafts of several nodes apart.
@@ -284,25 +284,25 @@ fn at(path: &Path) -> impl Fn(io::Error) -> ArchiveFault {
 ///
 /// # Errors
 /// The disk's.
-pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<(), ArchiveFault> {
-    let fault = at(path);
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let draft = folder.join(format!("draft-{writer}"));
-    match disk.remove(&draft) {
+pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<(), ArchiveError> {
+    let fault = io_error_at(path);
+    let directory = path.parent().unwrap_or(Path::new(""));
+    let temp_path = directory.join(format!("draft-{writer}"));
+    match disk.remove(&temp_path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(fault(error)),
         Ok(()) | Err(_) => {}
     }
     let write = || {
-        let file = disk.create(&draft)?;
+        let file = disk.create(&temp_path)?;
         file.write_at(bytes, 0)?;
         file.sync()?;
         drop(file);
-        match disk.rename(&draft, path) {
-            Ok(()) => disk.sync_dir(folder),
-            Err(cannot_rename) => {
+        match disk.rename(&temp_path, path) {
+            Ok(()) => disk.sync_dir(directory),
+            Err(rename_error) => {
                 // What cannot be written either has another reason, which the renaming has met first.
-                write_in_place(disk, path, bytes).map_err(|_| cannot_rename)?;
-                drop(disk.remove(&draft));
+                write_in_place(disk, path, bytes).map_err(|_| rename_error)?;
+                drop(disk.remove(&temp_path));
                 Ok(())
             }
         }
@@ -314,7 +314,7 @@ pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<()
 fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = match disk.create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            if read(disk, path).is_ok_and(|there| there == bytes) {
+            if read(disk, path).is_ok_and(|existing| existing == bytes) {
                 return Ok(());
             }
             disk.remove(path)?;
@@ -338,7 +338,7 @@ fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> 
 ///
 /// # Errors
 /// The disk's; also where it is longer than any that is written.
-pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveFault> {
+pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveError> {
     let read = || {
         let file = disk.open(path)?;
         let size = file.size()?;
@@ -349,14 +349,14 @@ pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveFault> {
         file.read_at(&mut bytes, 0)?;
         Ok(bytes)
     };
-    read().map_err(at(path))
+    read().map_err(io_error_at(path))
 }
 
 /// What a file says that it holds: its header alone is read.
 ///
 /// # Errors
 /// The disk's, or the header does not hold.
-pub fn look(disk: &dyn Disk, path: &Path, owner: Owner) -> Result<Stretch, ArchiveFault> {
+pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<LogRange, ArchiveError> {
     let name = path.display().to_string();
     let read = || {
         let file = disk.open(path)?;
@@ -365,33 +365,33 @@ pub fn look(disk: &dyn Disk, path: &Path, owner: Owner) -> Result<Stretch, Archi
         file.read_at(&mut bytes, 0)?;
         Ok((size, bytes))
     };
-    let (size, bytes) = read().map_err(at(path))?;
-    let stretch = Header::read(&bytes, owner, &name)?.stretch();
-    if stretch.bytes != size {
-        let what = "it has another length than it says";
-        return Err(ArchiveFault::Damaged { file: name, what });
+    let (size, bytes) = read().map_err(io_error_at(path))?;
+    let range = Header::read(&bytes, owner, &name)?.range();
+    if range.bytes != size {
+        let reason = "it has another length than it says";
+        return Err(ArchiveError::Corrupt { file: name, reason });
     }
-    Ok(stretch)
+    Ok(range)
 }
 
 /// The folder in which a stretch lies: with those that begin near it, so that no folder grows for ever.
-pub fn shelf_of(first: u64) -> PathBuf {
-    PathBuf::from(format!("{:012}", first >> SHELF_BITS))
+pub fn directory_of(first: u64) -> PathBuf {
+    PathBuf::from(format!("{:012}", first >> DIRECTORY_BITS))
 }
 
 /// Entries that begin in one folder: 2 to this power.
-const SHELF_BITS: u32 = 16;
+const DIRECTORY_BITS: u32 = 16;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::{Call, DiskFault, Effect, MemoryDisk};
+    use crate::disk::{Call, InjectedFault, Effect, MemoryDisk};
 
-    const OWNER: Owner = Owner { cluster: 0x00c0_ffee, group: 3 };
+    const OWNER: LogOwner = LogOwner { cluster: 0x00c0_ffee, group: 3 };
 
     fn entries(bodies: &[Vec<u8>]) -> Vec<Entry<'_>> {
         let entry =
-            |(index, body)| Entry { index, term: 2, kind: 2, stamp: 70 + index, time: 90 - index, body };
+            |(index, body)| Entry { index, term: 2, kind: 2, timestamp: 70 + index, time: 90 - index, body };
         (7..).zip(bodies.iter().map(Vec::as_slice)).map(entry).collect()
     }
 
@@ -400,27 +400,27 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_is_the_same_for_every_writer() {
+    fn files_round_trip_and_are_identical_for_all_writers() {
         let bodies = bodies();
         let entries = entries(&bodies);
-        let (stretch, bytes) = encode(OWNER, &entries);
-        assert_eq!(stretch, Stretch { first: 7, last: 9, time: 83, bytes: 80 + 3 * 48 + 79 });
-        assert_eq!(stretch.name(), "0000000000000007-0000000000000009.log");
-        assert_eq!(Stretch::places(&stretch.name()), Some((7, 9)));
-        for no_name in ["draft-1", "7-6.log", "a-9.log", "7.log", "7-9"] {
-            assert_eq!(Stretch::places(no_name), None, "{no_name}");
+        let (range, bytes) = encode(OWNER, &entries);
+        assert_eq!(range, LogRange { first: 7, last: 9, time: 83, bytes: 80 + 3 * 48 + 79 });
+        assert_eq!(range.name(), "0000000000000007-0000000000000009.log");
+        assert_eq!(LogRange::parse_name(&range.name()), Some((7, 9)));
+        for invalid_name in ["draft-1", "7-6.log", "a-9.log", "7.log", "7-9"] {
+            assert_eq!(LogRange::parse_name(invalid_name), None, "{invalid_name}");
         }
-        assert_eq!(decode(OWNER, &bytes, "file").unwrap(), (stretch, entries.clone()));
+        assert_eq!(decode(OWNER, &bytes, "file").unwrap(), (range, entries.clone()));
 
         let (disk, path) = (MemoryDisk::new(), Path::new("file"));
         for writer in 1..=2 {
             put(&disk, path, &encode(OWNER, &entries).1, writer).unwrap();
             assert_eq!(read(&disk, path).unwrap(), bytes);
         }
-        assert_eq!(look(&disk, path, OWNER).unwrap(), stretch);
-        let elsewhere = Owner { group: 4, ..OWNER };
-        assert!(look(&disk, path, elsewhere).unwrap_err().to_string().contains("another group's log"));
-        assert!(look(&disk, Path::new("none"), OWNER).unwrap_err().to_string().starts_with("none: "));
+        assert_eq!(read_summary(&disk, path, OWNER).unwrap(), range);
+        let other_group = LogOwner { group: 4, ..OWNER };
+        assert!(read_summary(&disk, path, other_group).unwrap_err().to_string().contains("another group's log"));
+        assert!(read_summary(&disk, Path::new("none"), OWNER).unwrap_err().to_string().starts_with("none: "));
     }
 
     #[test]
@@ -435,65 +435,65 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_and_every_changed_byte_is_noticed() {
+    fn every_truncation_and_bit_flip_is_detected() {
         let bodies = bodies();
         let (_, bytes) = encode(OWNER, &entries(&bodies));
         for length in 0..bytes.len() {
             assert!(decode(OWNER, &bytes[..length], "file").is_err(), "cut at {length}");
         }
-        let grown = [&bytes[..], &[0]].concat();
-        assert!(decode(OWNER, &grown, "file").is_err());
-        for place in 0..bytes.len() {
+        let extended = [&bytes[..], &[0]].concat();
+        assert!(decode(OWNER, &extended, "file").is_err());
+        for offset in 0..bytes.len() {
             for bit in 0..8 {
                 let mut changed = bytes.clone();
-                changed[place] ^= 1 << bit;
-                let fault = decode(OWNER, &changed, "file").unwrap_err().to_string();
-                assert!(fault.starts_with("file "), "byte {place}, bit {bit}: {fault}");
+                changed[offset] ^= 1 << bit;
+                let error = decode(OWNER, &changed, "file").unwrap_err().to_string();
+                assert!(error.starts_with("file "), "byte {offset}, bit {bit}: {error}");
             }
         }
     }
 
     #[test]
-    fn a_newer_format_is_named_and_not_taken_for_damage() {
+    fn newer_format_is_not_reported_as_corruption() {
         let bodies = bodies();
         let (_, mut bytes) = encode(OWNER, &entries(&bodies));
         bytes[8] = 2;
-        let fault = decode(OWNER, &bytes, "file").unwrap_err().to_string();
-        assert!(fault.contains("install the newer release"), "{fault}");
+        let error = decode(OWNER, &bytes, "file").unwrap_err().to_string();
+        assert!(error.contains("install the newer release"), "{error}");
     }
 
     /// Mounted object storage refuses every renaming.
     #[test]
-    fn where_nothing_can_be_renamed_a_file_is_written_under_its_name() {
+    fn file_is_written_in_place_if_rename_fails() {
         let bodies = bodies();
-        let (stretch, bytes) = encode(OWNER, &entries(&bodies));
+        let (range, bytes) = encode(OWNER, &entries(&bodies));
         let (disk, path) = (MemoryDisk::new(), Path::new("file"));
         for writer in 1..=2 {
             // The draft is created, and not renamed.
-            disk.fail(DiskFault { call: Some(Call::Name), after: 1, effect: Effect::Fail });
+            disk.fail(InjectedFault { call: Some(Call::Name), after: 1, effect: Effect::Fail });
             put(&disk, path, &bytes, writer).unwrap();
             disk.crash(writer);
-            assert_eq!(look(&disk, path, OWNER).unwrap(), stretch);
+            assert_eq!(read_summary(&disk, path, OWNER).unwrap(), range);
         }
     }
 
     /// Whatever fails while a file is put in its place, it is there whole or not at all, and may be put again.
     #[test]
-    fn a_file_is_there_whole_or_not_at_all() {
+    fn put_is_atomic() {
         let bodies = bodies();
-        let (stretch, bytes) = encode(OWNER, &entries(&bodies));
+        let (range, bytes) = encode(OWNER, &entries(&bodies));
         for after in 0..8 {
             for effect in [Effect::Fail, Effect::Tear(after), Effect::Halt] {
                 let (disk, path) = (MemoryDisk::new(), Path::new("file"));
-                disk.fail(DiskFault { call: None, after, effect });
-                let done = put(&disk, path, &bytes, 1).is_ok();
+                disk.fail(InjectedFault { call: None, after, effect });
+                let succeeded = put(&disk, path, &bytes, 1).is_ok();
                 disk.crash(after * 31);
-                match look(&disk, path, OWNER) {
-                    Ok(found) => assert_eq!((found, read(&disk, path).unwrap()), (stretch, bytes.clone())),
-                    Err(fault) => assert!(!done, "after {after}, {effect:?}: {fault}"),
+                match read_summary(&disk, path, OWNER) {
+                    Ok(found) => assert_eq!((found, read(&disk, path).unwrap()), (range, bytes.clone())),
+                    Err(error) => assert!(!succeeded, "after {after}, {effect:?}: {error}"),
                 }
                 put(&disk, path, &bytes, 1).unwrap();
-                assert_eq!(decode(OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, stretch);
+                assert_eq!(decode(OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, range);
             }
         }
     }

@@ -27,9 +27,9 @@ mod column;
 mod columns;
 mod directory;
 mod encode;
-mod fault;
-mod piece;
-mod reading;
+mod error;
+mod section;
+mod reader;
 mod sums;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -37,7 +37,7 @@ mod zone;
 
 pub use accounts::{BlockSet, SegmentAccount};
 pub use encode::encode;
-pub use fault::{JournalFault, Piece};
+pub use error::{JournalError, Section};
 pub use sums::{CodeFlow, Flow};
 pub use zone::{Fields, Span, Zone};
 
@@ -46,15 +46,15 @@ pub(crate) use bits::{Cursor, Malformed, high_half, low_half, narrow, put_varint
 pub(crate) use block::{Block, Extent, field};
 pub(crate) use column::GROUP_ROWS;
 pub(crate) use columns::{Columns, encode_columns};
-pub(crate) use piece::{Body, Home, seal};
-pub(crate) use reading::Reading;
-pub(crate) use zone::stamps_meet;
+pub(crate) use section::{SectionBody, SectionFile, seal};
+pub(crate) use reader::SegmentReader;
+pub(crate) use zone::timestamps_overlap;
 
 use crate::disk::File;
-use accounts::{OpeningPage, place};
+use accounts::{OpeningPage, page_and_row};
 use data_encoding::HEXLOWER;
 use directory::Directory;
-use fen_book::{AccountId, AccountSlot, Balances, CHUNK_RECORDS, RecordNumber, Stamp, Transfer};
+use fen_book::{AccountId, AccountSlot, Balances, CHUNK_RECORDS, RecordNumber, Timestamp, Transfer};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -121,8 +121,8 @@ pub fn parse_file_name(name: &str) -> Option<(u32, SegmentHash)> {
     for (index, byte) in hash.iter_mut().enumerate() {
         *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
     }
-    let found = (number.parse().ok()?, SegmentHash(hash));
-    (file_name(found.0, &found.1) == name).then_some(found)
+    let parsed = (number.parse().ok()?, SegmentHash(hash));
+    (file_name(parsed.0, &parsed.1) == name).then_some(parsed)
 }
 
 /// An open segment: its directory in memory, everything else read when asked for.
@@ -142,9 +142,9 @@ impl std::fmt::Debug for Segment {
 
 impl Segment {
     /// Opens a segment: reads and checks trailer and directory. `path` is for faults.
-    pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalFault> {
-        let size = file.size().map_err(|source| JournalFault::disk(path, "asking for its size", source))?;
-        let (directory, number) = Directory::read(&Home { file: &*file, path, number: 0 }, size)?;
+    pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
+        let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
+        let (directory, number) = Directory::read(&SectionFile { file: &*file, path, number: 0 }, size)?;
         Ok(Self { file, path: path.to_path_buf(), number, size, directory })
     }
 
@@ -178,55 +178,55 @@ impl Segment {
         self.directory.accounts
     }
 
-    fn home(&self) -> Home<'_> {
-        Home { file: &*self.file, path: &self.path, number: self.number }
+    fn source(&self) -> SectionFile<'_> {
+        SectionFile { file: &*self.file, path: &self.path, number: self.number }
     }
 
     /// The fault of a file whose number is not the one in its name.
-    pub(crate) fn misnamed(&self) -> JournalFault {
-        self.home().damaged(Piece::Frame, 0, "its number is not the one in its name")
+    pub(crate) fn misnamed_error(&self) -> JournalError {
+        self.source().corrupt(Section::Frame, 0, "its number is not the one in its name")
     }
 
-    fn nowhere(&self, piece: Piece) -> JournalFault {
-        self.home().damaged(piece, 0, "something leads to it, but there is none")
+    fn missing_part_error(&self, part: Section) -> JournalError {
+        self.source().corrupt(part, 0, "something leads to it, but there is none")
     }
 
     /// Reads every byte and compares with the hash that the file was named by.
-    pub fn verify(&self, hash: &SegmentHash) -> Result<(), JournalFault> {
+    pub fn verify(&self, hash: &SegmentHash) -> Result<(), JournalError> {
         const STEP_BYTES: usize = 1 << 20;
         let mut digest = Sha256::new();
-        let mut at = 0;
-        while at < self.size {
-            let step = usize::try_from(self.size - at).unwrap_or(STEP_BYTES).min(STEP_BYTES);
+        let mut offset = 0;
+        while offset < self.size {
+            let step = usize::try_from(self.size - offset).unwrap_or(STEP_BYTES).min(STEP_BYTES);
             let mut bytes = vec![0; step];
             self.file
-                .read_at(&mut bytes, at)
-                .map_err(|source| JournalFault::disk(&self.path, "reading", source))?;
+                .read_at(&mut bytes, offset)
+                .map_err(|source| JournalError::disk(&self.path, "reading", source))?;
             digest.update(&bytes);
-            at += u64::from(narrow(step));
+            offset += u64::from(narrow(step));
         }
         self.compare(SegmentHash(digest.finalize().into()), hash)
     }
 
     /// All bytes, compared with the hash that the file was named by.
-    pub fn read_all(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalFault> {
+    pub fn read_all(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalError> {
         let mut bytes = vec![0; usize::try_from(self.size).unwrap_or(0)];
         self.file
             .read_at(&mut bytes, 0)
-            .map_err(|source| JournalFault::disk(&self.path, "reading", source))?;
+            .map_err(|source| JournalError::disk(&self.path, "reading", source))?;
         self.compare(SegmentHash::of(&bytes), hash)?;
         Ok(bytes)
     }
 
-    fn compare(&self, found: SegmentHash, stated: &SegmentHash) -> Result<(), JournalFault> {
-        if found == *stated {
+    fn compare(&self, actual: SegmentHash, expected: &SegmentHash) -> Result<(), JournalError> {
+        if actual == *expected {
             return Ok(());
         }
-        Err(self.home().damaged(Piece::Whole, 0, "its SHA-256 is not the one in its name"))
+        Err(self.source().corrupt(Section::WholeFile, 0, "its SHA-256 is not the one in its name"))
     }
 
     /// The record at a position, which counts from zero within the segment.
-    pub fn record(&self, position: u32) -> Result<Transfer, JournalFault> {
+    pub fn record(&self, position: u32) -> Result<Transfer, JournalError> {
         let (number, row) = block_of(position);
         let block = self.block(number)?;
         let [debit, credit] = block.references(row);
@@ -234,7 +234,7 @@ impl Segment {
     }
 
     /// What the segment knows of an account, or `None` where it has no entry of it.
-    pub fn opening_of(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalFault> {
+    pub fn opening_of(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalError> {
         let Some(number) = self.directory.page_of(slot) else { return Ok(None) };
         let page = self.account_page(number)?;
         let Some(row) = page.row_of(slot) else { return Ok(None) };
@@ -242,9 +242,9 @@ impl Segment {
     }
 
     /// Every account that the segment touches, by rising slot.
-    pub fn touches(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalFault>> + '_ {
+    pub fn touches(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
         (0..self.directory.accounts).map(|reference| {
-            let (number, row) = place(reference);
+            let (number, row) = page_and_row(reference);
             self.opening_in(number, &self.account_page(number)?, row)
         })
     }
@@ -254,32 +254,32 @@ impl Segment {
         number: u32,
         page: &AccountPage,
         row: usize,
-    ) -> Result<SegmentAccount, JournalFault> {
-        let piece = Piece::OpeningPage(number);
-        let range = self.directory.opening_page(number).ok_or_else(|| self.nowhere(piece))?;
-        let touches = OpeningPage::read(&self.home(), number, self.directory.page_rows(number), &range)?;
-        let (opening, back, blocks) = touches.touch(row);
-        let previous = if back == 0 {
+    ) -> Result<SegmentAccount, JournalError> {
+        let part = Section::OpeningPage(number);
+        let range = self.directory.opening_page(number).ok_or_else(|| self.missing_part_error(part))?;
+        let touches = OpeningPage::read(&self.source(), number, self.directory.page_rows(number), &range)?;
+        let (opening, distance, blocks) = touches.touch(row);
+        let previous = if distance == 0 {
             None
         } else {
-            let older = u32::try_from(back).ok().and_then(|back| self.number.checked_sub(back));
-            let fault = || self.home().damaged(piece, range.start, "it leads before the first segment");
-            Some(older.ok_or_else(fault)?)
+            let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
+            let error = || self.source().corrupt(part, range.start, "it leads before the first segment");
+            Some(older.ok_or_else(error)?)
         };
         let reference = number * narrow(PAGE_ACCOUNTS) + narrow(row);
         Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
     }
 
     /// Calls `each` with what every touched account had before the segment, in the order of their references.
-    pub fn openings(&self, each: &mut dyn FnMut(AccountSlot, Balances)) -> Result<(), JournalFault> {
+    pub fn openings(&self, each: &mut dyn FnMut(AccountSlot, Balances)) -> Result<(), JournalError> {
         for number in 0..narrow(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             let range = self
                 .directory
                 .opening_page(number)
-                .ok_or_else(|| self.nowhere(Piece::OpeningPage(number)))?;
+                .ok_or_else(|| self.missing_part_error(Section::OpeningPage(number)))?;
             let rows = self.directory.page_rows(number);
-            let touches = OpeningPage::read(&self.home(), number, rows, &range)?;
+            let touches = OpeningPage::read(&self.source(), number, rows, &range)?;
             for row in 0..rows {
                 each(page.slot(row), touches.opening(row));
             }
@@ -288,7 +288,7 @@ impl Segment {
     }
 
     /// The slot of an account, found without a book by looking through the dictionary.
-    pub fn slot_of(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalFault> {
+    pub fn slot_of(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
         for number in 0..narrow(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             if let Some(row) = page.row_with_id(id) {
@@ -299,10 +299,10 @@ impl Segment {
     }
 
     /// The positions of an account's entries, rising.
-    pub fn positions_of(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalFault> {
+    pub fn positions_of(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalError> {
         let mut positions = Vec::new();
         for number in account.blocks.iter() {
-            let (_, rows) = self.rows_over(u32::from(number), account.reference, None)?;
+            let (_, rows) = self.account_rows_reusing(u32::from(number), account.reference, None)?;
             let first = u32::from(number) * narrow(BLOCK_RECORDS);
             positions.extend(rows.into_iter().map(|row| first + narrow(row)));
         }
@@ -310,71 +310,71 @@ impl Segment {
     }
 
     /// The first position with a stamp at or above the given one; [`CHUNK_RECORDS`] where all are below.
-    pub fn position_at_stamp(&self, stamp: Stamp) -> Result<u32, JournalFault> {
-        let number = self.block_at_stamp(stamp);
+    pub fn position_at_timestamp(&self, timestamp: Timestamp) -> Result<u32, JournalError> {
+        let number = self.block_at_timestamp(timestamp);
         let first = number * narrow(BLOCK_RECORDS);
         if wide(number) == BLOCKS {
             return Ok(first);
         }
         let block = self.block(number)?;
-        let row = (0..BLOCK_RECORDS).find(|row| block.stamp(*row) >= stamp).unwrap_or(BLOCK_RECORDS);
+        let row = (0..BLOCK_RECORDS).find(|row| block.timestamp(*row) >= timestamp).unwrap_or(BLOCK_RECORDS);
         Ok(first + narrow(row))
     }
 
     /// The first block with a stamp at or above the given one; [`BLOCKS`] where all are below.
-    pub(crate) fn block_at_stamp(&self, stamp: Stamp) -> u32 {
-        narrow(self.directory.block_stamps.partition_point(|stamps| stamps.max < stamp))
+    pub(crate) fn block_at_timestamp(&self, timestamp: Timestamp) -> u32 {
+        narrow(self.directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp))
     }
 
     /// The stamps of a block, from the directory.
-    pub(crate) fn block_stamps(&self, number: u32) -> Option<&Span<Stamp>> {
-        self.directory.block_stamps.get(wide(number))
+    pub(crate) fn block_timestamps(&self, number: u32) -> Option<&Span<Timestamp>> {
+        self.directory.block_timestamps.get(wide(number))
     }
 
-    pub(crate) fn block(&self, number: u32) -> Result<Block, JournalFault> {
-        self.block_over(number, None)
+    pub(crate) fn block(&self, number: u32) -> Result<Block, JournalError> {
+        self.block_reusing(number, None)
     }
 
     /// As [`Segment::block`], into the memory of a block that is not needed any more.
-    pub(crate) fn block_over(&self, number: u32, spent: Option<Block>) -> Result<Block, JournalFault> {
-        Block::read(&self.home(), &self.extent(number)?, spent)
+    pub(crate) fn block_reusing(&self, number: u32, recycled: Option<Block>) -> Result<Block, JournalError> {
+        Block::read(&self.source(), &self.extent(number)?, recycled)
     }
 
     /// As [`Segment::block_over`], but only the rows of an account, which are answered.
-    pub(crate) fn rows_over(
+    pub(crate) fn account_rows_reusing(
         &self,
         number: u32,
         reference: u32,
-        spent: Option<Block>,
-    ) -> Result<(Block, Vec<usize>), JournalFault> {
-        Block::read_rows_of(&self.home(), &self.extent(number)?, reference, spent)
+        recycled: Option<Block>,
+    ) -> Result<(Block, Vec<usize>), JournalError> {
+        Block::read_rows_of(&self.source(), &self.extent(number)?, reference, recycled)
     }
 
-    fn extent(&self, number: u32) -> Result<Extent, JournalFault> {
-        self.directory.block(number).ok_or_else(|| self.nowhere(Piece::Block(number)))
+    fn extent(&self, number: u32) -> Result<Extent, JournalError> {
+        self.directory.block(number).ok_or_else(|| self.missing_part_error(Section::Block(number)))
     }
 
-    fn account_page(&self, number: u32) -> Result<AccountPage, JournalFault> {
-        let piece = Piece::AccountPage(number);
-        let range = self.directory.account_page(number).ok_or_else(|| self.nowhere(piece))?;
-        AccountPage::read(&self.home(), number, self.directory.page_rows(number), &range)
+    fn account_page(&self, number: u32) -> Result<AccountPage, JournalError> {
+        let part = Section::AccountPage(number);
+        let range = self.directory.account_page(number).ok_or_else(|| self.missing_part_error(part))?;
+        AccountPage::read(&self.source(), number, self.directory.page_rows(number), &range)
     }
 
     /// The id behind a reference; the reference just beyond the dictionary is "no account".
-    fn account_id(&self, reference: u32) -> Result<AccountId, JournalFault> {
+    fn account_id(&self, reference: u32) -> Result<AccountId, JournalError> {
         if reference == self.directory.accounts {
             return Ok(AccountId::ZERO);
         }
-        let (number, row) = place(reference);
+        let (number, row) = page_and_row(reference);
         self.check_reference(reference)?;
         Ok(self.account_page(number)?.id(row))
     }
 
-    fn check_reference(&self, reference: u32) -> Result<(), JournalFault> {
+    fn check_reference(&self, reference: u32) -> Result<(), JournalError> {
         if reference < self.directory.accounts {
             return Ok(());
         }
-        Err(self.home().damaged(Piece::Whole, 0, "a record names an account that is not in the dictionary"))
+        Err(self.source().corrupt(Section::WholeFile, 0, "a record names an account that is not in the dictionary"))
     }
 }
 

@@ -24,7 +24,7 @@
 //! Tested in `wal/tests`: every disk call failing or stopping the machine, torn and lost writes, flipped bits,
 //! recycled segments, and arbitrary bytes as a segment.
 
-mod fault;
+mod error;
 mod frame;
 mod index;
 mod reader;
@@ -35,16 +35,16 @@ mod spares;
 mod tests;
 mod writer;
 
-pub use fault::WalFault;
+pub use error::WalError;
 pub use frame::checksum_of;
-pub use index::{GroupIndex, IndexFault, Placed};
+pub use index::{GroupIndex, IndexError, EntryLocation};
 pub use reader::{StoredEntry, WalReader};
 pub use recovery::Recovery;
 pub use spares::Spares;
 pub use writer::Wal;
 
 use core::fmt;
-use fen_book::Stamp;
+use fen_book::Timestamp;
 
 /// The largest body of an entry: a full batch of records, with room for an envelope.
 pub const BODY_BYTES_MAX: usize = (1 << 20) + (1 << 16);
@@ -111,7 +111,7 @@ pub struct Entry<'a> {
     /// What kind of command; the log does not look into it.
     pub kind: u16,
     /// The stamp of the command's last event.
-    pub stamp: Stamp,
+    pub timestamp: Timestamp,
     /// The command's bytes, at most [`BODY_BYTES_MAX`].
     pub body: &'a [u8],
 }
@@ -153,7 +153,7 @@ pub enum Control<'a> {
 
 /// A frame as recovery shows it. Bodies lie at addresses that are multiples of 64.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FoundFrame<'a> {
+pub enum RecoveredFrame<'a> {
     /// A command.
     Entry(Entry<'a>),
     /// A control; kept blobs and purge marks come again at the beginning of each segment.

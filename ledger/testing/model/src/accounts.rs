@@ -1,20 +1,20 @@
 //! Opening an account: the rules in checking order.
 
 use crate::existing;
-use crate::{Model, refuse_if};
+use crate::{Model, reject_if};
 use fen_book::CreateAccountStatus as Status;
-use fen_book::{Account, AccountFlags, AccountId, Outcome, Stamp};
+use fen_book::{Account, AccountFlags, AccountId, Outcome, Timestamp};
 
 impl Model {
     /// Opens the account, or says why not.
-    pub(crate) fn create_account(&mut self, asked: &Account, clock: Stamp) -> Outcome<Status> {
-        if let Err(status) = well_formed(asked) {
+    pub(crate) fn create_account(&mut self, request: &Account, clock: Timestamp) -> Outcome<Status> {
+        if let Err(status) = check_well_formed(request) {
             return Outcome { timestamp: clock, status };
         }
-        if let Some(existing) = self.account(asked.id) {
-            return existing::account(asked, &existing, clock);
+        if let Some(existing) = self.account(request.id) {
+            return existing::account(request, &existing, clock);
         }
-        match self.grant_opening(asked, clock) {
+        match self.validate_new_account(request, clock) {
             Ok(account) => {
                 self.accounts.push(account);
                 Outcome { timestamp: account.timestamp, status: Status::Created }
@@ -24,43 +24,43 @@ impl Model {
     }
 
     /// The account that will be written, none existing with its id, or the first rule that forbids it.
-    fn grant_opening(&self, asked: &Account, clock: Stamp) -> Result<Account, Status> {
-        self.may_open(asked)?;
-        self.stamped(asked, clock)
+    fn validate_new_account(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
+        self.check_account_fields(request)?;
+        self.with_timestamp(request, clock)
     }
 
     /// The rules that do not look at the stamp.
-    pub(crate) fn may_open(&self, asked: &Account) -> Result<(), Status> {
-        assert!(self.opened(asked.id).is_none(), "an account is opened once");
-        refuse_if(
-            asked.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-                && asked.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS),
+    pub(crate) fn check_account_fields(&self, request: &Account) -> Result<(), Status> {
+        assert!(self.opened(request.id).is_none(), "an account is opened once");
+        reject_if(
+            request.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+                && request.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS),
             Status::FlagsAreMutuallyExclusive,
         )?;
-        refuse_if(!asked.debits_pending.is_zero(), Status::DebitsPendingMustBeZero)?;
-        refuse_if(!asked.debits_posted.is_zero(), Status::DebitsPostedMustBeZero)?;
-        refuse_if(!asked.credits_pending.is_zero(), Status::CreditsPendingMustBeZero)?;
-        refuse_if(!asked.credits_posted.is_zero(), Status::CreditsPostedMustBeZero)?;
-        refuse_if(asked.ledger.is_zero(), Status::LedgerMustNotBeZero)?;
-        refuse_if(asked.code.is_zero(), Status::CodeMustNotBeZero)
+        reject_if(!request.debits_pending.is_zero(), Status::DebitsPendingMustBeZero)?;
+        reject_if(!request.debits_posted.is_zero(), Status::DebitsPostedMustBeZero)?;
+        reject_if(!request.credits_pending.is_zero(), Status::CreditsPendingMustBeZero)?;
+        reject_if(!request.credits_posted.is_zero(), Status::CreditsPostedMustBeZero)?;
+        reject_if(request.ledger.is_zero(), Status::LedgerMustNotBeZero)?;
+        reject_if(request.code.is_zero(), Status::CodeMustNotBeZero)
     }
 
     /// The account with its stamp: the clock's, or its own where it is imported.
-    pub(crate) fn stamped(&self, asked: &Account, clock: Stamp) -> Result<Account, Status> {
-        if !asked.flags.contains(AccountFlags::IMPORTED) {
-            return Ok(Account { timestamp: clock, ..*asked });
+    pub(crate) fn with_timestamp(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
+        if !request.flags.contains(AccountFlags::IMPORTED) {
+            return Ok(Account { timestamp: clock, ..*request });
         }
-        refuse_if(
-            !self.may_import_account_at(asked.timestamp),
+        reject_if(
+            !self.may_import_account_at(request.timestamp),
             Status::ImportedEventTimestampMustNotRegress,
         )?;
-        Ok(*asked)
+        Ok(*request)
     }
 
     /// An imported account's stamp lies above that of every account, and on that of no transfer.
-    fn may_import_account_at(&self, stamp: Stamp) -> bool {
-        self.accounts.iter().all(|account| account.timestamp < stamp)
-            && self.transfers().all(|transfer| transfer.timestamp != stamp)
+    fn may_import_account_at(&self, timestamp: Timestamp) -> bool {
+        self.accounts.iter().all(|account| account.timestamp < timestamp)
+            && self.transfers().all(|transfer| transfer.timestamp != timestamp)
     }
 
     /// The account as it was opened: balances zero.
@@ -90,9 +90,9 @@ impl Model {
 }
 
 /// What is asked of any request before its id is looked up.
-pub(crate) fn well_formed(asked: &Account) -> Result<(), Status> {
-    refuse_if(asked.reserved != 0, Status::ReservedField)?;
-    refuse_if(asked.flags.has_unknown(), Status::ReservedFlag)?;
-    refuse_if(asked.id.is_zero(), Status::IdMustNotBeZero)?;
-    refuse_if(asked.id.is_max(), Status::IdMustNotBeIntMax)
+pub(crate) fn check_well_formed(request: &Account) -> Result<(), Status> {
+    reject_if(request.reserved != 0, Status::ReservedField)?;
+    reject_if(request.flags.has_unknown(), Status::ReservedFlag)?;
+    reject_if(request.id.is_zero(), Status::IdMustNotBeZero)?;
+    reject_if(request.id.is_max(), Status::IdMustNotBeIntMax)
 }

@@ -4,7 +4,7 @@ use crate::Model;
 use fen_book::clearing::is_clearing;
 use fen_book::{
     Account, AccountFlags, AccountOpening, CreateAccountStatus, CreateTransferStatus, OpeningStatus, Outcome,
-    Stamp, Transfer, TransferFlags,
+    Timestamp, Transfer, TransferFlags,
 };
 
 /// The statuses that every kind of event shares.
@@ -57,17 +57,17 @@ pub(crate) trait BatchEvent: Copy {
     type Status: ModelStatus;
 
     /// How many stamps it takes.
-    const STAMPS: u64 = 1;
+    const TIMESTAMPS: u64 = 1;
 
     fn is_linked(&self) -> bool;
     fn is_imported(&self) -> bool;
-    fn own_stamp(&self) -> Stamp;
+    fn own_timestamp(&self) -> Timestamp;
     /// Does it, or says why not, having changed nothing. `stamp` is the event's place on the ledger's clock.
-    fn create(&self, model: &mut Model, stamp: Stamp) -> Outcome<Self::Status>;
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<Self::Status>;
     /// Spends the id for good, where the refusal was one of the moment.
-    fn burn(&self, model: &mut Model, refusal: Self::Status);
+    fn burn(&self, model: &mut Model, rejection: Self::Status);
     /// Remembers that these were created as one chain.
-    fn note_chain(_model: &mut Model, _chain: &[Self]) {}
+    fn record_chain(_model: &mut Model, _chain: &[Self]) {}
 }
 
 impl BatchEvent for Account {
@@ -79,13 +79,13 @@ impl BatchEvent for Account {
     fn is_imported(&self) -> bool {
         self.flags.contains(AccountFlags::IMPORTED)
     }
-    fn own_stamp(&self) -> Stamp {
+    fn own_timestamp(&self) -> Timestamp {
         self.timestamp
     }
-    fn create(&self, model: &mut Model, stamp: Stamp) -> Outcome<CreateAccountStatus> {
-        model.create_account(self, stamp)
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateAccountStatus> {
+        model.create_account(self, timestamp)
     }
-    fn burn(&self, _model: &mut Model, _refusal: CreateAccountStatus) {}
+    fn burn(&self, _model: &mut Model, _rejection: CreateAccountStatus) {}
 }
 
 impl BatchEvent for Transfer {
@@ -97,19 +97,19 @@ impl BatchEvent for Transfer {
     fn is_imported(&self) -> bool {
         self.flags.contains(TransferFlags::IMPORTED)
     }
-    fn own_stamp(&self) -> Stamp {
+    fn own_timestamp(&self) -> Timestamp {
         self.timestamp
     }
-    fn create(&self, model: &mut Model, stamp: Stamp) -> Outcome<CreateTransferStatus> {
-        model.create_transfer(self, stamp)
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateTransferStatus> {
+        model.create_transfer(self, timestamp)
     }
-    fn burn(&self, model: &mut Model, refusal: CreateTransferStatus) {
+    fn burn(&self, model: &mut Model, rejection: CreateTransferStatus) {
         let is_leg = is_clearing(self.debit_account_id);
-        if is_of_the_moment(refusal) || (is_leg && refusal.comes_after_the_id()) {
+        if is_transient(rejection) || (is_leg && rejection.comes_after_the_id()) {
             model.burned.insert(self.id);
         }
     }
-    fn note_chain(model: &mut Model, chain: &[Transfer]) {
+    fn record_chain(model: &mut Model, chain: &[Transfer]) {
         model.chains.push(chain.iter().map(|transfer| transfer.id).collect());
     }
 }
@@ -118,7 +118,7 @@ impl BatchEvent for AccountOpening {
     type Status = OpeningStatus;
 
     /// The account's, and that of the transfer of its opening balance.
-    const STAMPS: u64 = 2;
+    const TIMESTAMPS: u64 = 2;
 
     fn is_linked(&self) -> bool {
         self.account.is_linked()
@@ -126,21 +126,21 @@ impl BatchEvent for AccountOpening {
     fn is_imported(&self) -> bool {
         self.account.is_imported()
     }
-    fn own_stamp(&self) -> Stamp {
+    fn own_timestamp(&self) -> Timestamp {
         self.account.timestamp
     }
-    fn create(&self, model: &mut Model, stamp: Stamp) -> Outcome<OpeningStatus> {
-        model.open_account(self, stamp)
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<OpeningStatus> {
+        model.open_account(self, timestamp)
     }
-    fn burn(&self, model: &mut Model, refusal: OpeningStatus) {
-        if refusal.transfer.is_some_and(is_of_the_moment) {
+    fn burn(&self, model: &mut Model, rejection: OpeningStatus) {
+        if rejection.transfer.is_some_and(is_transient) {
             model.burned.insert(self.transfer_id);
         }
     }
 }
 
 /// Whether the same transfer might have been granted at another moment.
-pub(crate) fn is_of_the_moment(refusal: CreateTransferStatus) -> bool {
+pub(crate) fn is_transient(rejection: CreateTransferStatus) -> bool {
     [
         CreateTransferStatus::DebitAccountNotFound,
         CreateTransferStatus::CreditAccountNotFound,
@@ -150,16 +150,16 @@ pub(crate) fn is_of_the_moment(refusal: CreateTransferStatus) -> bool {
         CreateTransferStatus::DebitAccountAlreadyClosed,
         CreateTransferStatus::CreditAccountAlreadyClosed,
     ]
-    .contains(&refusal)
+    .contains(&rejection)
 }
 
 /// Runs a batch of which the last event bears `stamp`.
-pub(crate) fn run<E: BatchEvent>(model: &mut Model, events: &[E], stamp: Stamp) -> Vec<Outcome<E::Status>> {
+pub(crate) fn run<E: BatchEvent>(model: &mut Model, events: &[E], timestamp: Timestamp) -> Vec<Outcome<E::Status>> {
     let mut outcomes = Vec::new();
     let mut first = 0;
     while first < events.len() {
         let last = end_of_chain(events, first);
-        run_chain(model, events, first, last, stamp, &mut outcomes);
+        run_chain(model, events, first, last, timestamp, &mut outcomes);
         first = last + 1;
     }
     outcomes
@@ -180,26 +180,26 @@ fn run_chain<E: BatchEvent>(
     events: &[E],
     first: usize,
     last: usize,
-    stamp: Stamp,
+    timestamp: Timestamp,
     outcomes: &mut Vec<Outcome<E::Status>>,
 ) {
-    let copy = (last > first).then(|| model.clone());
-    let mut broken = false;
+    let snapshot = (last > first).then(|| model.clone());
+    let mut has_failed = false;
     for index in first..=last {
-        let clock = stamp_of(events.len(), index, E::STAMPS, stamp);
+        let clock = timestamp_of(events.len(), index, E::TIMESTAMPS, timestamp);
         let outcome = if events[index].is_linked() && index + 1 == events.len() {
             Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_CHAIN_OPEN }
-        } else if broken {
+        } else if has_failed {
             Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_FAILED }
-        } else if let Some(status) = misplaced(&events[index], events[0].is_imported(), stamp) {
+        } else if let Some(status) = check_timestamp(&events[index], events[0].is_imported(), timestamp) {
             Outcome { timestamp: clock, status }
         } else {
             events[index].create(model, clock)
         };
-        if outcome.status != E::Status::CREATED && !broken {
-            broken = true;
-            if let Some(copy) = &copy {
-                *model = copy.clone();
+        if outcome.status != E::Status::CREATED && !has_failed {
+            has_failed = true;
+            if let Some(snapshot) = &snapshot {
+                *model = snapshot.clone();
             }
             for earlier in &mut outcomes[first..] {
                 earlier.status = E::Status::LINKED_EVENT_FAILED;
@@ -210,13 +210,13 @@ fn run_chain<E: BatchEvent>(
         }
         outcomes.push(outcome);
     }
-    if last > first && !broken {
-        E::note_chain(model, &events[first..=last]);
+    if last > first && !has_failed {
+        E::record_chain(model, &events[first..=last]);
     }
 }
 
 /// What is wrong with an event's own stamp, given what its batch's first event is.
-fn misplaced<E: BatchEvent>(event: &E, batch_is_imported: bool, stamp: Stamp) -> Option<E::Status> {
+fn check_timestamp<E: BatchEvent>(event: &E, batch_is_imported: bool, timestamp: Timestamp) -> Option<E::Status> {
     if batch_is_imported && !event.is_imported() {
         return Some(E::Status::IMPORTED_EVENT_EXPECTED);
     }
@@ -224,19 +224,19 @@ fn misplaced<E: BatchEvent>(event: &E, batch_is_imported: bool, stamp: Stamp) ->
         return Some(E::Status::IMPORTED_EVENT_NOT_EXPECTED);
     }
     if !event.is_imported() {
-        return (!event.own_stamp().is_zero()).then_some(E::Status::TIMESTAMP_MUST_BE_ZERO);
+        return (!event.own_timestamp().is_zero()).then_some(E::Status::TIMESTAMP_MUST_BE_ZERO);
     }
-    if !event.own_stamp().is_in_range() {
+    if !event.own_timestamp().is_in_range() {
         return Some(E::Status::IMPORTED_EVENT_TIMESTAMP_OUT_OF_RANGE);
     }
-    if event.own_stamp() >= stamp {
+    if event.own_timestamp() >= timestamp {
         return Some(E::Status::IMPORTED_EVENT_TIMESTAMP_MUST_NOT_ADVANCE);
     }
     None
 }
 
 /// The first stamp of event `index` of `count`, where each takes `each` stamps and the last of all is `stamp`.
-pub(crate) fn stamp_of(count: usize, index: usize, each: u64, stamp: Stamp) -> Stamp {
-    let from_here = u64::try_from(count - index).expect("a batch is far smaller than 2^64");
-    Stamp::new(stamp.get() - from_here * each + 1)
+pub(crate) fn timestamp_of(count: usize, index: usize, per_event: u64, timestamp: Timestamp) -> Timestamp {
+    let remaining = u64::try_from(count - index).expect("a batch is far smaller than 2^64");
+    Timestamp::new(timestamp.get() - remaining * per_event + 1)
 }

@@ -1,7 +1,7 @@
 //! The journal, and all that is found by re-reading it: balances, the end of a pending transfer, who is closed.
 
 use crate::Model;
-use fen_book::{AccountFlags, AccountId, Amount, Balances, Stamp, Transfer, TransferFlags, TransferId};
+use fen_book::{AccountFlags, AccountId, Amount, Balances, Timestamp, Transfer, TransferFlags, TransferId};
 
 /// One thing that happened. What a post, a void or an expiry ends is written beside it, so that an entry says by
 /// itself how it moves the balances.
@@ -53,7 +53,7 @@ impl ModelEntry {
 
 /// What has become of a pending transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Ending {
+pub enum PendingStatus {
     /// It still holds the money.
     Open,
     /// Posted, in full or in part.
@@ -72,13 +72,13 @@ pub(crate) struct Open {
 
 impl Open {
     /// When it ends by itself; `None` is never.
-    pub(crate) fn expires_at(&self) -> Option<Stamp> {
+    pub(crate) fn expires_at(&self) -> Option<Timestamp> {
         expiry(&self.transfer)
     }
 }
 
 /// When a pending transfer ends by itself; `None` is never.
-pub(crate) fn expiry(pending: &Transfer) -> Option<Stamp> {
+pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
     if pending.timeout.is_zero() {
         return None;
     }
@@ -98,12 +98,12 @@ impl Model {
     }
 
     /// What has become of the pending transfer `id`.
-    pub fn ending(&self, id: TransferId) -> Ending {
+    pub fn pending_status(&self, id: TransferId) -> PendingStatus {
         for entry in &self.journal {
             match entry {
-                ModelEntry::Post { pending, .. } if pending.id == id => return Ending::Posted,
-                ModelEntry::Void { pending, .. } if pending.id == id => return Ending::Voided,
-                ModelEntry::Expiry { pending } if pending.id == id => return Ending::Expired,
+                ModelEntry::Post { pending, .. } if pending.id == id => return PendingStatus::Posted,
+                ModelEntry::Void { pending, .. } if pending.id == id => return PendingStatus::Voided,
+                ModelEntry::Expiry { pending } if pending.id == id => return PendingStatus::Expired,
                 ModelEntry::Plain { .. }
                 | ModelEntry::Pending { .. }
                 | ModelEntry::Post { .. }
@@ -111,7 +111,7 @@ impl Model {
                 | ModelEntry::Expiry { .. } => {}
             }
         }
-        Ending::Open
+        PendingStatus::Open
     }
 
     /// The pending transfers that still hold money, oldest first.
@@ -133,7 +133,7 @@ impl Model {
 
     /// The balances of an account now: the whole journal re-added.
     pub fn balances(&self, id: AccountId) -> Balances {
-        re_add(id, &self.journal)
+        recompute_balances(id, &self.journal)
     }
 
     /// Whether an account is closed now: opened so, or closed by a pending transfer that has not been undone.
@@ -153,7 +153,7 @@ fn closes(pending: &Transfer, id: AccountId) -> bool {
 }
 
 /// The balances of an account after these entries, from nothing.
-pub(crate) fn re_add(id: AccountId, entries: &[ModelEntry]) -> Balances {
+pub(crate) fn recompute_balances(id: AccountId, entries: &[ModelEntry]) -> Balances {
     let mut balances = Balances::default();
     for entry in entries {
         match entry {

@@ -30,10 +30,10 @@ mod receipts;
 mod transfers;
 
 pub use clock::ModelLedger;
-pub use journal::{Ending, ModelEntry};
+pub use journal::{PendingStatus, ModelEntry};
 
 use fen_book::loan::product::Product;
-use fen_book::{Account, AccountId, Amount, Behaviour, Command, Reply, Stamp, TransferId};
+use fen_book::{Account, AccountId, Amount, Behaviour, Command, Reply, Timestamp, TransferId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Everything there is to know about a ledger: what was opened, what was posted, and which ids are spent.
@@ -65,16 +65,16 @@ impl Model {
 
     /// Carries out one command of the log. `stamp` is the last that it takes, one for each record that it can make.
     /// What fell due before the first of them has expired before the command begins.
-    pub fn apply(&mut self, command: &Command<'_>, stamp: Stamp) -> Reply {
-        self.expire_due(before(stamp, command.stamp_count()));
+    pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
+        self.expire_due(before(timestamp, command.stamp_count()));
         match command {
-            Command::CreateAccounts(events) => Reply::Accounts(batch::run(self, events, stamp)),
-            Command::CreateTransfers(events) => Reply::Transfers(batch::run(self, events, stamp)),
-            Command::CreateTransfersWithBalances(events) => Reply::Receipts(self.receipts(events, stamp)),
-            Command::OpenAccounts(events) => Reply::Openings(batch::run(self, events, stamp)),
-            Command::SetLimits(events) => Reply::Limits(self.set_limits(events, stamp)),
-            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, stamp)),
-            Command::Loans(body) => Reply::Loans(self.loans(body, stamp)),
+            Command::CreateAccounts(events) => Reply::Accounts(batch::run(self, events, timestamp)),
+            Command::CreateTransfers(events) => Reply::Transfers(batch::run(self, events, timestamp)),
+            Command::CreateTransfersWithBalances(events) => Reply::Receipts(self.receipts(events, timestamp)),
+            Command::OpenAccounts(events) => Reply::Openings(batch::run(self, events, timestamp)),
+            Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
+            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp)),
+            Command::Loans(body) => Reply::Loans(self.loans(body, timestamp)),
             Command::Agreements(_) => {
                 unreachable!("deposits are held against `fen-deposits`, which has a model of its own")
             }
@@ -95,7 +95,7 @@ impl Model {
     }
 
     /// Ends every open pending transfer whose time is up at `now`.
-    fn expire_due(&mut self, now: Stamp) {
+    fn expire_due(&mut self, now: Timestamp) {
         for pending in self.open_pendings() {
             if pending.expires_at().is_some_and(|end| end <= now) {
                 self.journal.push(ModelEntry::Expiry { pending: pending.transfer });
@@ -105,12 +105,12 @@ impl Model {
 }
 
 /// The clock just before the first of `count` stamps of which the last is `stamp`.
-fn before(stamp: Stamp, count: usize) -> Stamp {
+fn before(timestamp: Timestamp, count: usize) -> Timestamp {
     let count = u64::try_from(count).expect("a batch is far smaller than 2^64");
-    Stamp::new(stamp.get().checked_sub(count).expect("stamps begin above the count of the first batch"))
+    Timestamp::new(timestamp.get().checked_sub(count).expect("stamps begin above the count of the first batch"))
 }
 
 /// A rule: where `broken` holds, the answer is `status`, and no later rule is looked at.
-fn refuse_if<S>(broken: bool, status: S) -> Result<(), S> {
-    if broken { Err(status) } else { Ok(()) }
+fn reject_if<S>(is_violated: bool, status: S) -> Result<(), S> {
+    if is_violated { Err(status) } else { Ok(()) }
 }

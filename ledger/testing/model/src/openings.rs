@@ -1,91 +1,91 @@
 //! Opening an account with a limit, an opening balance, or both; and changing limits.
 
-use crate::accounts::well_formed;
+use crate::accounts::check_well_formed;
 use crate::existing;
-use crate::{Model, refuse_if};
+use crate::{Model, reject_if};
 use fen_book::CreateAccountStatus as Status;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, CreateTransferStatus, LimitChange,
-    OpeningStatus, Outcome, SetLimitStatus, Stamp, Transfer, TransferFlags,
+    OpeningStatus, Outcome, SetLimitStatus, Timestamp, Transfer, TransferFlags,
 };
 
 impl Model {
     /// Opens the account and posts its opening balance, or does neither and says why not. The transfer bears the
     /// stamp after the account's.
-    pub(crate) fn open_account(&mut self, asked: &AccountOpening, clock: Stamp) -> Outcome<OpeningStatus> {
-        let because = |account| OpeningStatus { account, transfer: None };
-        let refused = |status| Outcome { timestamp: clock, status };
-        if asked.reserved != [0; 3] {
-            return refused(because(Status::ReservedField));
+    pub(crate) fn open_account(&mut self, request: &AccountOpening, clock: Timestamp) -> Outcome<OpeningStatus> {
+        let account_status = |account| OpeningStatus { account, transfer: None };
+        let rejected = |status| Outcome { timestamp: clock, status };
+        if request.reserved != [0; 3] {
+            return rejected(account_status(Status::ReservedField));
         }
-        if let Err(status) = well_formed(&asked.account) {
-            return refused(because(status));
+        if let Err(status) = check_well_formed(&request.account) {
+            return rejected(account_status(status));
         }
-        if let Some(existing) = self.account(asked.account.id) {
-            let outcome = existing::account(&asked.account, &existing, clock);
+        if let Some(existing) = self.account(request.account.id) {
+            let outcome = existing::account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
                 && self.behaviour >= Behaviour::FIFTH
-                && let Some(status) = self.was_opened_otherwise(asked, clock)
+                && let Some(status) = self.opening_difference(request, clock)
             {
-                return refused(because(status));
+                return rejected(account_status(status));
             }
-            return Outcome { timestamp: outcome.timestamp, status: because(outcome.status) };
+            return Outcome { timestamp: outcome.timestamp, status: account_status(outcome.status) };
         }
-        let opened = match self.grant_opening_with_more(asked, clock) {
+        let opened = match self.validate_opening(request, clock) {
             Ok(account) => account,
-            Err(status) => return refused(because(status)),
+            Err(status) => return rejected(account_status(status)),
         };
         let before = self.clone();
         self.accounts.push(opened);
-        if !asked.limit.is_zero() {
-            self.limits.insert(opened.id, asked.limit);
+        if !request.limit.is_zero() {
+            self.limits.insert(opened.id, request.limit);
         }
-        if asked.has_balance() {
-            let outcome = self.create_transfer(&opening_transfer(asked, &opened), after(clock));
+        if request.has_balance() {
+            let outcome = self.create_transfer(&opening_transfer(request, &opened), after(clock));
             if outcome.status != CreateTransferStatus::Created {
                 *self = before;
                 let transfer = Some(outcome.status);
-                return refused(OpeningStatus { account: Status::OpeningBalanceRefused, transfer });
+                return rejected(OpeningStatus { account: Status::OpeningBalanceRefused, transfer });
             }
         }
-        Outcome { timestamp: opened.timestamp, status: because(Status::Created) }
+        Outcome { timestamp: opened.timestamp, status: account_status(Status::Created) }
     }
 
     /// What is asked for that an account was not opened with. What its limit was is not known once it was changed.
-    fn was_opened_otherwise(&self, asked: &AccountOpening, clock: Stamp) -> Option<Status> {
-        let id = asked.account.id;
-        let compares_limit = !asked.limit.is_zero() && !self.changed_limits.contains(&id);
-        if compares_limit && asked.limit != self.limit_of(id) {
+    fn opening_difference(&self, request: &AccountOpening, clock: Timestamp) -> Option<Status> {
+        let id = request.account.id;
+        let compares_limit = !request.limit.is_zero() && !self.changed_limits.contains(&id);
+        if compares_limit && request.limit != self.limit_of(id) {
             return Some(Status::ExistsWithDifferentLimit);
         }
-        if !asked.has_balance() {
+        if !request.has_balance() {
             return None;
         }
-        let again = self.clone().create_transfer(&opening_transfer(asked, &asked.account), clock);
-        let is_same = again.status == CreateTransferStatus::Exists && !asked.has_two_sides();
+        let retry = self.clone().create_transfer(&opening_transfer(request, &request.account), clock);
+        let is_same = retry.status == CreateTransferStatus::Exists && !request.has_two_sides();
         (!is_same).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
 
     /// The account that will be written, or the first rule that forbids it.
-    fn grant_opening_with_more(&self, asked: &AccountOpening, clock: Stamp) -> Result<Account, Status> {
-        self.may_open(&asked.account)?;
-        refuse_if(!asked.limit.is_zero() && !is_limited(&asked.account), Status::LimitNeedsALimitingFlag)?;
-        refuse_if(
-            !asked.opening_debit.is_zero() && !asked.opening_credit.is_zero(),
+    fn validate_opening(&self, request: &AccountOpening, clock: Timestamp) -> Result<Account, Status> {
+        self.check_account_fields(&request.account)?;
+        reject_if(!request.limit.is_zero() && !is_limited(&request.account), Status::LimitNeedsALimitingFlag)?;
+        reject_if(
+            !request.opening_debit.is_zero() && !request.opening_credit.is_zero(),
             Status::OpeningBalanceHasTwoSides,
         )?;
-        self.stamped(&asked.account, clock)
+        self.with_timestamp(&request.account, clock)
     }
 
     /// Changes the limits of accounts, the last at `stamp`.
     pub(crate) fn set_limits(
         &mut self,
         changes: &[LimitChange],
-        stamp: Stamp,
+        timestamp: Timestamp,
     ) -> Vec<Outcome<SetLimitStatus>> {
         let mut outcomes = Vec::new();
         for (index, change) in changes.iter().enumerate() {
-            let timestamp = crate::batch::stamp_of(changes.len(), index, 1, stamp);
+            let timestamp = crate::batch::timestamp_of(changes.len(), index, 1, timestamp);
             let status = match self.may_set_limit(change) {
                 Ok(()) => {
                     self.limits.insert(change.account_id, change.limit);
@@ -100,16 +100,16 @@ impl Model {
     }
 
     fn may_set_limit(&self, change: &LimitChange) -> Result<(), SetLimitStatus> {
-        refuse_if(change.account_id.is_zero(), SetLimitStatus::IdMustNotBeZero)?;
-        refuse_if(change.account_id.is_max(), SetLimitStatus::IdMustNotBeIntMax)?;
+        reject_if(change.account_id.is_zero(), SetLimitStatus::IdMustNotBeZero)?;
+        reject_if(change.account_id.is_max(), SetLimitStatus::IdMustNotBeIntMax)?;
         let account = self.account(change.account_id).ok_or(SetLimitStatus::AccountNotFound)?;
-        refuse_if(!is_limited(&account), SetLimitStatus::LimitNeedsALimitingFlag)?;
+        reject_if(!is_limited(&account), SetLimitStatus::LimitNeedsALimitingFlag)?;
         let (used, covered) = if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
             (sum(account.debits_pending, account.debits_posted), account.credits_posted)
         } else {
             (sum(account.credits_pending, account.credits_posted), account.debits_posted)
         };
-        refuse_if(used.saturating_sub(covered) > change.limit, SetLimitStatus::BalanceExceedsLimit)
+        reject_if(used.saturating_sub(covered) > change.limit, SetLimitStatus::BalanceExceedsLimit)
     }
 
     /// How far an account may go beyond its flag's rule.
@@ -119,18 +119,18 @@ impl Model {
 }
 
 /// The transfer that posts an opening balance.
-fn opening_transfer(asked: &AccountOpening, opened: &Account) -> Transfer {
-    let debited = !asked.opening_debit.is_zero();
+fn opening_transfer(request: &AccountOpening, opened: &Account) -> Transfer {
+    let debited = !request.opening_debit.is_zero();
     let imported = opened.flags.contains(AccountFlags::IMPORTED);
     Transfer {
-        id: asked.transfer_id,
-        debit_account_id: if debited { opened.id } else { asked.contra_account_id },
-        credit_account_id: if debited { asked.contra_account_id } else { opened.id },
-        amount: if debited { asked.opening_debit } else { asked.opening_credit },
+        id: request.transfer_id,
+        debit_account_id: if debited { opened.id } else { request.contra_account_id },
+        credit_account_id: if debited { request.contra_account_id } else { opened.id },
+        amount: if debited { request.opening_debit } else { request.opening_credit },
         ledger: opened.ledger,
         code: opened.code,
         flags: if imported { TransferFlags::IMPORTED } else { TransferFlags::NONE },
-        timestamp: if imported { after(opened.timestamp) } else { Stamp::ZERO },
+        timestamp: if imported { after(opened.timestamp) } else { Timestamp::ZERO },
         ..Transfer::default()
     }
 }
@@ -145,6 +145,6 @@ fn sum(pending: Amount, posted: Amount) -> Amount {
     pending.checked_add(posted).expect("pending and posted together stay below 2^128")
 }
 
-fn after(stamp: Stamp) -> Stamp {
-    Stamp::new(stamp.get() + 1)
+fn after(timestamp: Timestamp) -> Timestamp {
+    Timestamp::new(timestamp.get() + 1)
 }

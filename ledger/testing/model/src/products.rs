@@ -8,25 +8,25 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::ROLES;
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus as Status;
-use fen_book::{Account, AccountId, Code, Outcome, STAMP_MAX, Stamp, TransferId};
+use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// The upper half of what is the bank's own.
 const BANK: u128 = u64::MAX as u128;
 
 impl Model {
     /// Carries out a command to the loan side that puts a product in force.
-    pub(crate) fn loans(&mut self, body: &[u8], stamp: Stamp) -> LoanReply {
+    pub(crate) fn loans(&mut self, body: &[u8], timestamp: Timestamp) -> LoanReply {
         let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(body) else {
             unreachable!("loans have a model of their own: the life that is folded anew")
         };
-        let status = self.put_product(&product, stamp);
-        LoanReply::Product(Outcome { timestamp: stamp, status })
+        let status = self.put_product(&product, timestamp);
+        LoanReply::Product(Outcome { timestamp, status })
     }
 
-    fn put_product(&mut self, product: &Product, stamp: Stamp) -> Status {
+    fn put_product(&mut self, product: &Product, timestamp: Timestamp) -> Status {
         assert_eq!(product.first_contradiction(), None, "the model is given sound products");
         assert!(product.id < 1 << 55, "the model is given products whose ids are not hashed");
-        let before = self.products.iter().rev().find(|known| known.id == product.id);
+        let before = self.products.iter().rev().find(|existing| existing.id == product.id);
         match before {
             Some(before) if before.ledger != product.ledger => return Status::LedgerMustNotChange,
             Some(before) if before == product => return Status::Exists,
@@ -36,12 +36,12 @@ impl Model {
             }
             None => {
                 for (role, id) in (0..).zip(control_accounts(product)) {
-                    let behind = ROLES as u64 - 1 - u64::from(role);
+                    let offset_from_last = ROLES as u64 - 1 - u64::from(role);
                     self.accounts.push(Account {
                         id,
                         ledger: product.ledger,
                         code: Code::new(9_000 + role),
-                        timestamp: Stamp::new(stamp.get() - behind),
+                        timestamp: Timestamp::new(timestamp.get() - offset_from_last),
                         ..Account::default()
                     });
                 }
@@ -58,9 +58,9 @@ impl Model {
 
     /// Whether it is one that clients do not move: what buyers of loans (14), funders (16 to 23) and who bears a part of interest
     /// or losses (24, 25) owe and are owed, money settles that is posted at once.
-    pub(crate) fn is_withheld(&self, account: AccountId, is_pending: bool) -> bool {
-        let is_of_a_party = matches!(account.get() & 0xff, 14 | 16..=25);
-        self.is_control(account) && (is_pending || !is_of_a_party)
+    pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_pending: bool) -> bool {
+        let is_settlement_account = matches!(account.get() & 0xff, 14 | 16..=25);
+        self.is_control(account) && (is_pending || !is_settlement_account)
     }
 }
 
@@ -70,7 +70,7 @@ fn control_accounts(product: &Product) -> impl Iterator<Item = AccountId> {
 }
 
 /// Whether a transfer's id is a stamp under the bank's upper half: what the bank itself posts is named so.
-pub(crate) fn is_of_the_bank(id: TransferId) -> bool {
+pub(crate) fn is_bank_id(id: TransferId) -> bool {
     let lowest = BANK << 64;
-    (lowest..=lowest + u128::from(STAMP_MAX.get())).contains(&id.get())
+    (lowest..=lowest + u128::from(TIMESTAMP_MAX.get())).contains(&id.get())
 }

@@ -1,17 +1,17 @@
 //! Looking things up: every record is put to every test of the filter, one after the other.
 
 use crate::Model;
-use crate::journal::re_add;
+use crate::journal::recompute_balances;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, BalanceLine, OpenPending, Position, QueryFilter,
-    STAMP_MAX, Stamp, Transfer,
+    TIMESTAMP_MAX, Timestamp, Transfer,
 };
 
 impl Model {
     /// The transfers that debit or credit an account, by the filter.
     pub fn account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
-        let found = self.transfers().filter(|transfer| account_filter_finds(filter, transfer)).collect();
-        in_order(found, filter.reversed, filter.limit)
+        let results = self.transfers().filter(|transfer| matches_account_filter(filter, transfer)).collect();
+        order_and_limit(results, filter.reversed, filter.limit)
     }
 
     /// The balances of an account after each of the transfers that [`Self::account_transfers`] gives; nothing
@@ -26,12 +26,12 @@ impl Model {
         let mut lines = Vec::new();
         for (index, entry) in self.journal.iter().enumerate() {
             let Some(transfer) = entry.transfer() else { continue };
-            if account_filter_finds(filter, transfer) {
-                let balances = re_add(filter.account_id, &self.journal[..=index]);
+            if matches_account_filter(filter, transfer) {
+                let balances = recompute_balances(filter.account_id, &self.journal[..=index]);
                 lines.push(BalanceLine { timestamp: transfer.timestamp, balances });
             }
         }
-        in_order(lines, filter.reversed, filter.limit)
+        order_and_limit(lines, filter.reversed, filter.limit)
     }
 
     /// What is reserved on an account, oldest first.
@@ -56,64 +56,64 @@ impl Model {
 
     /// The accounts that pass the filter.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
-        let found = self
+        let results = self
             .accounts
             .iter()
             .filter(|account| {
-                in_time(account.timestamp, filter.timestamp_min, filter.timestamp_max)
-                    && passes(filter.user_data_128, account.user_data_128)
-                    && passes(filter.user_data_64, account.user_data_64)
-                    && passes(filter.user_data_32, account.user_data_32)
-                    && passes(filter.ledger, account.ledger.get())
-                    && passes(filter.code, account.code.get())
+                in_time_range(account.timestamp, filter.timestamp_min, filter.timestamp_max)
+                    && field_matches(filter.user_data_128, account.user_data_128)
+                    && field_matches(filter.user_data_64, account.user_data_64)
+                    && field_matches(filter.user_data_32, account.user_data_32)
+                    && field_matches(filter.ledger, account.ledger.get())
+                    && field_matches(filter.code, account.code.get())
             })
             .filter_map(|account| self.account(account.id))
             .collect();
-        in_order(found, filter.reversed, filter.limit)
+        order_and_limit(results, filter.reversed, filter.limit)
     }
 
     /// The transfers that pass the filter.
     pub fn query_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
-        let found = self
+        let results = self
             .transfers()
             .filter(|transfer| {
-                in_time(transfer.timestamp, filter.timestamp_min, filter.timestamp_max)
-                    && passes(filter.user_data_128, transfer.user_data_128)
-                    && passes(filter.user_data_64, transfer.user_data_64)
-                    && passes(filter.user_data_32, transfer.user_data_32)
-                    && passes(filter.ledger, transfer.ledger.get())
-                    && passes(filter.code, transfer.code.get())
+                in_time_range(transfer.timestamp, filter.timestamp_min, filter.timestamp_max)
+                    && field_matches(filter.user_data_128, transfer.user_data_128)
+                    && field_matches(filter.user_data_64, transfer.user_data_64)
+                    && field_matches(filter.user_data_32, transfer.user_data_32)
+                    && field_matches(filter.ledger, transfer.ledger.get())
+                    && field_matches(filter.code, transfer.code.get())
             })
             .collect();
-        in_order(found, filter.reversed, filter.limit)
+        order_and_limit(results, filter.reversed, filter.limit)
     }
 }
 
-fn account_filter_finds(filter: &AccountFilter, transfer: &Transfer) -> bool {
+fn matches_account_filter(filter: &AccountFilter, transfer: &Transfer) -> bool {
     let debited = filter.debits && transfer.debit_account_id == filter.account_id;
     let credited = filter.credits && transfer.credit_account_id == filter.account_id;
     (debited || credited)
-        && in_time(transfer.timestamp, filter.timestamp_min, filter.timestamp_max)
-        && passes(filter.user_data_128, transfer.user_data_128)
-        && passes(filter.user_data_64, transfer.user_data_64)
-        && passes(filter.user_data_32, transfer.user_data_32)
-        && passes(filter.code, transfer.code.get())
+        && in_time_range(transfer.timestamp, filter.timestamp_min, filter.timestamp_max)
+        && field_matches(filter.user_data_128, transfer.user_data_128)
+        && field_matches(filter.user_data_64, transfer.user_data_64)
+        && field_matches(filter.user_data_32, transfer.user_data_32)
+        && field_matches(filter.code, transfer.code.get())
 }
 
 /// Zero is no test.
-fn passes<T: Copy + Default + PartialEq>(asked: T, found: T) -> bool {
-    asked == T::default() || asked == found
+fn field_matches<T: Copy + Default + PartialEq>(expected: T, actual: T) -> bool {
+    expected == T::default() || expected == actual
 }
 
 /// Zero is no bound; a bound that no stamp can have finds nothing.
-fn in_time(stamp: Stamp, min: Stamp, max: Stamp) -> bool {
-    min <= STAMP_MAX && max <= STAMP_MAX && (min.is_zero() || stamp >= min) && (max.is_zero() || stamp <= max)
+fn in_time_range(timestamp: Timestamp, min: Timestamp, max: Timestamp) -> bool {
+    min <= TIMESTAMP_MAX && max <= TIMESTAMP_MAX && (min.is_zero() || timestamp >= min) && (max.is_zero() || timestamp <= max)
 }
 
-fn in_order<T>(mut found: Vec<T>, reversed: bool, limit: u32) -> Vec<T> {
+fn order_and_limit<T>(mut results: Vec<T>, reversed: bool, limit: u32) -> Vec<T> {
     if reversed {
-        found.reverse();
+        results.reverse();
     }
-    found.truncate(usize::try_from(limit).expect("a limit of 32 bits fits"));
-    found
+    results.truncate(usize::try_from(limit).expect("a limit of 32 bits fits"));
+    results
 }

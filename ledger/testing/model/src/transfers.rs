@@ -1,155 +1,155 @@
 //! Posting a transfer: the rules in checking order, for money moved or reserved, and for the end of a reservation.
 
 use crate::existing::{self, with_inherited};
-use crate::journal::{Ending, ModelEntry, expiry};
-use crate::products::is_of_the_bank;
-use crate::{Model, refuse_if};
+use crate::journal::{PendingStatus, ModelEntry, expiry};
+use crate::products::is_bank_id;
+use crate::{Model, reject_if};
 use fen_book::CreateTransferStatus as Status;
 use fen_book::clearing::is_clearing;
 use fen_book::loan::money::MONEY_MAX;
 use fen_book::{
-    Account, AccountFlags, Amount, Balances, Outcome, Stamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, Amount, Balances, Outcome, Timestamp, Transfer, TransferFlags, TransferId,
 };
 
 impl Model {
     /// Posts, reserves, or ends a reservation; or says why not.
-    pub(crate) fn create_transfer(&mut self, asked: &Transfer, clock: Stamp) -> Outcome<Status> {
-        let refused = |status| Outcome { timestamp: clock, status };
-        if let Err(status) = well_formed(asked) {
-            return refused(status);
+    pub(crate) fn create_transfer(&mut self, request: &Transfer, clock: Timestamp) -> Outcome<Status> {
+        let rejected = |status| Outcome { timestamp: clock, status };
+        if let Err(status) = well_formed(request) {
+            return rejected(status);
         }
-        if let Some(existing) = self.transfer(asked.id) {
+        if let Some(existing) = self.transfer(request.id) {
             let pending = self.transfer(existing.pending_id);
-            return existing::transfer(asked, &existing, pending.as_ref(), clock);
+            return existing::transfer(request, &existing, pending.as_ref(), clock);
         }
-        if self.burned.contains(&asked.id) {
-            return refused(Status::IdAlreadyFailed);
+        if self.burned.contains(&request.id) {
+            return rejected(Status::IdAlreadyFailed);
         }
-        let granted = if ends_a_pending(asked) {
-            self.grant_ending(asked, clock)
+        let validated = if resolves_pending(request) {
+            self.validate_resolution(request, clock)
         } else {
-            self.grant_movement(asked, clock)
+            self.validate_movement(request, clock)
         };
-        match granted {
+        match validated {
             Ok(entry) => {
                 self.journal.push(entry);
-                let stamp = entry.transfer().map_or(clock, |transfer| transfer.timestamp);
-                Outcome { timestamp: stamp, status: Status::Created }
+                let timestamp = entry.transfer().map_or(clock, |transfer| transfer.timestamp);
+                Outcome { timestamp, status: Status::Created }
             }
-            Err(status) => refused(status),
+            Err(status) => rejected(status),
         }
     }
 
     /// Money moved or reserved: what will be written, or the first rule that forbids it.
-    fn grant_movement(&self, asked: &Transfer, clock: Stamp) -> Result<ModelEntry, Status> {
-        refuse_if(asked.debit_account_id.is_zero(), Status::DebitAccountIdMustNotBeZero)?;
-        refuse_if(asked.debit_account_id.is_max(), Status::DebitAccountIdMustNotBeIntMax)?;
-        refuse_if(asked.credit_account_id.is_zero(), Status::CreditAccountIdMustNotBeZero)?;
-        refuse_if(asked.credit_account_id.is_max(), Status::CreditAccountIdMustNotBeIntMax)?;
-        refuse_if(asked.debit_account_id == asked.credit_account_id, Status::AccountsMustBeDifferent)?;
-        refuse_if(!asked.pending_id.is_zero(), Status::PendingIdMustBeZero)?;
-        let pending = asked.flags.contains(TransferFlags::PENDING);
+    fn validate_movement(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
+        reject_if(request.debit_account_id.is_zero(), Status::DebitAccountIdMustNotBeZero)?;
+        reject_if(request.debit_account_id.is_max(), Status::DebitAccountIdMustNotBeIntMax)?;
+        reject_if(request.credit_account_id.is_zero(), Status::CreditAccountIdMustNotBeZero)?;
+        reject_if(request.credit_account_id.is_max(), Status::CreditAccountIdMustNotBeIntMax)?;
+        reject_if(request.debit_account_id == request.credit_account_id, Status::AccountsMustBeDifferent)?;
+        reject_if(!request.pending_id.is_zero(), Status::PendingIdMustBeZero)?;
+        let pending = request.flags.contains(TransferFlags::PENDING);
         let closing =
-            asked.flags.intersects(TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT));
-        refuse_if(!pending && !asked.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer)?;
-        refuse_if(!pending && closing, Status::ClosingTransferMustBePending)?;
-        refuse_if(asked.ledger.is_zero(), Status::LedgerMustNotBeZero)?;
-        refuse_if(asked.code.is_zero(), Status::CodeMustNotBeZero)?;
+            request.flags.intersects(TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT));
+        reject_if(!pending && !request.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer)?;
+        reject_if(!pending && closing, Status::ClosingTransferMustBePending)?;
+        reject_if(request.ledger.is_zero(), Status::LedgerMustNotBeZero)?;
+        reject_if(request.code.is_zero(), Status::CodeMustNotBeZero)?;
 
-        let debit = self.opened(asked.debit_account_id).ok_or(Status::DebitAccountNotFound)?;
-        let credit = self.opened(asked.credit_account_id).ok_or(Status::CreditAccountNotFound)?;
-        refuse_if(debit.ledger != credit.ledger, Status::AccountsMustHaveTheSameLedger)?;
-        refuse_if(asked.ledger != debit.ledger, Status::TransferMustHaveTheSameLedgerAsAccounts)?;
-        refuse_if(self.is_withheld(debit.id, pending), Status::DebitAccountIsAControlAccount)?;
-        refuse_if(self.is_withheld(credit.id, pending), Status::CreditAccountIsAControlAccount)?;
-        let stamp = self.stamp_for(asked, &debit, &credit, clock)?;
-        refuse_if(self.is_closed(debit.id), Status::DebitAccountAlreadyClosed)?;
-        refuse_if(self.is_closed(credit.id), Status::CreditAccountAlreadyClosed)?;
+        let debit = self.opened(request.debit_account_id).ok_or(Status::DebitAccountNotFound)?;
+        let credit = self.opened(request.credit_account_id).ok_or(Status::CreditAccountNotFound)?;
+        reject_if(debit.ledger != credit.ledger, Status::AccountsMustHaveTheSameLedger)?;
+        reject_if(request.ledger != debit.ledger, Status::TransferMustHaveTheSameLedgerAsAccounts)?;
+        reject_if(self.is_closed_to_clients(debit.id, pending), Status::DebitAccountIsAControlAccount)?;
+        reject_if(self.is_closed_to_clients(credit.id, pending), Status::CreditAccountIsAControlAccount)?;
+        let timestamp = self.timestamp_for(request, &debit, &credit, clock)?;
+        reject_if(self.is_closed(debit.id), Status::DebitAccountAlreadyClosed)?;
+        reject_if(self.is_closed(credit.id), Status::CreditAccountAlreadyClosed)?;
 
         let debited = self.balances(debit.id);
         let credited = self.balances(credit.id);
-        let amount = balanced_amount(asked, &debited, &credited);
-        let transfer = Transfer { amount, timestamp: stamp, ..*asked };
-        let is_too_much = amount.get() > MONEY_MAX;
-        refuse_if(is_too_much && self.is_control(debit.id), Status::OverflowsDebitsPosted)?;
-        refuse_if(is_too_much && self.is_control(credit.id), Status::OverflowsCreditsPosted)?;
-        refuse_overflow(&transfer, &debited, &credited)?;
-        self.refuse_beyond_limits(&transfer, (&debit, &debited), (&credit, &credited))?;
+        let amount = balanced_amount(request, &debited, &credited);
+        let transfer = Transfer { amount, timestamp, ..*request };
+        let exceeds_money_max = amount.get() > MONEY_MAX;
+        reject_if(exceeds_money_max && self.is_control(debit.id), Status::OverflowsDebitsPosted)?;
+        reject_if(exceeds_money_max && self.is_control(credit.id), Status::OverflowsCreditsPosted)?;
+        reject_overflow(&transfer, &debited, &credited)?;
+        self.reject_beyond_limits(&transfer, (&debit, &debited), (&credit, &credited))?;
         Ok(if pending { ModelEntry::Pending { transfer } } else { ModelEntry::Plain { transfer } })
     }
 
     /// The stamp that a movement will bear: the clock's, or its own where it is imported.
-    fn stamp_for(
+    fn timestamp_for(
         &self,
-        asked: &Transfer,
+        request: &Transfer,
         debit: &Account,
         credit: &Account,
-        clock: Stamp,
-    ) -> Result<Stamp, Status> {
-        if !asked.flags.contains(TransferFlags::IMPORTED) {
+        clock: Timestamp,
+    ) -> Result<Timestamp, Status> {
+        if !request.flags.contains(TransferFlags::IMPORTED) {
             return Ok(clock);
         }
-        let stamp = asked.timestamp;
-        refuse_if(!self.may_import_transfer_at(stamp), Status::ImportedEventTimestampMustNotRegress)?;
-        refuse_if(stamp <= debit.timestamp, Status::ImportedEventTimestampMustPostdateDebitAccount)?;
-        refuse_if(stamp <= credit.timestamp, Status::ImportedEventTimestampMustPostdateCreditAccount)?;
-        refuse_if(!asked.timeout.is_zero(), Status::ImportedEventTimeoutMustBeZero)?;
-        Ok(stamp)
+        let timestamp = request.timestamp;
+        reject_if(!self.may_import_transfer_at(timestamp), Status::ImportedEventTimestampMustNotRegress)?;
+        reject_if(timestamp <= debit.timestamp, Status::ImportedEventTimestampMustPostdateDebitAccount)?;
+        reject_if(timestamp <= credit.timestamp, Status::ImportedEventTimestampMustPostdateCreditAccount)?;
+        reject_if(!request.timeout.is_zero(), Status::ImportedEventTimeoutMustBeZero)?;
+        Ok(timestamp)
     }
 
     /// An imported transfer's stamp lies above that of every transfer, and on that of no account.
-    fn may_import_transfer_at(&self, stamp: Stamp) -> bool {
-        self.transfers().all(|transfer| transfer.timestamp < stamp)
-            && self.accounts.iter().all(|account| account.timestamp != stamp)
+    fn may_import_transfer_at(&self, timestamp: Timestamp) -> bool {
+        self.transfers().all(|transfer| transfer.timestamp < timestamp)
+            && self.accounts.iter().all(|account| account.timestamp != timestamp)
     }
 
     /// The end of a reservation: what will be written, or the first rule that forbids it.
-    fn grant_ending(&self, asked: &Transfer, clock: Stamp) -> Result<ModelEntry, Status> {
-        let posts = asked.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let voids = asked.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
-        refuse_if(posts && voids, Status::FlagsAreMutuallyExclusive)?;
-        refuse_if(asked.flags.intersects(NOT_WITH_AN_ENDING), Status::FlagsAreMutuallyExclusive)?;
-        refuse_if(asked.pending_id.is_zero(), Status::PendingIdMustNotBeZero)?;
-        refuse_if(asked.pending_id.is_max(), Status::PendingIdMustNotBeIntMax)?;
-        refuse_if(asked.pending_id == asked.id, Status::PendingIdMustBeDifferent)?;
-        refuse_if(!asked.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer)?;
+    fn validate_resolution(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
+        let posts = request.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+        let voids = request.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+        reject_if(posts && voids, Status::FlagsAreMutuallyExclusive)?;
+        reject_if(request.flags.intersects(INVALID_ON_RESOLUTION), Status::FlagsAreMutuallyExclusive)?;
+        reject_if(request.pending_id.is_zero(), Status::PendingIdMustNotBeZero)?;
+        reject_if(request.pending_id.is_max(), Status::PendingIdMustNotBeIntMax)?;
+        reject_if(request.pending_id == request.id, Status::PendingIdMustBeDifferent)?;
+        reject_if(!request.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer)?;
 
-        let pending = self.transfer(asked.pending_id).ok_or(Status::PendingTransferNotFound)?;
-        refuse_if(!pending.flags.contains(TransferFlags::PENDING), Status::PendingTransferNotPending)?;
-        let meant = with_inherited(asked, &pending);
-        refuse_if(
-            meant.debit_account_id != pending.debit_account_id,
+        let pending = self.transfer(request.pending_id).ok_or(Status::PendingTransferNotFound)?;
+        reject_if(!pending.flags.contains(TransferFlags::PENDING), Status::PendingTransferNotPending)?;
+        let effective = with_inherited(request, &pending);
+        reject_if(
+            effective.debit_account_id != pending.debit_account_id,
             Status::PendingTransferHasDifferentDebitAccountId,
         )?;
-        refuse_if(
-            meant.credit_account_id != pending.credit_account_id,
+        reject_if(
+            effective.credit_account_id != pending.credit_account_id,
             Status::PendingTransferHasDifferentCreditAccountId,
         )?;
-        refuse_if(meant.ledger != pending.ledger, Status::PendingTransferHasDifferentLedger)?;
-        refuse_if(meant.code != pending.code, Status::PendingTransferHasDifferentCode)?;
-        refuse_if(meant.amount > pending.amount, Status::ExceedsPendingTransferAmount)?;
-        refuse_if(voids && meant.amount < pending.amount, Status::PendingTransferHasDifferentAmount)?;
+        reject_if(effective.ledger != pending.ledger, Status::PendingTransferHasDifferentLedger)?;
+        reject_if(effective.code != pending.code, Status::PendingTransferHasDifferentCode)?;
+        reject_if(effective.amount > pending.amount, Status::ExceedsPendingTransferAmount)?;
+        reject_if(voids && effective.amount < pending.amount, Status::PendingTransferHasDifferentAmount)?;
 
-        match self.ending(pending.id) {
-            Ending::Open => {}
-            Ending::Posted => return Err(Status::PendingTransferAlreadyPosted),
-            Ending::Voided => return Err(Status::PendingTransferAlreadyVoided),
-            Ending::Expired => return Err(Status::PendingTransferExpired),
+        match self.pending_status(pending.id) {
+            PendingStatus::Open => {}
+            PendingStatus::Posted => return Err(Status::PendingTransferAlreadyPosted),
+            PendingStatus::Voided => return Err(Status::PendingTransferAlreadyVoided),
+            PendingStatus::Expired => return Err(Status::PendingTransferExpired),
         }
-        refuse_if(expiry(&pending).is_some_and(|end| end <= clock), Status::PendingTransferExpired)?;
-        let imported = asked.flags.contains(TransferFlags::IMPORTED);
-        refuse_if(
-            imported && !self.may_import_transfer_at(asked.timestamp),
+        reject_if(expiry(&pending).is_some_and(|end| end <= clock), Status::PendingTransferExpired)?;
+        let imported = request.flags.contains(TransferFlags::IMPORTED);
+        reject_if(
+            imported && !self.may_import_transfer_at(request.timestamp),
             Status::ImportedEventTimestampMustNotRegress,
         )?;
-        let posts_here = posts && !is_of_clearing(&pending);
-        refuse_if(posts_here && self.is_closed(pending.debit_account_id), Status::DebitAccountAlreadyClosed)?;
-        refuse_if(
+        let posts_here = posts && !involves_clearing(&pending);
+        reject_if(posts_here && self.is_closed(pending.debit_account_id), Status::DebitAccountAlreadyClosed)?;
+        reject_if(
             posts_here && self.is_closed(pending.credit_account_id),
             Status::CreditAccountAlreadyClosed,
         )?;
 
-        let transfer = Transfer { timestamp: if imported { asked.timestamp } else { clock }, ..meant };
+        let transfer = Transfer { timestamp: if imported { request.timestamp } else { clock }, ..effective };
         Ok(if posts {
             ModelEntry::Post { transfer, pending }
         } else {
@@ -158,7 +158,7 @@ impl Model {
     }
 
     /// Refuses what would take an account past its other side by more than its limit.
-    fn refuse_beyond_limits(
+    fn reject_beyond_limits(
         &self,
         transfer: &Transfer,
         (debit, debited): (&Account, &Balances),
@@ -168,13 +168,13 @@ impl Model {
             covered.checked_add(self.limit_of(account.id)).unwrap_or(Amount::MAX)
         };
         let debits = sum(sum(debited.debits_pending, debited.debits_posted), transfer.amount);
-        refuse_if(
+        reject_if(
             debit.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
                 && debits > with_limit(debited.credits_posted, debit),
             Status::ExceedsCredits,
         )?;
         let credits = sum(sum(credited.credits_pending, credited.credits_posted), transfer.amount);
-        refuse_if(
+        reject_if(
             credit.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
                 && credits > with_limit(credited.debits_posted, credit),
             Status::ExceedsDebits,
@@ -188,33 +188,33 @@ impl Model {
 }
 
 /// What is asked of any request before its id is looked up.
-fn well_formed(asked: &Transfer) -> Result<(), Status> {
-    refuse_if(asked.flags.has_unknown(), Status::ReservedFlag)?;
-    refuse_if(asked.id.is_zero(), Status::IdMustNotBeZero)?;
-    refuse_if(asked.id.is_max(), Status::IdMustNotBeIntMax)?;
-    refuse_if(is_of_the_bank(asked.id), Status::IdMustNotBeTheBanksOwn)
+fn well_formed(request: &Transfer) -> Result<(), Status> {
+    reject_if(request.flags.has_unknown(), Status::ReservedFlag)?;
+    reject_if(request.id.is_zero(), Status::IdMustNotBeZero)?;
+    reject_if(request.id.is_max(), Status::IdMustNotBeIntMax)?;
+    reject_if(is_bank_id(request.id), Status::IdMustNotBeTheBanksOwn)
 }
 
 /// The flags that make no sense on a post or a void.
-const NOT_WITH_AN_ENDING: TransferFlags = TransferFlags::PENDING
+const INVALID_ON_RESOLUTION: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::BALANCING_DEBIT)
     .with(TransferFlags::BALANCING_CREDIT)
     .with(TransferFlags::CLOSING_DEBIT)
     .with(TransferFlags::CLOSING_CREDIT);
 
-fn ends_a_pending(asked: &Transfer) -> bool {
-    asked.flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER))
+fn resolves_pending(request: &Transfer) -> bool {
+    request.flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 
 /// What is moved: all that is asked for, or with balancing flags at most what keeps the account within its other
 /// side, which may be nothing.
-fn balanced_amount(asked: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
-    let mut amount = asked.amount;
-    if asked.flags.contains(TransferFlags::BALANCING_DEBIT) {
+fn balanced_amount(request: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
+    let mut amount = request.amount;
+    if request.flags.contains(TransferFlags::BALANCING_DEBIT) {
         let spent = sum(debited.debits_posted, debited.debits_pending);
         amount = amount.min(debited.credits_posted.saturating_sub(spent));
     }
-    if asked.flags.contains(TransferFlags::BALANCING_CREDIT) {
+    if request.flags.contains(TransferFlags::BALANCING_CREDIT) {
         let received = sum(credited.credits_posted, credited.credits_pending);
         amount = amount.min(credited.debits_posted.saturating_sub(received));
     }
@@ -222,17 +222,17 @@ fn balanced_amount(asked: &Transfer, debited: &Balances, credited: &Balances) ->
 }
 
 /// Refuses what would take any balance, or the sum of a side, or the end of the reservation, out of range.
-fn refuse_overflow(transfer: &Transfer, debited: &Balances, credited: &Balances) -> Result<(), Status> {
+fn reject_overflow(transfer: &Transfer, debited: &Balances, credited: &Balances) -> Result<(), Status> {
     let amount = transfer.amount;
     let overflows = |balance: Amount| amount.checked_add(balance).is_none();
     let pending = transfer.flags.contains(TransferFlags::PENDING);
-    refuse_if(pending && overflows(debited.debits_pending), Status::OverflowsDebitsPending)?;
-    refuse_if(pending && overflows(credited.credits_pending), Status::OverflowsCreditsPending)?;
-    refuse_if(overflows(debited.debits_posted), Status::OverflowsDebitsPosted)?;
-    refuse_if(overflows(credited.credits_posted), Status::OverflowsCreditsPosted)?;
-    refuse_if(overflows(sum(debited.debits_pending, debited.debits_posted)), Status::OverflowsDebits)?;
-    refuse_if(overflows(sum(credited.credits_pending, credited.credits_posted)), Status::OverflowsCredits)?;
-    refuse_if(transfer.timestamp.checked_after(transfer.timeout).is_none(), Status::OverflowsTimeout)
+    reject_if(pending && overflows(debited.debits_pending), Status::OverflowsDebitsPending)?;
+    reject_if(pending && overflows(credited.credits_pending), Status::OverflowsCreditsPending)?;
+    reject_if(overflows(debited.debits_posted), Status::OverflowsDebitsPosted)?;
+    reject_if(overflows(credited.credits_posted), Status::OverflowsCreditsPosted)?;
+    reject_if(overflows(sum(debited.debits_pending, debited.debits_posted)), Status::OverflowsDebits)?;
+    reject_if(overflows(sum(credited.credits_pending, credited.credits_posted)), Status::OverflowsCredits)?;
+    reject_if(transfer.timestamp.checked_after(transfer.timeout).is_none(), Status::OverflowsTimeout)
 }
 
 /// Sums that the rules keep within 128 bits.
@@ -241,6 +241,6 @@ fn sum(one: Amount, other: Amount) -> Amount {
 }
 
 /// Whether another shard relies on it.
-fn is_of_clearing(transfer: &Transfer) -> bool {
+fn involves_clearing(transfer: &Transfer) -> bool {
     is_clearing(transfer.debit_account_id) || is_clearing(transfer.credit_account_id)
 }

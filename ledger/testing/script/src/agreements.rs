@@ -16,23 +16,23 @@
 
 use crate::money::Currency;
 use crate::run::Runner;
-use crate::tell;
-use crate::words::ScriptWords;
+use crate::output;
+use crate::args::ScriptArgs;
 use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
-use fen_book::purpose::register::{Held, Standing};
+use fen_book::purpose::register::{Held, AccountRestrictions};
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{AccountId, Amount, Command, LedgerCode, Reply, TransferId};
-use fen_json::order::{ExecCommand, order};
+use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
 impl Runner<'_> {
     /// Carries out a line about agreements; says whether it is one.
-    pub(crate) fn agreement_line(&mut self, verb: &str, words: &mut ScriptWords<'_>) -> Result<bool, String> {
+    pub(crate) fn agreement_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
-            "rule" => self.rule(words)?,
-            "hold" => self.hold(words)?,
-            "receivable" => self.receivable(words)?,
-            "standing" => self.standing_order(words)?,
+            "rule" => self.rule(args)?,
+            "hold" => self.hold(args)?,
+            "receivable" => self.receivable(args)?,
+            "standing" => self.standing_order(args)?,
             _ => return Ok(false),
         }
         Ok(true)
@@ -48,47 +48,47 @@ impl Runner<'_> {
     }
 
     /// Sends one order and tells under a name what came of it.
-    fn agree(&mut self, label: &str, fields: Map<String, Value>) -> Result<(), String> {
+    fn send_agreement(&mut self, label: &str, fields: Map<String, Value>) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;
-        let ExecCommand::Agreements(_, orders) =
-            order(&json).map_err(|wrong| format!("{}: {}", wrong.field, wrong.reason))?
+        let ExecCommand::Agreements(_, operations) =
+            parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))?
         else {
             return Err("no agreement".to_owned());
         };
-        for status in self.agreed(orders) {
+        for status in self.apply_agreements(operations) {
             let text = if ["created", "exists"].contains(&status.as_str()) {
                 status
             } else {
                 format!("refused: {status}")
             };
-            self.answers.push(tell::line(label, &text));
+            self.output.push(output::line(label, &text));
         }
         Ok(())
     }
 
-    fn agreed(&mut self, orders: Vec<AgreementOrder>) -> Vec<String> {
-        let body = AgreementCommand::Orders(orders).encode();
+    fn apply_agreements(&mut self, operations: Vec<AgreementOrder>) -> Vec<String> {
+        let body = AgreementCommand::Orders(operations).encode();
         let Reply::Agreements(outcomes) = self.subject.apply(&Command::Agreements(&body)) else {
             panic!("agreements have a reply of their own")
         };
         outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect()
     }
 
-    fn rule(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let act = words.word_if_any_of(&["set", "end", "show"]).ok_or("a rule is set, ended or shown")?;
-        let name = words.word("the account")?;
+    fn rule(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let action = args.optional_of(&["set", "end", "show"]).ok_or("a rule is set, ended or shown")?;
+        let name = args.required("the account")?;
         let account = self.names.account(name);
-        if act == "show" {
-            let standing = self.subject.standing(account);
+        if action == "show" {
+            let agreements = self.subject.spending_rules(account);
             let currency = self.currency_in(account);
-            self.show_standing(name, standing.as_ref(), currency);
+            self.show_agreements(name, agreements.as_ref(), currency);
             return Ok(());
         }
         let mut fields = Map::new();
-        fields.insert("op".to_owned(), json!(format!("{act}_rule")));
+        fields.insert("op".to_owned(), json!(format!("{action}_rule")));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
-        for (key, value) in words.unused_options() {
+        for (key, value) in args.unused_options() {
             let (key, value) = match key {
                 "payees" => (key, self.ids(value)),
                 "rest_to" => (key, json!(self.names.account(value).get().to_string())),
@@ -100,104 +100,104 @@ impl Runner<'_> {
             };
             fields.insert(key.to_owned(), value);
         }
-        self.agree(name, fields)
+        self.send_agreement(name, fields)
     }
 
-    fn hold(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let act = words.word_if_any_of(&["place", "release"]).ok_or("a hold is placed or released")?;
-        let name = words.word("the account")?;
+    fn hold(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let action = args.optional_of(&["place", "release"]).ok_or("a hold is placed or released")?;
+        let name = args.required("the account")?;
         let account = self.names.account(name);
-        let reference = words.option("reference").ok_or("reference= is missing")?;
+        let reference = args.option("reference").ok_or("reference= is missing")?;
         let mut fields = Map::new();
         let mut put = |key: &str, value: Value| fields.insert(key.to_owned(), value);
-        put("op", json!(if act == "place" { "hold" } else { "release" }));
+        put("op", json!(if action == "place" { "hold" } else { "release" }));
         put("account_id", json!(account.get().to_string()));
         put("reference", json!(self.names.transfer(reference).get().to_string()));
-        if let Some(amount) = words.word_if_any() {
+        if let Some(amount) = args.optional() {
             put("amount", json!(self.currency_in(account).amount(amount)?.get().to_string()));
         }
-        if let Some(left) = words.option("left") {
+        if let Some(left) = args.option("left") {
             put("left", json!(self.currency_in(account).amount(left)?.get().to_string()));
         }
-        if let Some(names) = words.option("released_by") {
+        if let Some(names) = args.option("released_by") {
             put("released_by", self.ids(names));
         }
-        if let Some(by) = words.option("by") {
+        if let Some(by) = args.option("by") {
             put("by", json!(self.names.account(by).get().to_string()));
         }
-        self.agree(reference, fields)
+        self.send_agreement(reference, fields)
     }
 
-    fn show_standing(&mut self, name: &str, standing: Option<&Standing>, currency: Currency) {
-        let Some(standing) = standing else {
-            self.answers.push(tell::line(name, "has no rule, and nothing of it is held"));
+    fn show_agreements(&mut self, name: &str, agreements: Option<&AccountRestrictions>, currency: Currency) {
+        let Some(agreements) = agreements else {
+            self.output.push(output::line(name, "has no rule, and nothing of it is held"));
             return;
         };
-        let plural = if standing.payments == 1 { "payment" } else { "payments" };
-        let spent = currency.print(Amount::new(standing.spent));
-        let text = match &standing.rule {
-            Some(_) => format!("spent {spent} in {} {plural} under its rule", standing.payments),
+        let plural = if agreements.payments == 1 { "payment" } else { "payments" };
+        let spent = currency.print(Amount::new(agreements.spent));
+        let text = match &agreements.rule {
+            Some(_) => format!("spent {spent} in {} {plural} under its rule", agreements.payments),
             None => "has no rule".to_owned(),
         };
-        self.answers.push(tell::line(name, &text));
-        for (reference, held) in &standing.holds {
-            let reference = self.names.of_transfer(TransferId::new(*reference));
-            let waits: Vec<String> = held.waits_for().map(|party| self.names.of_account(party)).collect();
+        self.output.push(output::line(name, &text));
+        for (reference, held) in &agreements.holds {
+            let reference = self.names.transfer_name(TransferId::new(*reference));
+            let waits: Vec<String> = held.waits_for().map(|party| self.names.account_name(party)).collect();
             let waits =
                 if waits.is_empty() { String::new() } else { format!(", waits for {}", waits.join(", ")) };
-            self.answers.push(tell::list_line(&reference, &format!("holds {}{waits}", much(held, currency))));
+            self.output.push(output::list_line(&reference, &format!("holds {}{waits}", format_held_amount(held, currency))));
         }
     }
 
-    fn receivable(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let act = words.word_if_any_of(&["confirm", "pass", "sell", "show"]);
-        let act = act.ok_or("a receivable is confirmed, passed, sold or shown")?;
-        let claim = words.word("the receivable's name")?;
+    fn receivable(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let action = args.optional_of(&["confirm", "pass", "sell", "show"]);
+        let action = action.ok_or("a receivable is confirmed, passed, sold or shown")?;
+        let claim = args.required("the receivable's name")?;
         let claim_id = self.names.loan(claim);
-        if act == "show" {
+        if action == "show" {
             let view =
                 self.subject.receivable(claim_id).ok_or_else(|| format!("{claim} is no receivable"))?;
             self.show_receivable(claim, &view);
             return Ok(());
         }
-        let from = self.names.account(words.word("who gives it")?);
-        if !words.takes("->") {
+        let from = self.names.account(args.required("who gives it")?);
+        if !args.consume("->") {
             return Err("-> is missing".to_owned());
         }
-        let to = self.names.account(words.word("who gets it")?);
+        let to = self.names.account(args.required("who gets it")?);
         let currency = self.currency_in(from);
-        let amount = currency.amount(words.word("the amount")?)?;
+        let amount = currency.amount(args.required("the amount")?)?;
         let mut fields = Map::new();
         let mut put = |key: &str, value: Value| fields.insert(key.to_owned(), value);
-        put("op", json!(format!("{act}_receivable")));
+        put("op", json!(format!("{action}_receivable")));
         put("amount", json!(amount.get().to_string()));
         let (from, to) = (json!(from.get().to_string()), json!(to.get().to_string()));
-        let label = if act == "confirm" {
+        let label = if action == "confirm" {
             put("id", json!(claim_id.to_string()));
             put("debtor_account_id", from);
             put("supplier_account_id", to);
-            put("due_on", json!(words.option("due").ok_or("due= is missing")?));
-            if let Some(rate) = words.option("penalty_rate") {
+            put("due_on", json!(args.option("due").ok_or("due= is missing")?));
+            if let Some(rate) = args.option("penalty_rate") {
                 put("penalty_rate", json!(rate));
             }
-            if let Some(product) = words.option("overdue_product") {
+            if let Some(product) = args.option("overdue_product") {
                 put("overdue_product_id", json!(self.names.product(product).to_string()));
             }
             claim
         } else {
-            let id = words.option("id").ok_or("id= is missing")?;
+            let id = args.option("id").ok_or("id= is missing")?;
             put("id", json!(self.names.transfer(id).get().to_string()));
             put("receivable_id", json!(claim_id.to_string()));
             put("from_account_id", from);
             put("to_account_id", to);
-            put("recourse", json!(words.says_yes("recourse")?));
-            if act == "sell" {
-                let price = words.option("for").ok_or("for= is missing")?;
+            put("recourse", json!(args.flag("recourse")?));
+            if action == "sell" {
+                let price = args.option("for").ok_or("for= is missing")?;
                 put("price", json!(currency.amount(price)?.get().to_string()));
             }
             id
         };
-        self.agree(label, fields)
+        self.send_agreement(label, fields)
     }
 
     fn show_receivable(&mut self, claim: &str, view: &ReceivableView) {
@@ -212,36 +212,36 @@ impl Runner<'_> {
                 view.class.name().replace('_', " ")
             ),
         };
-        self.answers.push(tell::line(claim, &state));
+        self.output.push(output::line(claim, &state));
         for holding in &view.holdings {
             let recourse: Vec<String> =
-                holding.recourse_to.iter().map(|account| self.names.of_account(*account)).collect();
+                holding.recourse_to.iter().map(|account| self.names.account_name(*account)).collect();
             let recourse = if recourse.is_empty() {
                 String::new()
             } else {
                 format!(", recourse to {}", recourse.join(", "))
             };
             let held = format!("holds {}{recourse}", currency.print(holding.amount));
-            self.answers.push(tell::list_line(&self.names.of_account(holding.account_id), &held));
+            self.output.push(output::list_line(&self.names.account_name(holding.account_id), &held));
         }
-        for told in &view.handovers {
-            let price = if told.price.is_zero() {
+        for assignment in &view.handovers {
+            let price = if assignment.price.is_zero() {
                 String::new()
             } else {
-                format!(" for {}", currency.print(told.price))
+                format!(" for {}", currency.print(assignment.price))
             };
             let text = format!(
                 "{} {} -> {} {}{price}",
-                told.how,
-                self.names.of_account(told.from),
-                self.names.of_account(told.to),
-                currency.print(told.amount)
+                assignment.how,
+                self.names.account_name(assignment.from),
+                self.names.account_name(assignment.to),
+                currency.print(assignment.amount)
             );
-            self.answers.push(tell::list_line(&told.on.to_string(), &text));
+            self.output.push(output::list_line(&assignment.on.to_string(), &text));
         }
     }
 }
 
-fn much(held: &Held, currency: Currency) -> String {
+fn format_held_amount(held: &Held, currency: Currency) -> String {
     if held.amount.is_max() { "everything".to_owned() } else { currency.print(held.amount) }
 }

@@ -38,8 +38,8 @@ pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
             let moved = print(&totals.transferred);
             return Err(format!("{name}: the transfers come to {moved}, the accounts to debits {posted}"));
         }
-        let nothing = totals.debits_pending == BigUint::ZERO;
-        let reserved = if nothing { String::new() } else { format!(", reserved {reserved}") };
+        let has_no_reservations = totals.debits_pending == BigUint::ZERO;
+        let reserved = if has_no_reservations { String::new() } else { format!(", reserved {reserved}") };
         lines.push(format!("audit: {name} debits {posted}{reserved}"));
     }
     if lines.is_empty() {
@@ -49,9 +49,9 @@ pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
 }
 
 /// That loans and control accounts agree, or what does not.
-pub(crate) fn of_loans(subject: &mut dyn Subject) -> Result<String, String> {
-    let faults = subject.loan_faults();
-    if faults.is_empty() { Ok("audit: loans = control accounts".to_owned()) } else { Err(faults.join("; ")) }
+pub(crate) fn audit_loans(subject: &mut dyn Subject) -> Result<String, String> {
+    let errors = subject.loan_discrepancies();
+    if errors.is_empty() { Ok("audit: loans = control accounts".to_owned()) } else { Err(errors.join("; ")) }
 }
 
 fn totals(accounts: &[Account], transfers: &[Transfer]) -> BTreeMap<u32, Totals> {

@@ -4,9 +4,9 @@ use fen_book::{AccountOpening, Transfer};
 
 /// How an event's outcome is told.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Telling {
+pub(crate) enum OutputFormat {
     /// A line of words; for accounts nothing where all is well.
-    Words(String),
+    Text(String),
     /// The same, with what the accounts hold after it.
     Receipt(String),
     /// The bare status behind the changed fields.
@@ -15,20 +15,20 @@ pub(crate) enum Telling {
 
 /// What the last event of a chain is linked to.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LastBefore {
+pub(crate) enum ChainTermination {
     /// It is not linked: the chain ends with it.
     End,
     /// It is linked, but nothing follows.
-    Nothing,
+    Dangling,
 }
 
 /// The events that the lines since `batch` or `chain` have put together.
 #[derive(Default)]
 pub(crate) struct Batch {
-    pub(crate) accounts: Vec<(AccountOpening, Telling)>,
-    pub(crate) transfers: Vec<(Transfer, Telling)>,
+    pub(crate) accounts: Vec<(AccountOpening, OutputFormat)>,
+    pub(crate) transfers: Vec<(Transfer, OutputFormat)>,
     /// Within `chain`.
-    pub(crate) chain: Option<LastBefore>,
+    pub(crate) chain: Option<ChainTermination>,
     /// Whether `chain` stands within `batch`, so that its end is not yet the end of the batch.
     pub(crate) nested: bool,
 }

@@ -3,22 +3,22 @@
 use crate::Subject;
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
-use fen_book::purpose::register::Standing;
+use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Behaviour, Book, Command, Position,
-    Prefetch, QueryFilter, Reply, Stamp, Transfer, TransferId,
+    Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 
 /// A book and the time.
 pub struct BookSubject {
     book: Book,
-    clock: Stamp,
+    clock: Timestamp,
 }
 
 impl BookSubject {
     /// An empty book whose first event will bear the stamp after `start`.
-    pub fn new(start: Stamp) -> Self {
+    pub fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
         Self { book, clock: start }
@@ -28,17 +28,17 @@ impl BookSubject {
 impl Subject for BookSubject {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         let count = u64::try_from(command.stamp_count()).expect("stamps are counted in 64 bits");
-        self.clock = Stamp::new(self.clock.get() + count);
+        self.clock = Timestamp::new(self.clock.get() + count);
         let reply = self.book.apply(command, self.clock, &Prefetch::nothing());
         // A reader looks at the clock as it is now, which this command itself has moved.
         self.book.apply(&Command::Pulse, self.clock, &Prefetch::nothing());
         reply
     }
     fn tick(&mut self, nanoseconds: u64) {
-        self.clock = Stamp::new(self.clock.get() + nanoseconds);
+        self.clock = Timestamp::new(self.clock.get() + nanoseconds);
         self.book.apply(&Command::Pulse, self.clock, &Prefetch::nothing());
     }
-    fn clock(&self) -> Stamp {
+    fn clock(&self) -> Timestamp {
         self.clock
     }
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
@@ -69,7 +69,7 @@ impl Subject for BookSubject {
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.book.loans().view(id, self.book.accounts())
     }
-    fn standing(&mut self, account: AccountId) -> Option<Standing> {
+    fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         self.book.purposes().get(self.book.accounts().slot_of(account)?).cloned()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
@@ -79,7 +79,7 @@ impl Subject for BookSubject {
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.book.deposit(account)
     }
-    fn loan_faults(&mut self) -> Vec<String> {
+    fn loan_discrepancies(&mut self) -> Vec<String> {
         self.book.loans().audit(self.book.accounts())
     }
 }

@@ -14,12 +14,12 @@
 
 use crate::loans::{example, set};
 use crate::run::Runner;
-use crate::tell;
-use crate::words::ScriptWords;
+use crate::output;
+use crate::args::ScriptArgs;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::{AccountFilter, Amount, Command, EVENTS_MAX, Reply};
-use fen_json::order::{ExecCommand, order};
+use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
 /// What the bank posts to a deposit, by the code of the transfer.
@@ -33,24 +33,24 @@ const POSTINGS: [(u16, &str); 5] = [
 
 impl Runner<'_> {
     /// Carries out a line about deposits; says whether it is one.
-    pub(crate) fn deposit_line(&mut self, verb: &str, words: &mut ScriptWords<'_>) -> Result<bool, String> {
+    pub(crate) fn deposit_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         if verb != "deposit" {
             return Ok(false);
         }
-        let act = words.word("what to do with the deposit")?;
-        let name = words.word("the name")?;
-        match act {
-            "product" => self.deposit_product(name, words)?,
+        let action = args.required("what to do with the deposit")?;
+        let name = args.required("the name")?;
+        match action {
+            "product" => self.deposit_product(name, args)?,
             "postings" => self.deposit_postings(name),
             "show" => self.show_deposit(name)?,
-            act => self.deposit_act(act, name, words)?,
+            action => self.deposit_action(action, name, args)?,
         }
         Ok(true)
     }
 
-    fn deposit_product(&mut self, name: &str, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let mut product = example("deposits", words.option("from").unwrap_or(name))?;
-        for (key, value) in words.unused_options() {
+    fn deposit_product(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let mut product = example("deposits", args.option("from").unwrap_or(name))?;
+        for (key, value) in args.unused_options() {
             if value.starts_with('[') {
                 let list = serde_json::from_str(value).map_err(|error| format!("{key}: {error}"))?;
                 product.insert(key.to_owned(), list);
@@ -64,9 +64,9 @@ impl Runner<'_> {
         self.send_agreements(name, product, "in force")
     }
 
-    fn deposit_act(&mut self, act: &str, name: &str, words: &mut ScriptWords<'_>) -> Result<(), String> {
+    fn deposit_action(&mut self, action: &str, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let account = self.names.account(name);
-        let (op, done) = match act {
+        let (op, success_text) = match action {
             "open" => ("open_deposit", "earns"),
             "close" => ("close_deposit", "earns no more"),
             "value" => ("value_transfer", "counts from there"),
@@ -78,12 +78,12 @@ impl Runner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(op));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
-        for (key, value) in words.unused_options() {
+        for (key, value) in args.unused_options() {
             let (key, value) = match key {
                 "of" => ("product_id", json!(self.names.product(value).to_string())),
                 "to" => (key, json!(self.names.account(value).get().to_string())),
                 "transfer" => ("transfer_id", json!(self.names.transfer(value).get().to_string())),
-                "on" if act == "value" => ("value_on", json!(value)),
+                "on" if action == "value" => ("value_on", json!(value)),
                 "on" => ("effective_on", json!(value)),
                 "renews" => (key, json!(value == "yes")),
                 "ceiling" | "floor" => {
@@ -93,18 +93,18 @@ impl Runner<'_> {
             };
             fields.insert(key.to_owned(), value);
         }
-        self.send_agreements(name, fields, done)
+        self.send_agreements(name, fields, success_text)
     }
 
     /// Sends one order, and tells under a name what came of it.
-    fn send_agreements(&mut self, label: &str, fields: Map<String, Value>, done: &str) -> Result<(), String> {
+    fn send_agreements(&mut self, label: &str, fields: Map<String, Value>, success_text: &str) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;
-        let read = order(&json).map_err(|wrong| format!("{}: {}", wrong.field, wrong.reason))?;
-        let commands: Vec<AgreementCommand> = if let ExecCommand::PutDepositProducts(products) = read {
+        let parsed = parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))?;
+        let commands: Vec<AgreementCommand> = if let ExecCommand::PutDepositProducts(products) = parsed {
             products.into_iter().map(|product| AgreementCommand::PutProduct(Box::new(product))).collect()
-        } else if let ExecCommand::Agreements(_, orders) = read {
-            vec![AgreementCommand::Orders(orders)]
+        } else if let ExecCommand::Agreements(_, operations) = parsed {
+            vec![AgreementCommand::Orders(operations)]
         } else {
             return Err("no order about deposits".to_owned());
         };
@@ -115,11 +115,11 @@ impl Runner<'_> {
             };
             for outcome in outcomes {
                 let text = match outcome.status.name() {
-                    "created" => done.to_owned(),
+                    "created" => success_text.to_owned(),
                     "exists" => "exists".to_owned(),
-                    refusal => format!("refused: {refusal}"),
+                    rejection => format!("refused: {rejection}"),
                 };
-                self.answers.push(tell::line(label, &text));
+                self.output.push(output::line(label, &text));
             }
         }
         Ok(())
@@ -132,12 +132,12 @@ impl Runner<'_> {
         let filter =
             AccountFilter { account_id, limit, debits: true, credits: true, ..AccountFilter::default() };
         let found = self.subject.account_transfers(&filter);
-        self.answers.push(format!("posted to {name}"));
+        self.output.push(format!("posted to {name}"));
         for transfer in found {
-            let what = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get());
-            let Some((_, what)) = what.filter(|_| !transfer.amount.is_zero()) else { continue };
+            let label = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get());
+            let Some((_, label)) = label.filter(|_| !transfer.amount.is_zero()) else { continue };
             let sign = if transfer.debit_account_id == account_id { "-" } else { "" };
-            self.answers.push(format!("  {what:<9} {sign}{}", currency.print(transfer.amount)));
+            self.output.push(format!("  {label:<9} {sign}{}", currency.print(transfer.amount)));
         }
     }
 
@@ -161,7 +161,7 @@ impl Runner<'_> {
                 )
             }
         };
-        self.answers.push(tell::line(name, &text));
+        self.output.push(output::line(name, &text));
         Ok(())
     }
 }

@@ -1,13 +1,13 @@
 //! The lines that ask for something: each is made into an event.
 
-use crate::batch::Telling;
+use crate::batch::OutputFormat;
 use crate::money::Currency;
-use crate::raw::{self, Moments};
+use crate::raw::{self, TimeContext};
 use crate::run::{LineKind, Runner};
 use crate::time;
-use crate::words::ScriptWords;
+use crate::args::ScriptArgs;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange, Stamp,
+    Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange, Timestamp,
     TimeoutSeconds, Transfer, TransferFlags,
 };
 
@@ -20,11 +20,11 @@ const LEDGER: LedgerCode = LedgerCode::new(156);
 impl Runner<'_> {
     /// `open NAME CURRENCY [overdraft=yes] [kind=asset] [history=yes] [closed=yes] [at=MOMENT] [limit=AMOUNT]
     /// [balance=AMOUNT against=NAME id=NAME] ...`
-    pub(crate) fn open(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the account's name")?;
-        let currency = Currency::named(words.word("the currency")?)?;
-        let overdraft = words.says_yes("overdraft")?;
-        let is_asset = match words.option("kind") {
+    pub(crate) fn open(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the account's name")?;
+        let currency = Currency::named(args.required("the currency")?)?;
+        let overdraft = args.flag("overdraft")?;
+        let is_asset = match args.option("kind") {
             None => false,
             Some("asset") => true,
             Some(other) => return Err(format!("kind={other}: only asset is a kind of its own")),
@@ -34,47 +34,47 @@ impl Runner<'_> {
             (false, false) => AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
             (false, true) => AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS,
         };
-        if words.says_yes("history")? {
+        if args.flag("history")? {
             flags = flags.with(AccountFlags::HISTORY);
         }
-        if words.says_yes("closed")? {
+        if args.flag("closed")? {
             flags = flags.with(AccountFlags::CLOSED);
         }
-        let imported = words.option("at").map(time::moment).transpose()?;
+        let imported = args.option("at").map(time::parse_timestamp).transpose()?;
         if imported.is_some() {
             flags = flags.with(AccountFlags::IMPORTED);
         }
         let account = Account {
             id: self.names.account(name),
             ledger: currency.ledger,
-            code: Code::new(words.number("code")?.unwrap_or(1)),
-            user_data_128: words.number("user_data_128")?.unwrap_or(0),
-            user_data_64: words.number("user_data_64")?.unwrap_or(0),
-            user_data_32: words.number("user_data_32")?.unwrap_or(0),
+            code: Code::new(args.number("code")?.unwrap_or(1)),
+            user_data_128: args.number("user_data_128")?.unwrap_or(0),
+            user_data_64: args.number("user_data_64")?.unwrap_or(0),
+            user_data_32: args.number("user_data_32")?.unwrap_or(0),
             flags,
             timestamp: imported.unwrap_or_default(),
             ..Account::default()
         };
         let mut opening = AccountOpening { account, ..AccountOpening::default() };
         opening.limit =
-            words.option("limit").map(|text| currency.amount(text)).transpose()?.unwrap_or_default();
-        if let Some(balance) = words.option("balance") {
+            args.option("limit").map(|text| currency.amount(text)).transpose()?.unwrap_or_default();
+        if let Some(balance) = args.option("balance") {
             let balance = currency.amount(balance)?;
             *(if is_asset { &mut opening.opening_debit } else { &mut opening.opening_credit }) = balance;
             opening.contra_account_id =
-                self.names.account(words.option("against").ok_or("against= is missing")?);
-            opening.transfer_id = self.names.transfer(words.option("id").ok_or("id= is missing")?);
+                self.names.account(args.option("against").ok_or("against= is missing")?);
+            opening.transfer_id = self.names.transfer(args.option("id").ok_or("id= is missing")?);
         }
-        self.add_account(opening, Telling::Words(name.to_owned()));
+        self.add_account(opening, OutputFormat::Text(name.to_owned()));
         Ok(())
     }
 
     /// `limit NAME AMOUNT`
-    pub(crate) fn limit(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the account's name")?;
+    pub(crate) fn limit(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the account's name")?;
         let account_id = self.names.account(name);
         let currency = self.currency_of(account_id, account_id);
-        let limit = currency.amount(words.word("the limit")?)?;
+        let limit = currency.amount(args.required("the limit")?)?;
         self.send_limit(name, LimitChange { account_id, limit });
         Ok(())
     }
@@ -82,11 +82,11 @@ impl Runner<'_> {
     /// `post chain PENDING id=NAME`, `void chain PENDING id=NAME`
     pub(crate) fn end_chain(
         &mut self,
-        words: &mut ScriptWords<'_>,
+        args: &mut ScriptArgs<'_>,
         flags: TransferFlags,
     ) -> Result<(), String> {
-        let pending_id = self.names.transfer(words.word("a pending transfer of the chain")?);
-        let name = words.option("id").ok_or("id= is missing")?;
+        let pending_id = self.names.transfer(args.required("a pending transfer of the chain")?);
+        let name = args.option("id").ok_or("id= is missing")?;
         let id = self.names.transfer(name);
         self.send_chain_end(name, ChainEnd { id, pending_id, flags, reserved: [0; 7] });
         Ok(())
@@ -96,31 +96,31 @@ impl Runner<'_> {
     /// [closing=debit|credit|both]`.
     pub(crate) fn movement(
         &mut self,
-        words: &mut ScriptWords<'_>,
+        args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
     ) -> Result<(), String> {
-        let debit = self.names.account(words.word("who pays")?);
-        if !words.takes("->") {
+        let debit = self.names.account(args.required("who pays")?);
+        if !args.consume("->") {
             return Err("`->` stands between who pays and who is paid".to_owned());
         }
-        let credit = self.names.account(words.word("who is paid")?);
+        let credit = self.names.account(args.required("who is paid")?);
         let currency = self.currency_of(debit, credit);
-        let mut transfer = common_fields(words)?;
+        let mut transfer = common_fields(args)?;
         transfer.debit_account_id = debit;
         transfer.credit_account_id = credit;
-        transfer.amount = currency.amount(words.word("the amount")?)?;
+        transfer.amount = currency.amount(args.required("the amount")?)?;
         transfer.ledger = currency.ledger;
-        transfer.code = Code::new(words.number("code")?.unwrap_or(1));
+        transfer.code = Code::new(args.number("code")?.unwrap_or(1));
         transfer.flags = transfer.flags.with(kind);
         if kind == TransferFlags::PENDING && !transfer.flags.contains(TransferFlags::IMPORTED) {
-            let timeout = words.option("timeout").unwrap_or(TIMEOUT);
+            let timeout = args.option("timeout").unwrap_or(TIMEOUT);
             let seconds = if timeout == "none" { 0 } else { time::seconds(timeout)? };
             transfer.timeout = TimeoutSeconds::new(seconds);
         }
         let balancing = (TransferFlags::BALANCING_DEBIT, TransferFlags::BALANCING_CREDIT);
         let closing = (TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT);
         for (option, (on_debit, on_credit)) in [("balancing", balancing), ("closing", closing)] {
-            transfer.flags = match words.option(option) {
+            transfer.flags = match args.option(option) {
                 None => transfer.flags,
                 Some("debit") => transfer.flags.with(on_debit),
                 Some("credit") => transfer.flags.with(on_credit),
@@ -128,42 +128,42 @@ impl Runner<'_> {
                 Some(other) => return Err(format!("{option}={other} is none of debit, credit, both")),
             };
         }
-        let name = words.option("id").ok_or("id= is missing")?;
+        let name = args.option("id").ok_or("id= is missing")?;
         transfer.id = self.names.transfer(name);
-        let with_balances = words.says_yes("balances")?;
-        let telling = if with_balances { Telling::Receipt } else { Telling::Words };
-        self.add_transfer(transfer, telling(name.to_owned()));
+        let with_balances = args.flag("balances")?;
+        let output_format = if with_balances { OutputFormat::Receipt } else { OutputFormat::Text };
+        self.add_transfer(transfer, output_format(name.to_owned()));
         Ok(())
     }
 
     /// `post PENDING [AMOUNT] [id=NAME]`, `void PENDING [AMOUNT] [id=NAME]`.
-    pub(crate) fn ending(&mut self, words: &mut ScriptWords<'_>, kind: TransferFlags) -> Result<(), String> {
-        let pending_name = words.word("the pending transfer")?;
+    pub(crate) fn resolution(&mut self, args: &mut ScriptArgs<'_>, kind: TransferFlags) -> Result<(), String> {
+        let pending_name = args.required("the pending transfer")?;
         let pending_id = self.names.transfer(pending_name);
         let posts = kind == TransferFlags::POST_PENDING_TRANSFER;
-        let mut transfer = common_fields(words)?;
+        let mut transfer = common_fields(args)?;
         transfer.pending_id = pending_id;
         transfer.flags = transfer.flags.with(kind);
-        transfer.code = Code::new(words.number("code")?.unwrap_or(0));
+        transfer.code = Code::new(args.number("code")?.unwrap_or(0));
         let currency = Currency::of(self.ledgers.get(&pending_id).copied().unwrap_or(LEDGER));
-        transfer.amount = match words.word_if_any() {
+        transfer.amount = match args.optional() {
             Some(amount) => currency.amount(amount)?,
             None if posts => Amount::MAX,
             None => Amount::ZERO,
         };
-        let label = words.option("id");
-        let name = label.map_or_else(|| self.free_name(pending_name, posts), str::to_owned);
+        let label = args.option("id");
+        let name = label.map_or_else(|| self.unused_name(pending_name, posts), str::to_owned);
         transfer.id = self.names.transfer(&name);
-        self.add_transfer(transfer, Telling::Words(label.unwrap_or(pending_name).to_owned()));
+        self.add_transfer(transfer, OutputFormat::Text(label.unwrap_or(pending_name).to_owned()));
         Ok(())
     }
 
     /// A name for a post or void that was given none: "card-1 post", "card-1 post 2".
-    fn free_name(&self, pending: &str, posts: bool) -> String {
+    fn unused_name(&self, pending: &str, posts: bool) -> String {
         let base = format!("{pending} {}", if posts { "post" } else { "void" });
         let mut name = base.clone();
         let mut count = 1;
-        while self.names.knows_transfer(&name) {
+        while self.names.has_transfer(&name) {
             count += 1;
             name = format!("{base} {count}");
         }
@@ -180,21 +180,21 @@ impl Runner<'_> {
     /// An event written field by field; `again` starts from the last one.
     pub(crate) fn fields(
         &mut self,
-        words: &mut ScriptWords<'_>,
+        args: &mut ScriptArgs<'_>,
         kind: LineKind,
         verb: &str,
     ) -> Result<(), String> {
-        let fields = words.all_options();
-        let stamps = self.stamps_named(fields.iter().filter(|(field, _)| *field == "timestamp"));
-        let of = |name: &str| stamps.iter().find(|(known, _)| known == name).map(|(_, stamp)| *stamp);
-        let moments = Moments { now: self.subject.clock(), of: &of };
+        let fields = args.all_options();
+        let timestamps = self.referenced_timestamps(fields.iter().filter(|(field, _)| *field == "timestamp"));
+        let timestamp_of_name = |name: &str| timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp);
+        let timestamp_context = TimeContext { now: self.subject.clock(), lookup: &timestamp_of_name };
         for (field, value) in &fields {
             match kind {
                 LineKind::Account => {
-                    raw::set_opening(&mut self.last_account, field, value, &mut self.names, &moments)?;
+                    raw::set_opening(&mut self.last_account, field, value, &mut self.names, &timestamp_context)?;
                 }
                 LineKind::Transfer => {
-                    raw::set_transfer(&mut self.last_transfer, field, value, &mut self.names, &moments)?;
+                    raw::set_transfer(&mut self.last_transfer, field, value, &mut self.names, &timestamp_context)?;
                 }
             }
         }
@@ -202,37 +202,37 @@ impl Runner<'_> {
         let changes: Vec<_> = fields.iter().map(|(field, value)| format!("{field}={value}")).collect();
         let label = if verb == "again" { changes.join(" ") } else { verb.to_owned() };
         match kind {
-            LineKind::Account => self.add_account(self.last_account, Telling::Fields(label)),
-            LineKind::Transfer => self.add_transfer(self.last_transfer, Telling::Fields(label)),
+            LineKind::Account => self.add_account(self.last_account, OutputFormat::Fields(label)),
+            LineKind::Transfer => self.add_transfer(self.last_transfer, OutputFormat::Fields(label)),
         }
         Ok(())
     }
 
     /// The stamps of the records that these `timestamp` fields name.
-    fn stamps_named<'f>(
+    fn referenced_timestamps<'f>(
         &mut self,
         fields: impl Iterator<Item = &'f (&'f str, &'f str)>,
-    ) -> Vec<(String, Stamp)> {
-        let mut stamps = Vec::new();
+    ) -> Vec<(String, Timestamp)> {
+        let mut timestamps = Vec::new();
         for (_, value) in fields {
             let name = value.rsplit_once(['+', '-']).map_or(*value, |(name, _)| name);
             for name in [*value, name] {
-                if let Some(stamp) = self.stamp_of(name) {
-                    stamps.push((name.to_owned(), stamp));
+                if let Some(timestamp) = self.timestamp_of(name) {
+                    timestamps.push((name.to_owned(), timestamp));
                 }
             }
         }
-        stamps
+        timestamps
     }
 }
 
 /// The options that every transfer takes, in a transfer that is empty otherwise.
-fn common_fields(words: &mut ScriptWords<'_>) -> Result<Transfer, String> {
-    let imported = words.option("at").map(time::moment).transpose()?;
+fn common_fields(args: &mut ScriptArgs<'_>) -> Result<Transfer, String> {
+    let imported = args.option("at").map(time::parse_timestamp).transpose()?;
     Ok(Transfer {
-        user_data_128: words.number("user_data_128")?.unwrap_or(0),
-        user_data_64: words.number("user_data_64")?.unwrap_or(0),
-        user_data_32: words.number("user_data_32")?.unwrap_or(0),
+        user_data_128: args.number("user_data_128")?.unwrap_or(0),
+        user_data_64: args.number("user_data_64")?.unwrap_or(0),
+        user_data_32: args.number("user_data_32")?.unwrap_or(0),
         flags: if imported.is_some() { TransferFlags::IMPORTED } else { TransferFlags::NONE },
         timestamp: imported.unwrap_or_default(),
         ..Transfer::default()

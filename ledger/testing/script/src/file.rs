@@ -13,45 +13,45 @@
 
 /// Some lines and the answers that they must give.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct ScriptAct {
+pub(crate) struct ScriptSection {
     /// The lines as written, comments and all.
     pub(crate) lines: Vec<String>,
     /// The number of the first of them within the file, from 1.
     pub(crate) first_line: usize,
     /// The blessed answers.
-    pub(crate) answers: Vec<String>,
+    pub(crate) output: Vec<String>,
 }
 
 /// Cuts a file into its acts.
-pub(crate) fn read(text: &str) -> Vec<ScriptAct> {
-    let mut acts = Vec::new();
-    let mut act = ScriptAct { lines: Vec::new(), first_line: 1, answers: Vec::new() };
-    let mut answering = false;
+pub(crate) fn read(text: &str) -> Vec<ScriptSection> {
+    let mut sections = Vec::new();
+    let mut section = ScriptSection { lines: Vec::new(), first_line: 1, output: Vec::new() };
+    let mut in_output = false;
     for (index, line) in text.lines().enumerate() {
         match line.trim_end() {
             "===" => {
-                let next = ScriptAct { lines: Vec::new(), first_line: index + 2, answers: Vec::new() };
-                acts.push(std::mem::replace(&mut act, next));
-                answering = false;
+                let next = ScriptSection { lines: Vec::new(), first_line: index + 2, output: Vec::new() };
+                sections.push(std::mem::replace(&mut section, next));
+                in_output = false;
             }
-            "---" => answering = true,
-            line if answering => act.answers.push(line.to_owned()),
-            line => act.lines.push(line.to_owned()),
+            "---" => in_output = true,
+            line if in_output => section.output.push(line.to_owned()),
+            line => section.lines.push(line.to_owned()),
         }
     }
-    acts.push(act);
-    acts
+    sections.push(section);
+    sections
 }
 
 /// Puts a file together again, with these answers.
-pub(crate) fn write(acts: &[ScriptAct], answers: &[Vec<String>]) -> String {
-    let blocks: Vec<String> = acts
+pub(crate) fn write(sections: &[ScriptSection], output: &[Vec<String>]) -> String {
+    let blocks: Vec<String> = sections
         .iter()
-        .zip(answers)
-        .map(|(act, answers)| {
-            let mut lines = act.lines.clone();
+        .zip(output)
+        .map(|(section, output)| {
+            let mut lines = section.lines.clone();
             lines.push("---".to_owned());
-            lines.extend_from_slice(answers);
+            lines.extend_from_slice(output);
             lines.join("\n")
         })
         .collect();
@@ -63,11 +63,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_written_as_it_was_read() {
+    fn script_file_round_trips() {
         let text = "# one\nday 2026-01-01\n---\nyes\n===\nwait 5s\n---\nno\nmaybe\n";
-        let acts = read(text);
-        assert_eq!(acts.iter().map(|act| act.first_line).collect::<Vec<_>>(), [1, 6]);
-        let answers: Vec<_> = acts.iter().map(|act| act.answers.clone()).collect();
-        assert_eq!(write(&acts, &answers), text);
+        let sections = read(text);
+        assert_eq!(sections.iter().map(|section| section.first_line).collect::<Vec<_>>(), [1, 6]);
+        let output: Vec<_> = sections.iter().map(|section| section.output.clone()).collect();
+        assert_eq!(write(&sections, &output), text);
     }
 }

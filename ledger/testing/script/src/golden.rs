@@ -2,7 +2,7 @@
 
 use crate::run::{self, ScriptRun};
 use crate::{Subject, file};
-use fen_book::Stamp;
+use fen_book::Timestamp;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -26,16 +26,16 @@ pub enum ScriptError {
         reason: String,
     },
     /// The answers are not the blessed ones.
-    #[error("{path}, act {act}: answers `{found}`, blessed is `{blessed}` (to bless: cargo xtask bless)")]
-    Answer {
+    #[error("{path}, act {section}: answers `{actual}`, blessed is `{blessed}` (to bless: cargo xtask bless)")]
+    OutputMismatch {
         /// In which file.
         path: PathBuf,
         /// In which act, from 1.
-        act: usize,
+        section: usize,
         /// The first blessed line that is not met.
         blessed: String,
         /// What came in its place.
-        found: String,
+        actual: String,
     },
 }
 
@@ -61,30 +61,30 @@ impl Blessing {
 
 /// The scripts of accounts and transfers, `scripts/*.fen`, in order of their names.
 pub fn all() -> Result<Vec<PathBuf>, ScriptError> {
-    of_folder("scripts")
+    scripts_in("scripts")
 }
 
 /// The scripts of loans, `scripts/loans/*.fen`, in order of their names. The model knows no loans: these are told on
 /// the book and on ledgers.
 pub fn loans() -> Result<Vec<PathBuf>, ScriptError> {
-    of_folder("scripts/loans")
+    scripts_in("scripts/loans")
 }
 
 /// The scripts of money with a purpose and of receivables, `scripts/agreements/*.fen`, told as those of loans are.
 pub fn agreements() -> Result<Vec<PathBuf>, ScriptError> {
-    of_folder("scripts/agreements")
+    scripts_in("scripts/agreements")
 }
 
 /// The scripts of accounts that earn, `scripts/deposits/*.fen`, told as those of loans are.
 pub fn deposits() -> Result<Vec<PathBuf>, ScriptError> {
-    of_folder("scripts/deposits")
+    scripts_in("scripts/deposits")
 }
 
-fn of_folder(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
-    let file = |source| ScriptError::File { path: folder.clone(), source };
+fn scripts_in(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
+    let file = |source| ScriptError::File { path: directory.clone(), source };
     let mut paths = Vec::new();
-    for entry in fs::read_dir(&folder).map_err(file)? {
+    for entry in fs::read_dir(&directory).map_err(file)? {
         let path = entry.map_err(file)?.path();
         if path.extension().is_some_and(|extension| extension == "fen") {
             paths.push(path);
@@ -98,30 +98,30 @@ fn of_folder(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
 pub fn script<'s>(
     path: &Path,
     blessing: Blessing,
-    open: impl FnOnce(Stamp) -> Box<dyn Subject + 's>,
+    open: impl FnOnce(Timestamp) -> Box<dyn Subject + 's>,
 ) -> Result<ScriptRun, ScriptError> {
     let file = |source| ScriptError::File { path: path.to_owned(), source };
     let text = fs::read_to_string(path).map_err(file)?;
-    let acts = file::read(&text);
-    let run = run::run(&acts, open(run::start(&acts)))
+    let sections = file::read(&text);
+    let run = run::run(&sections, open(run::start(&sections)))
         .map_err(|reason| ScriptError::Line { path: path.to_owned(), reason })?;
     if blessing == Blessing::Bless {
-        let blessed = file::write(&acts, &run.answers);
+        let blessed = file::write(&sections, &run.output);
         if blessed != text {
             fs::write(path, blessed).map_err(file)?;
         }
         return Ok(run);
     }
-    for (index, (act, answers)) in acts.iter().zip(&run.answers).enumerate() {
-        let longest = act.answers.len().max(answers.len());
-        let line = |lines: &[String], at: usize| lines.get(at).cloned().unwrap_or_default();
-        let differs = (0..longest).find(|at| line(&act.answers, *at) != line(answers, *at));
-        if let Some(at) = differs {
-            return Err(ScriptError::Answer {
+    for (index, (section, output)) in sections.iter().zip(&run.output).enumerate() {
+        let longest = section.output.len().max(output.len());
+        let line = |lines: &[String], line_index: usize| lines.get(line_index).cloned().unwrap_or_default();
+        let first_mismatch = (0..longest).find(|line_index| line(&section.output, *line_index) != line(output, *line_index));
+        if let Some(line_index) = first_mismatch {
+            return Err(ScriptError::OutputMismatch {
                 path: path.to_owned(),
-                act: index + 1,
-                blessed: line(&act.answers, at),
-                found: line(answers, at),
+                section: index + 1,
+                blessed: line(&section.output, line_index),
+                actual: line(output, line_index),
             });
         }
     }

@@ -6,7 +6,7 @@ use fen_book::batches::Instruction;
 /// See the module.
 #[derive(Default)]
 pub(crate) struct Instructions {
-    pub(crate) given: Vec<(Instruction, String)>,
+    pub(crate) orders: Vec<(Instruction, String)>,
     /// The last day on which they were paid.
-    pub(crate) begun: BusinessDate,
+    pub(crate) last_paid_on: BusinessDate,
 }

@@ -24,17 +24,17 @@
 
 use crate::money::Currency;
 use crate::run::Runner;
-use crate::tell;
-use crate::words::ScriptWords;
-use fen_book::loan::command::{LoanCommand, LoanReply, STAMPS_PER_EVENT};
+use crate::output;
+use crate::args::ScriptArgs;
+use fen_book::loan::command::{LoanCommand, LoanReply, TIMESTAMPS_PER_EVENT};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::DUE;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
-use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Stamp};
+use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Timestamp};
 use fen_json::loans::LOAN_OPS;
-use fen_json::order::{ExecCommand, order};
+use fen_json::command::{ExecCommand, parse_command};
 use fen_json::products::rate_per;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -44,27 +44,27 @@ const CNY: LedgerCode = LedgerCode::new(156);
 
 impl Runner<'_> {
     /// Carries out a line about loans; says whether it is one.
-    pub(crate) fn loan_line(&mut self, verb: &str, words: &mut ScriptWords<'_>) -> Result<bool, String> {
+    pub(crate) fn loan_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
-            "product" => self.product(words)?,
-            "day-end" => self.day_end(words)?,
-            "loan" => self.loan_state(words)?,
-            "instalments" => self.instalments(words)?,
-            "price" => self.price(words)?,
-            "entries" => self.entries(words)?,
-            "control" => self.control(words)?,
-            event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => self.loan_event(event, words)?,
+            "product" => self.product(args)?,
+            "day-end" => self.day_end(args)?,
+            "loan" => self.loan_state(args)?,
+            "instalments" => self.instalments(args)?,
+            "price" => self.price(args)?,
+            "entries" => self.entries(args)?,
+            "control" => self.control(args)?,
+            event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => self.loan_event(event, args)?,
             _ => return Ok(false),
         }
-        self.tells_loans = true;
+        self.uses_loans = true;
         Ok(true)
     }
 
-    fn product(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the product's name")?;
-        let file = words.option("from").unwrap_or(name);
+    fn product(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the product's name")?;
+        let file = args.option("from").unwrap_or(name);
         let mut product = example("products", file)?;
-        for (key, value) in words.all_options() {
+        for (key, value) in args.all_options() {
             if key != "from" {
                 set(&mut product, key, value)?;
             }
@@ -80,21 +80,21 @@ impl Runner<'_> {
             let reply = self.loan_command(&LoanCommand::PutProduct(Box::new(product)));
             let LoanReply::Product(outcome) = reply else { return Err("a product is answered".to_owned()) };
             self.run.product_statuses.insert(outcome.status);
-            self.answers.push(tell::line(name, &told(outcome.status.name())));
+            self.output.push(output::line(name, &status_text(outcome.status.name())));
         }
         Ok(())
     }
 
-    fn loan_event(&mut self, verb: &str, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let loan = words.word("the loan's name")?;
+    fn loan_event(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let loan = args.required("the loan's name")?;
         let loan_id = self.names.loan(loan);
         let mut fields = Map::new();
         let mut put = |key: &str, value: String| fields.insert(key.to_owned(), Value::from(value));
         put("op", verb.replace('-', "_"));
         put("loan_id", loan_id.to_string());
-        let id = words.option("id").ok_or("id= is missing")?;
+        let id = args.option("id").ok_or("id= is missing")?;
         put("id", self.names.transfer(id).get().to_string());
-        if let Some(product) = words.option("of") {
+        if let Some(product) = args.option("of") {
             let product = self.names.product(product);
             if let Some(ledger) = self.product_ledgers.get(&product) {
                 self.loan_ledgers.entry(loan_id).or_insert(*ledger);
@@ -108,16 +108,16 @@ impl Runner<'_> {
         } else {
             "to"
         };
-        if let Some(account) = words.option(side) {
+        if let Some(account) = args.option(side) {
             put("account_id", self.names.account(account).get().to_string());
         }
-        if let Some(event) = words.option("event") {
+        if let Some(event) = args.option("event") {
             put("event_id", self.names.transfer(event).get().to_string());
         }
-        if let Some(kind) = words.word_if_any_of(&["fee", "penalty"]) {
+        if let Some(kind) = args.optional_of(&["fee", "penalty"]) {
             put("kind", kind.to_owned());
         }
-        if let Some(amount) = words.word_if_any() {
+        if let Some(amount) = args.optional() {
             let ledger = self.loan_ledgers.get(&loan_id).copied().unwrap_or(CNY);
             let amount = match amount {
                 "payoff" => self.view(loan)?.payoff.to_amount(),
@@ -126,7 +126,7 @@ impl Runner<'_> {
             };
             put("amount", amount.get().to_string());
         }
-        for (key, value) in words.unused_options() {
+        for (key, value) in args.unused_options() {
             let key = match key {
                 "on" => "effective_on",
                 "due" => "due_on",
@@ -135,24 +135,24 @@ impl Runner<'_> {
             set(&mut fields, key, value)?;
         }
         let ExecCommand::Loans(_, events) = read(&fields)? else { return Err("no loan event".to_owned()) };
-        let orders = events.into_iter().map(fen_json::loans::LoanEvent::order).collect();
-        let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(orders)) else {
+        let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+        let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(commands)) else {
             return Err("orders are answered".to_owned());
         };
         for outcome in outcomes {
             self.run.loan_statuses.insert(outcome.status.name());
             let text = if outcome.status == LoanStatus::Created {
-                verb_done(verb).to_owned()
+                past_participle(verb).to_owned()
             } else {
-                told(outcome.status.name())
+                status_text(outcome.status.name())
             };
-            self.answers.push(tell::line(id, &text));
+            self.output.push(output::line(id, &text));
         }
         Ok(())
     }
 
-    fn day_end(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let day = words.word("the day")?;
+    fn day_end(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let day = args.required("the day")?;
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
         fields.insert("through".to_owned(), Value::from(day));
@@ -160,8 +160,8 @@ impl Runner<'_> {
         let mut loans = 0_u64;
         loop {
             // A day on which something is to be paid begins with it.
-            let next = self.next_standing().map(|day| BusinessDate::new(day.get() - 1));
-            let until = next.map_or(through, |eve| eve.min(through));
+            let next = self.next_standing_order_date().map(|day| BusinessDate::new(day.get() - 1));
+            let until = next.map_or(through, |day_before| day_before.min(through));
             let command = LoanCommand::DayEnd { through: until, loans_max: 0 };
             let LoanReply::DayEnd(chunk) = self.loan_command(&command) else {
                 return Err("day-end is answered".to_owned());
@@ -172,7 +172,7 @@ impl Runner<'_> {
                 continue;
             }
             if until < through {
-                self.pay_standing(chunk.business_date)?;
+                self.pay_standing_orders(chunk.business_date)?;
                 continue;
             }
             self.run.loan_statuses.insert(chunk.outcome.status.name());
@@ -180,10 +180,10 @@ impl Runner<'_> {
             let text = if status == LoanStatus::Created {
                 format!("closed through {day}, {loans} changes of loans")
             } else {
-                told(status.name())
+                status_text(status.name())
             };
-            self.answers.push(tell::line("day-end", &text));
-            return self.pay_standing(chunk.business_date);
+            self.output.push(output::line("day-end", &text));
+            return self.pay_standing_orders(chunk.business_date);
         }
     }
 
@@ -200,24 +200,24 @@ impl Runner<'_> {
         self.subject.loan(id).ok_or_else(|| format!("{name} is not a loan"))
     }
 
-    fn money_of(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
+    fn money_formatter(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
         let id = self.names.loan(name);
         let currency = Currency::of(self.loan_ledgers.get(&id).copied().unwrap_or(CNY));
-        move |money| print(currency, money)
+        move |money| format_money(currency, money)
     }
 
     /// `loan NAME`
-    fn loan_state(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the loan's name")?;
+    fn loan_state(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
-        let money = self.money_of(name);
-        let standing = &loan.standing;
-        let class = standing.class.name().replace('_', " ");
-        let late = match standing.days_past_due {
+        let money = self.money_formatter(name);
+        let delinquency = &loan.standing;
+        let class = delinquency.class.name().replace('_', " ");
+        let late = match delinquency.days_past_due {
             0 => String::new(),
-            days => format!(", {days} days past due, {class}, stage {}", standing.stage),
+            days => format!(", {days} days past due, {class}, stage {}", delinquency.stage),
         };
-        let accrual = if standing.is_non_accrual { ", non-accrual" } else { "" };
+        let accrual = if delinquency.is_non_accrual { ", non-accrual" } else { "" };
         let overpaid = if loan.overpaid.is_zero() {
             String::new()
         } else {
@@ -226,32 +226,32 @@ impl Runner<'_> {
         let text = format!(
             "{}{late}{accrual}: owes {}{overpaid}, settles at {}",
             loan.state.name().replace('_', " "),
-            parts(&loan.outstanding, &money),
+            components(&loan.outstanding, &money),
             money(loan.payoff)
         );
-        self.answers.push(tell::line(name, &text));
+        self.output.push(output::line(name, &text));
         Ok(())
     }
 
     /// `instalments NAME`
-    fn instalments(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the loan's name")?;
+    fn instalments(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
-        let money = self.money_of(name);
-        self.answers.push(format!("instalments of {name}"));
+        let money = self.money_formatter(name);
+        self.output.push(format!("instalments of {name}"));
         for (row, n) in loan.rows.iter().zip(1_u32..) {
             let open = row.outstanding().total();
             let kind = if row.kind.name() == "instalment" { "" } else { row.kind.name() };
             let kind = if kind.is_empty() { String::new() } else { format!(" ({})", kind.replace('_', " ")) };
-            let borne = if row.subsidised.is_zero() {
+            let subsidised = if row.subsidised.is_zero() {
                 String::new()
             } else {
                 format!(", {} of it borne by others", money(row.subsidised))
             };
-            let due = parts(&row.due, &money);
+            let due = components(&row.due, &money);
             let paid = money(row.paid.total());
-            self.answers.push(format!(
-                "  {n} {}{kind}  {due}{borne}; paid {paid}, open {}",
+            self.output.push(format!(
+                "  {n} {}{kind}  {due}{subsidised}; paid {paid}, open {}",
                 row.due_on,
                 money(open)
             ));
@@ -260,19 +260,19 @@ impl Runner<'_> {
     }
 
     /// `price NAME`
-    fn price(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the loan's name")?;
+    fn price(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
         let cost = loan.annual_cost().map_or_else(|| "nothing".to_owned(), |cost| format!("{cost} % a year"));
         let (percent, per) = (loan.rate.percent, rate_per(loan.rate.basis));
-        self.answers.push(tell::line(name, &format!("{percent} % a {per}, costs {cost}")));
+        self.output.push(output::line(name, &format!("{percent} % a {per}, costs {cost}")));
         Ok(())
     }
 
     /// `entries NAME event=EVENT`
-    fn entries(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the loan's name")?;
-        let event = words.option("event").ok_or("event= is missing")?;
+    fn entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the loan's name")?;
+        let event = args.option("event").ok_or("event= is missing")?;
         let (loan, id) = (self.names.loan(name), self.names.transfer(event));
         let first = self.subject.lookup_transfers(&[id]).remove(0).ok_or("the event posted nothing")?;
         let currency = Currency::of(first.ledger);
@@ -280,46 +280,46 @@ impl Runner<'_> {
             user_data_128: loan,
             code: first.code.get(),
             timestamp_min: first.timestamp,
-            timestamp_max: Stamp::new(first.timestamp.get() + STAMPS_PER_EVENT - 1),
+            timestamp_max: Timestamp::new(first.timestamp.get() + TIMESTAMPS_PER_EVENT - 1),
             limit: u32::MAX,
             ..QueryFilter::default()
         });
-        self.answers.push(format!("entries of {event}"));
+        self.output.push(format!("entries of {event}"));
         for transfer in found {
             let account = |id: AccountId| {
                 let role = Role::ALL.iter().find(|role| {
                     id.get() >> 64 == u128::from(u64::MAX) && id.get() & 0xff == role.number().into()
                 });
-                role.map_or_else(|| self.names.of_account(id), |role| role.name().replace('_', " "))
+                role.map_or_else(|| self.names.account_name(id), |role| role.name().replace('_', " "))
             };
             let (debit, credit) = (account(transfer.debit_account_id), account(transfer.credit_account_id));
-            self.answers
+            self.output
                 .push(format!("  debit {debit:<18} credit {credit:<18} {}", currency.print(transfer.amount)));
         }
         Ok(())
     }
 
     /// `control PRODUCT`
-    fn control(&mut self, words: &mut ScriptWords<'_>) -> Result<(), String> {
-        let name = words.word("the product's name")?;
+    fn control(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the product's name")?;
         let product = self.names.product(name);
         let currency = Currency::of(self.product_ledgers.get(&product).copied().unwrap_or(CNY));
         let ids: Vec<_> = Role::ALL.iter().map(|role| control_account(product, *role)).collect();
-        self.answers.push(format!("control accounts of {name}"));
+        self.output.push(format!("control accounts of {name}"));
         let accounts = self.subject.lookup_accounts(&ids);
         for (role, account) in Role::ALL.iter().zip(accounts) {
             let Some(account) = account else { continue };
             let (debits, credits) = (account.debits_posted, account.credits_posted);
-            let (side, more) = if debits >= credits {
+            let (side, balance) = if debits >= credits {
                 ("debit", debits.saturating_sub(credits))
             } else {
                 ("credit", credits.saturating_sub(debits))
             };
-            if more > Amount::ZERO {
-                self.answers.push(format!(
+            if balance > Amount::ZERO {
+                self.output.push(format!(
                     "  {:<24} {side:<6} {}",
                     role.name().replace('_', " "),
-                    currency.print(more)
+                    currency.print(balance)
                 ));
             }
         }
@@ -328,27 +328,27 @@ impl Runner<'_> {
 }
 
 /// Components that are not nothing.
-fn parts(parts: &Parts, money: &impl Fn(Money) -> String) -> String {
+fn components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
     let named = [
-        ("principal", parts.principal),
-        ("interest", parts.interest),
-        ("fees", parts.fees),
-        ("penalties", parts.penalties),
+        ("principal", components.principal),
+        ("interest", components.interest),
+        ("fees", components.fees),
+        ("penalties", components.penalties),
     ];
-    let told: Vec<String> = named
+    let formatted: Vec<String> = named
         .into_iter()
         .filter(|(_, amount)| !amount.is_zero())
         .map(|(name, amount)| format!("{name} {}", money(amount)))
         .collect();
-    if told.is_empty() { "nothing".to_owned() } else { told.join(" ") }
+    if formatted.is_empty() { "nothing".to_owned() } else { formatted.join(" ") }
 }
 
-fn print(currency: Currency, money: Money) -> String {
+fn format_money(currency: Currency, money: Money) -> String {
     let sign = if money < Money::ZERO { "-" } else { "" };
     format!("{sign}{}", currency.print(Amount::new(money.get().unsigned_abs())))
 }
 
-fn told(status: &str) -> String {
+fn status_text(status: &str) -> String {
     match status {
         "created" => "in force".to_owned(),
         "exists" => "exists".to_owned(),
@@ -357,7 +357,7 @@ fn told(status: &str) -> String {
 }
 
 /// What a verb has done.
-fn verb_done(verb: &str) -> &'static str {
+fn past_participle(verb: &str) -> &'static str {
     match verb {
         "open-line" => "opened",
         "disburse" => "disbursed",
@@ -376,9 +376,9 @@ fn verb_done(verb: &str) -> &'static str {
 }
 
 /// A product of a folder of the examples, as JSON.
-pub(crate) fn example(folder: &str, name: &str) -> Result<Map<String, Value>, String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples").join(folder);
-    let path = folder.join(format!("{name}.toml"));
+pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>, String> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples").join(directory);
+    let path = directory.join(format!("{name}.toml"));
     let text = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let table: toml::Table = text.parse().map_err(|error| format!("{}: {error}", path.display()))?;
     match serde_json::to_value(table) {
@@ -412,5 +412,5 @@ pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Re
 fn read(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
     let text = Value::Object(fields.clone()).to_string();
     let json = fen_json::parse(&text).map_err(|malformed| malformed.to_string())?;
-    order(&json).map_err(|wrong| format!("{}: {}", wrong.field, wrong.reason))
+    parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))
 }

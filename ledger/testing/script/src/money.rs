@@ -50,11 +50,11 @@ impl Currency {
         if text == "max" {
             return Ok(Amount::MAX);
         }
-        let (whole, part) = text.split_once('.').unwrap_or((text, ""));
-        if part.len() != self.decimals {
+        let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
+        if fraction.len() != self.decimals {
             return Err(format!("`{text}` must have {} decimals", self.decimals));
         }
-        let digits = format!("{whole}{part}");
+        let digits = format!("{integer_part}{fraction}");
         let amount = digits.parse().map_err(|_| format!("`{text}` is not an amount below 2^128"))?;
         Ok(Amount::new(amount))
     }
@@ -71,8 +71,8 @@ impl Currency {
             return digits;
         }
         let digits = format!("{digits:0>width$}", width = self.decimals + 1);
-        let (whole, part) = digits.split_at(digits.len() - self.decimals);
-        format!("{whole}.{part}")
+        let (integer_part, fraction) = digits.split_at(digits.len() - self.decimals);
+        format!("{integer_part}.{fraction}")
     }
 
     /// Writes `plus - minus`, with its sign.
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_amount_is_printed_as_it_was_written() {
+    fn amounts_round_trip() {
         for (currency, text) in
             [("CNY", "0.00"), ("CNY", "0.07"), ("CNY", "100.00"), ("JPY", "5"), ("KWD", "1.005")]
         {
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn an_amount_needs_its_currencys_decimals() {
+    fn amount_must_have_the_currencys_decimals() {
         assert!(Currency::named("CNY").unwrap().amount("1.5").is_err());
         assert!(Currency::named("JPY").unwrap().amount("1.50").is_err());
         assert!(Currency::named("Yuan").is_err());

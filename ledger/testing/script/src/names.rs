@@ -21,16 +21,16 @@ impl NameTable {
     }
 
     /// A number is an id as it is, `max` the largest; any other word gets an id of its own.
-    fn id(&mut self, word: &str) -> u128 {
-        if word == "max" {
+    fn id(&mut self, name: &str) -> u128 {
+        if name == "max" {
             return u128::MAX;
         }
-        if let Ok(number) = word.parse() {
+        if let Ok(number) = name.parse() {
             return number;
         }
         let next = STEP * (1 + self.ids.len() as u128);
-        let id = *self.ids.entry(word.to_owned()).or_insert(next);
-        self.names.insert(id, word.to_owned());
+        let id = *self.ids.entry(name.to_owned()).or_insert(next);
+        self.names.insert(id, name.to_owned());
         id
     }
 
@@ -38,10 +38,10 @@ impl NameTable {
         if id == u128::MAX {
             return "max".to_owned();
         }
-        let behind = id % STEP;
-        match self.names.get(&(id - behind)) {
-            Some(name) if behind == 0 => name.clone(),
-            Some(name) => format!("{name}+{behind}"),
+        let offset = id % STEP;
+        match self.names.get(&(id - offset)) {
+            Some(name) if offset == 0 => name.clone(),
+            Some(name) => format!("{name}+{offset}"),
             None => id.to_string(),
         }
     }
@@ -66,40 +66,40 @@ impl ScriptNames {
         }
     }
 
-    pub(crate) fn account(&mut self, word: &str) -> AccountId {
-        AccountId::new(self.accounts.id(word))
+    pub(crate) fn account(&mut self, name: &str) -> AccountId {
+        AccountId::new(self.accounts.id(name))
     }
 
-    pub(crate) fn transfer(&mut self, word: &str) -> TransferId {
-        TransferId::new(self.transfers.id(word))
+    pub(crate) fn transfer(&mut self, name: &str) -> TransferId {
+        TransferId::new(self.transfers.id(name))
     }
 
-    pub(crate) fn loan(&mut self, word: &str) -> u128 {
-        self.loans.id(word)
+    pub(crate) fn loan(&mut self, name: &str) -> u128 {
+        self.loans.id(name)
     }
 
-    pub(crate) fn product(&mut self, word: &str) -> u128 {
-        self.products.id(word)
+    pub(crate) fn product(&mut self, name: &str) -> u128 {
+        self.products.id(name)
     }
 
     /// Lets a name stand for a product's own id.
-    pub(crate) fn name_product(&mut self, word: &str, id: u128) {
-        self.products.ids.insert(word.to_owned(), id);
+    pub(crate) fn name_product(&mut self, name: &str, id: u128) {
+        self.products.ids.insert(name.to_owned(), id);
     }
 
-    pub(crate) fn of_account(&self, id: AccountId) -> String {
+    pub(crate) fn account_name(&self, id: AccountId) -> String {
         self.accounts.name(id.get())
     }
 
-    pub(crate) fn of_transfer(&self, id: TransferId) -> String {
+    pub(crate) fn transfer_name(&self, id: TransferId) -> String {
         self.transfers.name(id.get())
     }
 
-    pub(crate) fn knows_account(&self, word: &str) -> bool {
-        self.accounts.ids.contains_key(word)
+    pub(crate) fn has_account(&self, name: &str) -> bool {
+        self.accounts.ids.contains_key(name)
     }
 
-    pub(crate) fn knows_transfer(&self, word: &str) -> bool {
-        self.transfers.ids.contains_key(word)
+    pub(crate) fn has_transfer(&self, name: &str) -> bool {
+        self.transfers.ids.contains_key(name)
     }
 }

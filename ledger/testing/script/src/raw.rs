@@ -4,16 +4,16 @@
 use crate::names::ScriptNames;
 use crate::time;
 use fen_book::{
-    Account, AccountFlags, AccountOpening, Amount, Code, LedgerCode, Stamp, TimeoutSeconds, Transfer,
+    Account, AccountFlags, AccountOpening, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer,
     TransferFlags,
 };
 
 /// What a word such as `now` refers to.
-pub(crate) struct Moments<'a> {
+pub(crate) struct TimeContext<'a> {
     /// The ledger's clock before the event.
-    pub(crate) now: Stamp,
+    pub(crate) now: Timestamp,
     /// The stamp of a record by its name.
-    pub(crate) of: &'a dyn Fn(&str) -> Option<Stamp>,
+    pub(crate) lookup: &'a dyn Fn(&str) -> Option<Timestamp>,
 }
 
 /// Sets one field of an opening: of its account, or of what it says more.
@@ -22,7 +22,7 @@ pub(crate) fn set_opening(
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    moments: &Moments<'_>,
+    context: &TimeContext<'_>,
 ) -> Result<(), String> {
     match field {
         "limit" => opening.limit = Amount::new(number_or_max(value)?),
@@ -31,7 +31,7 @@ pub(crate) fn set_opening(
         "contra_account_id" => opening.contra_account_id = names.account(value),
         "transfer_id" => opening.transfer_id = names.transfer(value),
         "opening_reserved" => opening.reserved[0] = number(value)?,
-        _ => set_account(&mut opening.account, field, value, names, moments)?,
+        _ => set_account(&mut opening.account, field, value, names, context)?,
     }
     Ok(())
 }
@@ -42,7 +42,7 @@ fn set_account(
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    moments: &Moments<'_>,
+    context: &TimeContext<'_>,
 ) -> Result<(), String> {
     match field {
         "id" => account.id = names.account(value),
@@ -61,7 +61,7 @@ fn set_account(
             let bits = flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
             account.flags = AccountFlags::from_bits(bits);
         }
-        "timestamp" => account.timestamp = stamp(value, moments)?,
+        "timestamp" => account.timestamp = timestamp(value, context)?,
         _ => return Err(format!("an account has no field `{field}`")),
     }
     Ok(())
@@ -73,7 +73,7 @@ pub(crate) fn set_transfer(
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    moments: &Moments<'_>,
+    context: &TimeContext<'_>,
 ) -> Result<(), String> {
     match field {
         "id" => transfer.id = names.transfer(value),
@@ -92,7 +92,7 @@ pub(crate) fn set_transfer(
             let bits = flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
             transfer.flags = TransferFlags::from_bits(bits);
         }
-        "timestamp" => transfer.timestamp = stamp(value, moments)?,
+        "timestamp" => transfer.timestamp = timestamp(value, context)?,
         _ => return Err(format!("a transfer has no field `{field}`")),
     }
     Ok(())
@@ -117,21 +117,21 @@ fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, Strin
 }
 
 /// "0", "now", "now-5", "now+1", the name of a record (its stamp) with the same, a day, or a bare number.
-fn stamp(text: &str, moments: &Moments<'_>) -> Result<Stamp, String> {
+fn timestamp(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String> {
     if let Ok(number) = text.parse() {
-        return Ok(Stamp::new(number));
+        return Ok(Timestamp::new(number));
     }
-    if let Ok(moment) = time::moment(text) {
-        return Ok(moment);
+    if let Ok(parsed) = time::parse_timestamp(text) {
+        return Ok(parsed);
     }
-    let of = |name: &str| if name == "now" { Some(moments.now) } else { (moments.of)(name) };
+    let resolve = |name: &str| if name == "now" { Some(context.now) } else { (context.lookup)(name) };
     let unknown = || format!("`{text}` is not a moment: neither a day nor the name of a record");
-    if let Some(base) = of(text) {
+    if let Some(base) = resolve(text) {
         return Ok(base);
     }
-    let at = text.rfind(['+', '-']).ok_or_else(unknown)?;
-    let (name, shift) = text.split_at(at);
+    let split = text.rfind(['+', '-']).ok_or_else(unknown)?;
+    let (name, shift) = text.split_at(split);
     let shift: i64 = number(shift)?;
-    let base = of(name).ok_or_else(unknown)?;
-    Ok(Stamp::new(base.get().checked_add_signed(shift).ok_or_else(unknown)?))
+    let base = resolve(name).ok_or_else(unknown)?;
+    Ok(Timestamp::new(base.get().checked_add_signed(shift).ok_or_else(unknown)?))
 }

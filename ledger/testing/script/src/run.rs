@@ -1,15 +1,15 @@
 //! Runs a script's lines on a subject and collects the answers.
 
 use crate::Subject;
-use crate::batch::{Batch, LastBefore};
-use crate::file::ScriptAct;
+use crate::batch::{Batch, ChainTermination};
+use crate::file::ScriptSection;
 use crate::instructions::Instructions;
 use crate::names::ScriptNames;
-use crate::words::ScriptWords;
+use crate::args::ScriptArgs;
 use crate::{audit, time};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::{
-    AccountOpening, CreateAccountStatus, CreateTransferStatus, LedgerCode, SetLimitStatus, Stamp, Transfer,
+    AccountOpening, CreateAccountStatus, CreateTransferStatus, LedgerCode, SetLimitStatus, Timestamp, Transfer,
     TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ const FIRST_DAY: &str = "2026-01-01";
 #[derive(Debug, Default)]
 pub struct ScriptRun {
     /// The answers of each act.
-    pub answers: Vec<Vec<String>>,
+    pub output: Vec<Vec<String>>,
     /// Every status that came up for an account.
     pub account_statuses: BTreeSet<CreateAccountStatus>,
     /// Every status that came up for a transfer.
@@ -45,7 +45,7 @@ pub(crate) enum LineKind {
 pub(crate) struct Runner<'s> {
     pub(crate) subject: Box<dyn Subject + 's>,
     pub(crate) names: ScriptNames,
-    pub(crate) answers: Vec<String>,
+    pub(crate) output: Vec<String>,
     pub(crate) batch: Option<Batch>,
     /// The ledger of every transfer as it was asked for: what a later post's amount is written in.
     pub(crate) ledgers: BTreeMap<TransferId, LedgerCode>,
@@ -56,25 +56,25 @@ pub(crate) struct Runner<'s> {
     pub(crate) product_ledgers: BTreeMap<u128, LedgerCode>,
     pub(crate) loan_ledgers: BTreeMap<u128, LedgerCode>,
     /// What is to be paid again and again.
-    pub(crate) standing: Instructions,
+    pub(crate) standing_orders: Instructions,
     /// Whether any line was about loans, so that the audit is too.
-    pub(crate) tells_loans: bool,
+    pub(crate) uses_loans: bool,
     pub(crate) run: ScriptRun,
 }
 
 /// The moment at which a script's clock starts.
-pub(crate) fn start(acts: &[ScriptAct]) -> Stamp {
-    let mut lines = acts.iter().flat_map(|act| &act.lines);
+pub(crate) fn start(sections: &[ScriptSection]) -> Timestamp {
+    let mut lines = sections.iter().flat_map(|section| &section.lines);
     let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(FIRST_DAY);
-    time::moment(day.trim()).unwrap_or(Stamp::ZERO)
+    time::parse_timestamp(day.trim()).unwrap_or(Timestamp::ZERO)
 }
 
 /// Runs all acts; the error names the line.
-pub(crate) fn run(acts: &[ScriptAct], subject: Box<dyn Subject + '_>) -> Result<ScriptRun, String> {
+pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) -> Result<ScriptRun, String> {
     let mut runner = Runner {
         subject,
         names: ScriptNames::new(),
-        answers: Vec::new(),
+        output: Vec::new(),
         batch: None,
         ledgers: BTreeMap::new(),
         last_account: AccountOpening::default(),
@@ -82,91 +82,91 @@ pub(crate) fn run(acts: &[ScriptAct], subject: Box<dyn Subject + '_>) -> Result<
         last_kind: None,
         product_ledgers: BTreeMap::new(),
         loan_ledgers: BTreeMap::new(),
-        standing: Instructions::default(),
-        tells_loans: false,
+        standing_orders: Instructions::default(),
+        uses_loans: false,
         run: ScriptRun::default(),
     };
-    for act in acts {
-        for (index, line) in act.lines.iter().enumerate() {
+    for section in sections {
+        for (index, line) in section.lines.iter().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
             runner.subject.between_lines();
             runner.line(line).map_err(|reason| {
-                let before = runner.answers.last().map_or("nothing", String::as_str);
-                format!("line {}: {reason} (the last answer was `{before}`)", act.first_line + index)
+                let last_output = runner.output.last().map_or("nothing", String::as_str);
+                format!("line {}: {reason} (the last answer was `{last_output}`)", section.first_line + index)
             })?;
         }
         if runner.batch.is_some() {
-            return Err(format!("the act from line {} ends within a batch or chain", act.first_line));
+            return Err(format!("the act from line {} ends within a batch or chain", section.first_line));
         }
-        runner.answers.extend(audit::lines(runner.subject.as_mut())?);
-        if runner.tells_loans {
-            runner.answers.push(audit::of_loans(runner.subject.as_mut())?);
+        runner.output.extend(audit::lines(runner.subject.as_mut())?);
+        if runner.uses_loans {
+            runner.output.push(audit::audit_loans(runner.subject.as_mut())?);
         }
-        runner.run.answers.push(std::mem::take(&mut runner.answers));
+        runner.run.output.push(std::mem::take(&mut runner.output));
     }
     Ok(runner.run)
 }
 
 impl Runner<'_> {
     pub(crate) fn line(&mut self, line: &str) -> Result<(), String> {
-        let mut words = ScriptWords::of(line);
-        match words.word("the verb")? {
-            "day" => self.day(words.word("the day")?)?,
-            "wait" => self.subject.tick(time::nanoseconds(words.word("how long")?)?),
-            "open" => self.open(&mut words)?,
-            "limit" => self.limit(&mut words)?,
-            "pay" => self.movement(&mut words, TransferFlags::NONE)?,
-            "pend" => self.movement(&mut words, TransferFlags::PENDING)?,
-            "post" if words.takes("chain") => {
-                self.end_chain(&mut words, TransferFlags::POST_PENDING_TRANSFER)?;
+        let mut args = ScriptArgs::of(line);
+        match args.required("the verb")? {
+            "day" => self.day(args.required("the day")?)?,
+            "wait" => self.subject.tick(time::nanoseconds(args.required("how long")?)?),
+            "open" => self.open(&mut args)?,
+            "limit" => self.limit(&mut args)?,
+            "pay" => self.movement(&mut args, TransferFlags::NONE)?,
+            "pend" => self.movement(&mut args, TransferFlags::PENDING)?,
+            "post" if args.consume("chain") => {
+                self.end_chain(&mut args, TransferFlags::POST_PENDING_TRANSFER)?;
             }
-            "void" if words.takes("chain") => {
-                self.end_chain(&mut words, TransferFlags::VOID_PENDING_TRANSFER)?;
+            "void" if args.consume("chain") => {
+                self.end_chain(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?;
             }
-            "post" => self.ending(&mut words, TransferFlags::POST_PENDING_TRANSFER)?,
-            "void" => self.ending(&mut words, TransferFlags::VOID_PENDING_TRANSFER)?,
+            "post" => self.resolution(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
+            "void" => self.resolution(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin(None)?,
-            "chain" if words.takes("open") => self.begin(Some(LastBefore::Nothing))?,
-            "chain" => self.begin(Some(LastBefore::End))?,
+            "chain" if args.consume("open") => self.begin(Some(ChainTermination::Dangling))?,
+            "chain" => self.begin(Some(ChainTermination::End))?,
             "end" => self.end()?,
             "account" => {
                 self.last_account = AccountOpening::default();
-                self.fields(&mut words, LineKind::Account, "account")?;
+                self.fields(&mut args, LineKind::Account, "account")?;
             }
             "transfer" => {
                 self.last_transfer = Transfer::default();
-                self.fields(&mut words, LineKind::Transfer, "transfer")?;
+                self.fields(&mut args, LineKind::Transfer, "transfer")?;
             }
             "again" => {
                 let kind = self.last_kind.ok_or("no account or transfer has been written field by field")?;
-                self.fields(&mut words, kind, "again")?;
+                self.fields(&mut args, kind, "again")?;
             }
-            verb if self.loan_line(verb, &mut words)? => {}
-            verb if self.agreement_line(verb, &mut words)? => {}
-            verb if self.deposit_line(verb, &mut words)? => {}
-            verb => self.look(verb, &mut words)?,
+            verb if self.loan_line(verb, &mut args)? => {}
+            verb if self.agreement_line(verb, &mut args)? => {}
+            verb if self.deposit_line(verb, &mut args)? => {}
+            verb => self.query_line(verb, &mut args)?,
         }
-        words.done()
+        args.finish()
     }
 
     fn day(&mut self, day: &str) -> Result<(), String> {
         let now = self.subject.clock();
-        let day_begins = time::moment(day)?;
-        let ahead = day_begins.get().checked_sub(now.get());
+        let day_start = time::parse_timestamp(day)?;
+        let ahead = day_start.get().checked_sub(now.get());
         self.subject.tick(ahead.ok_or_else(|| format!("{day} is over: it is {}", time::print(now)))?);
         Ok(())
     }
 
     /// The stamp of the account or transfer of this name.
-    pub(crate) fn stamp_of(&mut self, name: &str) -> Option<Stamp> {
-        if self.names.knows_account(name) {
+    pub(crate) fn timestamp_of(&mut self, name: &str) -> Option<Timestamp> {
+        if self.names.has_account(name) {
             let id = self.names.account(name);
             return self.subject.lookup_accounts(&[id]).remove(0).map(|account| account.timestamp);
         }
-        if self.names.knows_transfer(name) {
+        if self.names.has_transfer(name) {
             let id = self.names.transfer(name);
             return self.subject.lookup_transfers(&[id]).remove(0).map(|transfer| transfer.timestamp);
         }

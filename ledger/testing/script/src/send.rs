@@ -1,15 +1,15 @@
 //! Putting events into batches and chains, sending them, and telling what came of them.
 
-use crate::batch::{Batch, LastBefore, Telling};
+use crate::batch::{Batch, ChainTermination, OutputFormat};
 use crate::run::Runner;
-use crate::tell;
+use crate::output;
 use fen_book::{
     AccountFlags, AccountOpening, ChainEnd, ChainOutcome, Command, CreateAccountStatus, CreateTransferStatus,
     LimitChange, OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Transfer, TransferFlags, TransferId,
 };
 
 impl Runner<'_> {
-    pub(crate) fn begin(&mut self, chain: Option<LastBefore>) -> Result<(), String> {
+    pub(crate) fn begin(&mut self, chain: Option<ChainTermination>) -> Result<(), String> {
         match &mut self.batch {
             None => self.batch = Some(Batch { chain, ..Batch::default() }),
             Some(batch) if batch.chain.is_none() && chain.is_some() => {
@@ -25,7 +25,7 @@ impl Runner<'_> {
 
     pub(crate) fn end(&mut self) -> Result<(), String> {
         let mut batch = self.batch.take().ok_or("there is no batch or chain to end")?;
-        if batch.chain == Some(LastBefore::End) {
+        if batch.chain == Some(ChainTermination::End) {
             if let Some((opening, _)) = batch.accounts.last_mut() {
                 opening.account.flags = opening.account.flags.without(AccountFlags::LINKED);
             }
@@ -47,39 +47,39 @@ impl Runner<'_> {
         Ok(())
     }
 
-    pub(crate) fn add_account(&mut self, mut opening: AccountOpening, telling: Telling) {
+    pub(crate) fn add_account(&mut self, mut opening: AccountOpening, output_style: OutputFormat) {
         let Some(batch) = &mut self.batch else {
-            self.send_accounts(&[(opening, telling)]);
+            self.send_accounts(&[(opening, output_style)]);
             return;
         };
         if batch.chain.is_some() {
             opening.account.flags = opening.account.flags.with(AccountFlags::LINKED);
         }
-        batch.accounts.push((opening, telling));
+        batch.accounts.push((opening, output_style));
     }
 
-    pub(crate) fn add_transfer(&mut self, mut transfer: Transfer, telling: Telling) {
+    pub(crate) fn add_transfer(&mut self, mut transfer: Transfer, output_style: OutputFormat) {
         self.ledgers.entry(transfer.id).or_insert(transfer.ledger);
         let Some(batch) = &mut self.batch else {
-            self.send_transfers(&[(transfer, telling)]);
+            self.send_transfers(&[(transfer, output_style)]);
             return;
         };
         if batch.chain.is_some() {
             transfer.flags = transfer.flags.with(TransferFlags::LINKED);
         }
-        batch.transfers.push((transfer, telling));
+        batch.transfers.push((transfer, output_style));
     }
 
     /// Sends openings: as bare accounts, where none of them says more than an account does.
-    fn send_accounts(&mut self, events: &[(AccountOpening, Telling)]) {
+    fn send_accounts(&mut self, events: &[(AccountOpening, OutputFormat)]) {
         if events.is_empty() {
             return;
         }
         let openings: Vec<_> = events.iter().map(|(opening, _)| *opening).collect();
-        let says_more = |opening: &AccountOpening| {
+        let has_opening_fields = |opening: &AccountOpening| {
             *opening != AccountOpening { account: opening.account, ..AccountOpening::default() }
         };
-        let outcomes: Vec<Outcome<OpeningStatus>> = if openings.iter().any(says_more) {
+        let outcomes: Vec<Outcome<OpeningStatus>> = if openings.iter().any(has_opening_fields) {
             let Reply::Openings(outcomes) = self.subject.apply(&Command::OpenAccounts(&openings)) else {
                 panic!("openings were asked for")
             };
@@ -89,49 +89,49 @@ impl Runner<'_> {
             let Reply::Accounts(outcomes) = self.subject.apply(&Command::CreateAccounts(&accounts)) else {
                 panic!("accounts were asked for")
             };
-            let more = |account| OpeningStatus { account, transfer: None };
+            let to_opening_status = |account| OpeningStatus { account, transfer: None };
             let outcome = |outcome: Outcome<CreateAccountStatus>| Outcome {
                 timestamp: outcome.timestamp,
-                status: more(outcome.status),
+                status: to_opening_status(outcome.status),
             };
             outcomes.into_iter().map(outcome).collect()
         };
         assert_eq!(outcomes.len(), openings.len(), "every event has an outcome");
-        for ((opening, telling), outcome) in events.iter().zip(outcomes) {
+        for ((opening, output_style), outcome) in events.iter().zip(outcomes) {
             self.run.account_statuses.insert(outcome.status.account);
-            let told = match telling {
-                Telling::Words(name) | Telling::Receipt(name) => {
-                    self.words_for_opening(name, opening, outcome.status)
+            let line = match output_style {
+                OutputFormat::Text(name) | OutputFormat::Receipt(name) => {
+                    self.format_opening(name, opening, outcome.status)
                 }
-                Telling::Fields(label) => Some(tell::raw_line(label, &tell::opening_status(outcome.status))),
+                OutputFormat::Fields(label) => Some(output::raw_line(label, &output::opening_status(outcome.status))),
             };
-            self.answers.extend(told);
+            self.output.extend(line);
         }
     }
 
     /// Nothing, where an account was opened without a balance: that goes without saying.
-    fn words_for_opening(
+    fn format_opening(
         &self,
         name: &str,
         opening: &AccountOpening,
         status: OpeningStatus,
     ) -> Option<String> {
         if status.account == CreateAccountStatus::Exists {
-            return Some(tell::line(name, "exists"));
+            return Some(output::line(name, "exists"));
         }
         if status.account != CreateAccountStatus::Created {
-            return Some(tell::line(name, &format!("refused: {}", tell::opening_status(status))));
+            return Some(output::line(name, &format!("refused: {}", output::opening_status(status))));
         }
-        let transfer = self.names.of_transfer(opening.transfer_id);
-        opening.has_balance().then(|| tell::line(&transfer, "posted"))
+        let transfer = self.names.transfer_name(opening.transfer_id);
+        opening.has_balance().then(|| output::line(&transfer, "posted"))
     }
 
-    fn send_transfers(&mut self, events: &[(Transfer, Telling)]) {
+    fn send_transfers(&mut self, events: &[(Transfer, OutputFormat)]) {
         if events.is_empty() {
             return;
         }
         let transfers: Vec<_> = events.iter().map(|(transfer, _)| *transfer).collect();
-        let receipts = if events.iter().any(|(_, telling)| matches!(telling, Telling::Receipt(_))) {
+        let receipts = if events.iter().any(|(_, output_style)| matches!(output_style, OutputFormat::Receipt(_))) {
             let command = Command::CreateTransfersWithBalances(&transfers);
             let Reply::Receipts(receipts) = self.subject.apply(&command) else {
                 panic!("receipts were asked for")
@@ -144,25 +144,25 @@ impl Runner<'_> {
             outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
         };
         assert_eq!(receipts.len(), transfers.len(), "every event has an outcome");
-        let is_alone = events.len() == 1;
-        for ((asked, telling), receipt) in events.iter().zip(receipts) {
+        let is_single = events.len() == 1;
+        for ((request, output_style), receipt) in events.iter().zip(receipts) {
             let status = receipt.outcome.status;
             self.run.transfer_statuses.insert(status);
-            let answer = match telling {
-                Telling::Fields(label) => tell::raw_line(label, status.name()),
-                Telling::Words(label) | Telling::Receipt(label) => {
+            let line = match output_style {
+                OutputFormat::Fields(label) => output::raw_line(label, status.name()),
+                OutputFormat::Text(label) | OutputFormat::Receipt(label) => {
                     let text = if status == CreateTransferStatus::Created {
-                        self.words_for_created(asked, &receipt)
-                    } else if is_alone {
-                        self.words_for_refused(asked, status)
+                        self.format_created(request, &receipt)
+                    } else if is_single {
+                        self.format_rejected(request, status)
                     } else {
                         // What an account had in the midst of a batch cannot be asked for afterwards.
-                        tell::refused(status, None, None)
+                        output::rejected(status, None, None)
                     };
-                    tell::line(label, &text)
+                    output::line(label, &text)
                 }
             };
-            self.answers.push(answer);
+            self.output.push(line);
         }
     }
 
@@ -174,7 +174,7 @@ impl Runner<'_> {
         self.run.limit_statuses.insert(status);
         let text =
             if status == SetLimitStatus::Set { "limit set".to_owned() } else { format!("refused: {status}") };
-        self.answers.push(tell::line(name, &text));
+        self.output.push(output::line(name, &text));
     }
 
     pub(crate) fn send_chain_end(&mut self, name: &str, end: ChainEnd) {
@@ -184,38 +184,38 @@ impl Runner<'_> {
         let ChainOutcome { outcome, members } = outcomes[0];
         self.run.transfer_statuses.insert(outcome.status);
         let text = if outcome.status == CreateTransferStatus::Created {
-            let done = if end.flags == TransferFlags::VOID_PENDING_TRANSFER { "voided" } else { "posted" };
+            let action = if end.flags == TransferFlags::VOID_PENDING_TRANSFER { "voided" } else { "posted" };
             let reservations = if members == 1 { "reservation" } else { "reservations" };
-            format!("{done} {members} {reservations}")
+            format!("{action} {members} {reservations}")
         } else {
-            tell::refused(outcome.status, None, None)
+            output::rejected(outcome.status, None, None)
         };
-        self.answers.push(tell::line(name, &text));
+        self.output.push(output::line(name, &text));
     }
 
-    fn words_for_created(&mut self, asked: &Transfer, receipt: &Receipt) -> String {
-        let found = self.found(asked.id);
-        let pending = (!found.pending_id.is_zero()).then(|| self.found(found.pending_id));
-        let mut text = tell::created(asked, &found, pending.as_ref());
-        let sides = [(found.debit_account_id, receipt.debit), (found.credit_account_id, receipt.credit)];
+    fn format_created(&mut self, request: &Transfer, receipt: &Receipt) -> String {
+        let existing_transfer = self.existing_transfer(request.id);
+        let pending = (!existing_transfer.pending_id.is_zero()).then(|| self.existing_transfer(existing_transfer.pending_id));
+        let mut text = output::created(request, &existing_transfer, pending.as_ref());
+        let sides = [(existing_transfer.debit_account_id, receipt.debit), (existing_transfer.credit_account_id, receipt.credit)];
         for (id, balances) in sides {
             if let (Some(balances), Some(account)) = (balances, self.subject.lookup_accounts(&[id])[0]) {
                 text.push_str("; ");
-                text.push_str(&tell::balance_after(&self.names.of_account(id), &balances, &account));
+                text.push_str(&output::balance_after(&self.names.account_name(id), &balances, &account));
             }
         }
         text
     }
 
-    fn words_for_refused(&mut self, asked: &Transfer, status: CreateTransferStatus) -> String {
-        let debit = self.subject.position(asked.debit_account_id);
-        let credit = self.subject.position(asked.credit_account_id);
-        tell::refused(status, debit.as_ref(), credit.as_ref())
+    fn format_rejected(&mut self, request: &Transfer, status: CreateTransferStatus) -> String {
+        let debit = self.subject.position(request.debit_account_id);
+        let credit = self.subject.position(request.credit_account_id);
+        output::rejected(status, debit.as_ref(), credit.as_ref())
     }
 
     /// A transfer that must be there.
-    fn found(&mut self, id: TransferId) -> Transfer {
-        let found = self.subject.lookup_transfers(&[id]).remove(0);
-        found.unwrap_or_else(|| panic!("{} was created and must be found", self.names.of_transfer(id)))
+    fn existing_transfer(&mut self, id: TransferId) -> Transfer {
+        let existing_transfer = self.subject.lookup_transfers(&[id]).remove(0);
+        existing_transfer.unwrap_or_else(|| panic!("{} was created and must be found", self.names.transfer_name(id)))
     }
 }

@@ -2,10 +2,10 @@
 
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
-use fen_book::purpose::register::Standing;
+use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Command, Position, QueryFilter, Reply, Stamp, Transfer,
+    Account, AccountFilter, AccountId, BalanceLine, Command, Position, QueryFilter, Reply, Timestamp, Transfer,
     TransferId,
 };
 use fen_model::ModelLedger;
@@ -23,7 +23,7 @@ pub trait Subject {
     /// Lets time pass.
     fn tick(&mut self, nanoseconds: u64);
     /// The stamp of the last event or tick.
-    fn clock(&self) -> Stamp;
+    fn clock(&self) -> Timestamp;
     /// `None` in the place of an id that is not found.
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>>;
     /// `None` in the place of an id that is not found.
@@ -43,7 +43,7 @@ pub trait Subject {
         panic!("this form of the ledger tells no stories of loans, such as {id}'s")
     }
     /// What an account's money may be spent on, and what is held of it.
-    fn standing(&mut self, account: AccountId) -> Option<Standing> {
+    fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         panic!("this form of the ledger tells no stories of rules, such as account {account}'s")
     }
     /// A receivable as of the business date.
@@ -55,7 +55,7 @@ pub trait Subject {
         panic!("this form of the ledger tells no stories of deposits, such as account {account}'s")
     }
     /// What does not agree between loans and control accounts.
-    fn loan_faults(&mut self) -> Vec<String> {
+    fn loan_discrepancies(&mut self) -> Vec<String> {
         Vec::new()
     }
 }
@@ -67,7 +67,7 @@ impl Subject for ModelLedger {
     fn tick(&mut self, nanoseconds: u64) {
         ModelLedger::tick(self, nanoseconds);
     }
-    fn clock(&self) -> Stamp {
+    fn clock(&self) -> Timestamp {
         ModelLedger::clock(self)
     }
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {

@@ -4,10 +4,10 @@
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
 use fen_book::deposit::view::DepositView;
-use fen_book::purpose::register::Standing;
+use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Stamp,
+    Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
     Transfer, TransferId,
 };
 use fen_ledger::past::Past;
@@ -21,11 +21,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A clock that stands still until it is set.
 #[derive(Default)]
-struct Dial(AtomicU64);
+struct ManualClock(AtomicU64);
 
-impl Clock for Dial {
-    fn now(&self) -> Stamp {
-        Stamp::new(self.0.load(Ordering::SeqCst))
+impl Clock for ManualClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::new(self.0.load(Ordering::SeqCst))
     }
 }
 
@@ -33,17 +33,17 @@ impl Clock for Dial {
 struct OnDisk {
     ledger: Option<Ledger>,
     disk: MemoryDisk,
-    dial: Arc<Dial>,
+    manual_clock: Arc<ManualClock>,
     /// The stamp of the last event or tick. The dial shows it to readers.
-    clock: Stamp,
-    dice: u64,
+    clock: Timestamp,
+    rng: u64,
 }
 
 impl OnDisk {
-    fn new(start: Stamp, seed: u64) -> Self {
-        let dice = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
-        let dial = Arc::new(Dial(AtomicU64::new(start.get())));
-        let mut fresh = Self { ledger: None, disk: MemoryDisk::new(), dial, clock: start, dice };
+    fn new(start: Timestamp, seed: u64) -> Self {
+        let rng = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
+        let manual_clock = Arc::new(ManualClock(AtomicU64::new(start.get())));
+        let mut fresh = Self { ledger: None, disk: MemoryDisk::new(), manual_clock, clock: start, rng };
         fresh.open();
         fresh
     }
@@ -52,9 +52,9 @@ impl OnDisk {
         // A checkpoint is due as soon as anything was logged.
         let options = Options { checkpoint_bytes: 1, ..Options::default() };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
-        let clock: Arc<dyn Clock> = self.dial.clone();
+        let clock: Arc<dyn Clock> = self.manual_clock.clone();
         let ledger = Ledger::open_on(&disk, clock, &options);
-        self.ledger = Some(ledger.unwrap_or_else(|fault| panic!("the ledger opens again: {fault}")));
+        self.ledger = Some(ledger.unwrap_or_else(|error| panic!("the ledger opens again: {error}")));
     }
 
     fn ledger(&self) -> &Ledger {
@@ -62,10 +62,10 @@ impl OnDisk {
     }
 
     fn below(&mut self, n: u64) -> u64 {
-        self.dice ^= self.dice << 13;
-        self.dice ^= self.dice >> 7;
-        self.dice ^= self.dice << 17;
-        (self.dice.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16) % n
+        self.rng ^= self.rng << 13;
+        self.rng ^= self.rng >> 7;
+        self.rng ^= self.rng << 17;
+        (self.rng.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16) % n
     }
 }
 
@@ -85,15 +85,15 @@ impl Subject for OnDisk {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock = Stamp::new(self.clock.get() + command.stamp_count() as u64);
-        self.dial.0.store(self.clock.get(), Ordering::SeqCst);
-        answer(self.ledger(), command)
+        self.clock = Timestamp::new(self.clock.get() + command.stamp_count() as u64);
+        self.manual_clock.0.store(self.clock.get(), Ordering::SeqCst);
+        execute(self.ledger(), command)
     }
     fn tick(&mut self, nanoseconds: u64) {
-        self.clock = Stamp::new(self.clock.get() + nanoseconds);
-        self.dial.0.store(self.clock.get(), Ordering::SeqCst);
+        self.clock = Timestamp::new(self.clock.get() + nanoseconds);
+        self.manual_clock.0.store(self.clock.get(), Ordering::SeqCst);
     }
-    fn clock(&self) -> Stamp {
+    fn clock(&self) -> Timestamp {
         self.clock
     }
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
@@ -120,9 +120,9 @@ impl Subject for OnDisk {
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.ledger().lookup_loans(&[id]).unwrap().remove(0)
     }
-    fn standing(&mut self, account: AccountId) -> Option<Standing> {
-        let look = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
-        self.ledger().look(look).unwrap()
+    fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
+        let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
+        self.ledger().look(query).unwrap()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.ledger().look(move |book| book.receivable(id)).unwrap()
@@ -130,7 +130,7 @@ impl Subject for OnDisk {
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.ledger().look(move |book| book.deposit(account)).unwrap()
     }
-    fn loan_faults(&mut self) -> Vec<String> {
+    fn loan_discrepancies(&mut self) -> Vec<String> {
         self.ledger().audit().unwrap().faults
     }
 }
@@ -140,12 +140,12 @@ struct InMemory(Ledger);
 
 impl Subject for InMemory {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        answer(&self.0, command)
+        execute(&self.0, command)
     }
     fn tick(&mut self, nanoseconds: u64) {
         self.0.tick(nanoseconds).unwrap();
     }
-    fn clock(&self) -> Stamp {
+    fn clock(&self) -> Timestamp {
         self.0.clock()
     }
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
@@ -172,9 +172,9 @@ impl Subject for InMemory {
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.0.lookup_loans(&[id]).unwrap().remove(0)
     }
-    fn standing(&mut self, account: AccountId) -> Option<Standing> {
-        let look = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
-        self.0.look(look).unwrap()
+    fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
+        let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
+        self.0.look(query).unwrap()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.0.look(move |book| book.receivable(id)).unwrap()
@@ -182,12 +182,12 @@ impl Subject for InMemory {
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.0.look(move |book| book.deposit(account)).unwrap()
     }
-    fn loan_faults(&mut self) -> Vec<String> {
+    fn loan_discrepancies(&mut self) -> Vec<String> {
         self.0.audit().unwrap().faults
     }
 }
 
-fn answer(ledger: &Ledger, command: &Command<'_>) -> Reply {
+fn execute(ledger: &Ledger, command: &Command<'_>) -> Reply {
     let body = match command {
         Command::CreateAccounts(events) => Body::Accounts(events.to_vec()),
         Command::CreateTransfers(events) => Body::Transfers(events.to_vec()),
@@ -207,7 +207,7 @@ fn answer(ledger: &Ledger, command: &Command<'_>) -> Reply {
 }
 
 /// Every script: of accounts and transfers, of loans, of agreements, of deposits.
-fn stories() -> Vec<PathBuf> {
+fn all_scripts() -> Vec<PathBuf> {
     let mut paths = golden::all().unwrap();
     paths.extend(golden::loans().unwrap());
     paths.extend(golden::agreements().unwrap());
@@ -216,21 +216,21 @@ fn stories() -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_ledger_in_memory_answers_as_blessed() {
-    for path in stories() {
+fn in_memory_ledger_matches_golden_output() {
+    for path in all_scripts() {
         let open = |start| Box::new(InMemory(Ledger::in_memory(start))) as Box<dyn Subject>;
         golden::script(&path, Blessing::Check, open).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
 #[test]
-fn the_ledger_on_disk_answers_as_blessed_whatever_befalls_it() {
-    let given = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let all = 0..given("FEN_SEEDS").unwrap_or(1);
-    let seeds = given("FEN_SEED").map_or(all, |seed| seed..seed + 1);
+fn on_disk_ledger_matches_golden_output_under_crashes() {
+    let from_env = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    let all = 0..from_env("FEN_SEEDS").unwrap_or(1);
+    let seeds = from_env("FEN_SEED").map_or(all, |seed| seed..seed + 1);
     println!("seeds {seeds:?}");
     for seed in seeds {
-        for path in stories() {
+        for path in all_scripts() {
             let open = |start| Box::new(OnDisk::new(start, seed)) as Box<dyn Subject>;
             golden::script(&path, Blessing::Check, open)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));

@@ -8,7 +8,7 @@ use fen_script::golden::{self, Blessing};
 use std::collections::BTreeSet;
 
 #[test]
-fn the_model_answers_as_blessed() {
+fn model_matches_golden_output() {
     for path in golden::all().unwrap() {
         let run =
             golden::script(&path, Blessing::from_environment(), |start| Box::new(ModelLedger::new(start)));
@@ -17,7 +17,7 @@ fn the_model_answers_as_blessed() {
 }
 
 #[test]
-fn the_book_answers_as_blessed() {
+fn book_matches_golden_output() {
     for path in golden::all().unwrap() {
         let run = golden::script(&path, Blessing::Check, |start| Box::new(BookSubject::new(start)));
         run.unwrap_or_else(|error| panic!("{error}"));
@@ -25,7 +25,7 @@ fn the_book_answers_as_blessed() {
 }
 
 #[test]
-fn the_book_tells_loans_agreements_and_deposits_as_blessed() {
+fn book_matches_golden_output_for_loans_agreements_and_deposits() {
     for path in
         [golden::loans().unwrap(), golden::agreements().unwrap(), golden::deposits().unwrap()].concat()
     {
@@ -37,7 +37,7 @@ fn the_book_tells_loans_agreements_and_deposits_as_blessed() {
 
 /// What no script can say: a loan event is never linked, a day is never out of range where it is written as one, and no
 /// balance of a story leaves 128 bits. Customers' records and closed periods have tests of the book's own.
-const UNTOLD: [&str; 7] = [
+const UNREACHABLE_STATUSES: [&str; 7] = [
     "linked_event_failed",
     "date_out_of_range",
     "overflows",
@@ -48,14 +48,14 @@ const UNTOLD: [&str; 7] = [
 ];
 
 #[test]
-fn every_status_of_loans_is_reached_by_some_script() {
+fn every_loan_status_is_reached_by_some_script() {
     let mut reached = BTreeSet::new();
     for path in golden::loans().unwrap() {
         let run = golden::script(&path, Blessing::Check, |start| Box::new(BookSubject::new(start)));
         reached.extend(run.unwrap_or_else(|error| panic!("{error}")).loan_statuses);
     }
     let all = LoanStatus::ALL.iter().map(|status| status.name());
-    let missing: Vec<&str> = all.filter(|name| !reached.contains(name) && !UNTOLD.contains(name)).collect();
+    let missing: Vec<&str> = all.filter(|name| !reached.contains(name) && !UNREACHABLE_STATUSES.contains(name)).collect();
     assert_eq!(missing, Vec::<&str>::new());
 }
 
@@ -73,8 +73,8 @@ fn every_status_is_reached_by_some_script() {
     }
     assert_eq!(missing(CreateAccountStatus::ALL, &accounts), []);
     // The model has no spending rules; the book's own tests have one for each of their refusals.
-    let elsewhere = [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
-    assert_eq!(missing(CreateTransferStatus::ALL, &transfers), elsewhere);
+    let covered_elsewhere = [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
+    assert_eq!(missing(CreateTransferStatus::ALL, &transfers), covered_elsewhere);
     assert_eq!(missing(SetLimitStatus::ALL, &limits), []);
 }
 

@@ -4,9 +4,9 @@
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::{Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Stamp};
+use fen_book::{Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp};
 use fen_json::loans::{LOAN_OPS, LoanEvent};
-use fen_json::order::{ExecCommand, order};
+use fen_json::command::{ExecCommand, parse_command};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
@@ -19,7 +19,7 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
         prop_oneof![8 => near, 1 => text(&["1900-01-01", "1970-01-01", "2200-12-31", "2026-02-30", "now"])]
             .boxed()
     };
-    let right = match field {
+    let well_typed = match field {
         "id" | "event_id" | "owner" => (0..24_u32).prop_map(Value::from).boxed(),
         "loan_id" | "product_id" => (0..4_u32).prop_map(Value::from).boxed(),
         "account_id" => (0..5_u32).prop_map(Value::from).boxed(),
@@ -65,18 +65,18 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
         "funders" => Just(json!([{"id": 1, "share": "33.33"}])).boxed(),
         _ => any::<bool>().prop_map(Value::from).boxed(),
     };
-    prop_oneof![40 => right, 1 => text(&["", "0x", "null"]), 1 => Just(Value::Null), 1 => Just(json!([1]))]
+    prop_oneof![40 => well_typed, 1 => text(&["", "0x", "null"]), 1 => Just(Value::Null), 1 => Just(json!([1]))]
         .boxed()
 }
 
 /// Some of these fields, each with a value.
 fn object(
-    sure: &'static [&'static str],
-    maybe: &'static [&'static str],
+    required: &'static [&'static str],
+    optional: &'static [&'static str],
 ) -> BoxedStrategy<Map<String, Value>> {
     let always: Vec<_> =
-        sure.iter().map(|field| value(field).prop_map(move |value| Some((*field, value))).boxed()).collect();
-    let sometimes: Vec<_> = maybe
+        required.iter().map(|field| value(field).prop_map(move |value| Some((*field, value))).boxed()).collect();
+    let sometimes: Vec<_> = optional
         .iter()
         .map(|field| prop::option::weighted(0.2, value(field).prop_map(move |value| (*field, value))).boxed())
         .collect();
@@ -133,7 +133,7 @@ const RULES: &[&str] = &[
 ];
 
 fn line() -> BoxedStrategy<Value> {
-    let of = |op: &'static str, fields: BoxedStrategy<Map<String, Value>>| {
+    let with_op = |op: &'static str, fields: BoxedStrategy<Map<String, Value>>| {
         fields
             .prop_map(move |mut fields| {
                 fields.insert("op".to_owned(), Value::from(op));
@@ -142,7 +142,7 @@ fn line() -> BoxedStrategy<Value> {
             .boxed()
     };
     let lines = LOAN_OPS.iter().map(|op| {
-        let sure: &'static [&'static str] = match *op {
+        let required: &'static [&'static str] = match *op {
             "open_line" | "disburse" => &[
                 "id",
                 "loan_id",
@@ -159,7 +159,7 @@ fn line() -> BoxedStrategy<Value> {
             "reschedule" | "charge_off" | "write_off" => &["id", "loan_id"],
             _ => &["id", "loan_id", "amount"],
         };
-        let maybe: &'static [&'static str] = match *op {
+        let optional: &'static [&'static str] = match *op {
             "open_line" | "disburse" => TERMS,
             "charge" => &["due_on"],
             "waive" => &["kind", "amount", "effective_on"],
@@ -171,11 +171,11 @@ fn line() -> BoxedStrategy<Value> {
             _ => &["effective_on"],
         };
         let weight = if matches!(*op, "disburse" | "repay" | "reschedule") { 4 } else { 1 };
-        (weight, of(op, object(sure, maybe)))
+        (weight, with_op(op, object(required, optional)))
     });
-    let day_end = of("day_end", object(&["through"], &[]));
+    let day_end = with_op("day_end", object(&["through"], &[]));
     let further_draw =
-        of("disburse", object(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]));
+        with_op("disburse", object(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]));
     let others = [(4, day_end), (4, further_draw)];
     prop::strategy::Union::new_weighted(lines.chain(others).collect()).boxed()
 }
@@ -196,14 +196,14 @@ fn cases() -> u32 {
 }
 
 /// A book and its clock.
-struct World {
+struct Fixture {
     book: Book,
     clock: u64,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
-        let mut world = Self { book: Book::new(), clock: 1_000 };
+        let mut fixture = Self { book: Book::new(), clock: 1_000 };
         let accounts: Vec<Account> = (1..4_u128)
             .map(|id| Account {
                 id: AccountId::new(id),
@@ -217,13 +217,13 @@ impl World {
                 ..Account::default()
             })
             .collect();
-        world.run(&Command::CreateAccounts(&accounts));
-        world
+        fixture.run(&Command::CreateAccounts(&accounts));
+        fixture
     }
 
     fn run(&mut self, command: &Command<'_>) -> Reply {
         self.clock += command.stamp_count() as u64;
-        self.book.apply(command, Stamp::new(self.clock), &Prefetch::nothing())
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
     }
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {
@@ -237,7 +237,7 @@ impl World {
     fn line(&mut self, line: &Value) {
         let text = line.to_string();
         let json = fen_json::parse(&text).unwrap();
-        match order(&json) {
+        match parse_command(&json) {
             Err(_) => {}
             Ok(ExecCommand::PutProducts(products)) => {
                 for product in products {
@@ -245,8 +245,8 @@ impl World {
                 }
             }
             Ok(ExecCommand::Loans(_, events)) => {
-                let orders = events.into_iter().map(LoanEvent::order).collect();
-                self.loans(&LoanCommand::Orders(orders));
+                let commands = events.into_iter().map(LoanEvent::into_command).collect();
+                self.loans(&LoanCommand::Orders(commands));
             }
             Ok(ExecCommand::DayEnd(through)) => loop {
                 let LoanReply::DayEnd(chunk) = self.loans(&LoanCommand::DayEnd { through, loans_max: 0 })
@@ -266,28 +266,28 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_line_breaks_the_books(
+    fn arbitrary_lines_preserve_invariants(
         products in prop::collection::vec(product(), 1..3),
         lines in prop::collection::vec(line(), 1..40),
     ) {
-        let mut world = World::new();
+        let mut fixture = Fixture::new();
         for (id, mut product) in (1_u32..).zip(products) {
             product["id"] = json!(id);
-            world.line(&product);
+            fixture.line(&product);
         }
         for line in &lines {
-            world.line(line);
+            fixture.line(line);
         }
     }
 }
 
 #[test]
-fn control_accounts_may_turn_over_more_than_a_loan_may_owe() {
-    let mut world = World::new();
-    world.line(&json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"every": 1, "unit": "day"}}));
-    world.line(&json!({
+fn control_account_turnover_may_exceed_the_loan_maximum() {
+    let mut fixture = Fixture::new();
+    fixture.line(&json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"every": 1, "unit": "day"}}));
+    fixture.line(&json!({
         "op": "disburse", "id": 1, "loan_id": 1, "product_id": 1, "account_id": 1, "periods": 1,
         "amount": "1000000000000000000", "annual_rate": "100", "effective_on": "2018-09-26",
     }));
-    world.line(&json!({"op": "day_end", "through": "2019-05-27"}));
+    fixture.line(&json!({"op": "day_end", "through": "2019-05-27"}));
 }

@@ -1,10 +1,10 @@
 //! `fen audit`: who did what, from the audit streams of all nodes.
 
-use super::{ask, odd};
-use crate::exit::{Exit, Failure, say};
+use super::{send_request, unexpected_reply};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::print::{Column, table};
-use crate::reach::{Reach, failure, wait};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::request::{AccessReply, Request};
@@ -44,12 +44,12 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = 1_000)]
     limit: usize,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 fn operation(text: &str) -> Result<Operation, String> {
-    let known = || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
-    Operation::named(text).ok_or_else(|| format!("'{text}' is not an operation; there are {}", known()))
+    let valid_names = || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
+    Operation::from_name(text).ok_or_else(|| format!("'{text}' is not an operation; there are {}", valid_names()))
 }
 
 /// Runs the command.
@@ -67,8 +67,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         // One more than is shown says that there are more.
         limit: limit + 1,
     };
-    let Gathered { mut entries, silent, has_more } = wait(gather(&arguments.reach, query, limit))?;
-    entries.sort_by(|one, other| one.at.cmp(&other.at));
+    let AuditResults { mut entries, failed_nodes, has_more } = block_on(gather(&arguments.reach, query, limit))?;
+    entries.sort_by(|left, right| left.at.cmp(&right.at));
     let text = if json {
         let lines: Result<Vec<String>, _> = entries.iter().map(serde_json::to_string).collect();
         lines
@@ -81,63 +81,63 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let columns = columns.map(Column::Text);
         let (changes, reads): (Vec<&AuditEntry>, Vec<&AuditEntry>) =
             entries.iter().partition(|entry| entry.is_change());
-        let told = |lines: &[&AuditEntry]| table(&columns, lines.iter().copied().map(row));
+        let render = |lines: &[&AuditEntry]| table(&columns, lines.iter().copied().map(row));
         if reads.is_empty() {
-            told(&changes)
+            render(&changes)
         } else if changes.is_empty() {
-            told(&reads)
+            render(&reads)
         } else {
-            format!("{}\nlooked at:\n{}", told(&changes), told(&reads))
+            format!("{}\nlooked at:\n{}", render(&changes), render(&reads))
         }
     };
-    say(&text)?;
+    print_stdout(&text)?;
     if has_more {
         eprintln!(
             "fen: there are more lines, earlier ones: name --from, --to, --who or --about, or a higher --limit"
         );
     }
-    for (node, reason) in &silent {
+    for (node, reason) in &failed_nodes {
         eprintln!("fen: node {node} is not in this list: {reason}");
     }
-    Ok(if silent.is_empty() { Exit::Done } else { Exit::Refused })
+    Ok(if failed_nodes.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 fn row(entry: &AuditEntry) -> Vec<String> {
-    let who = if entry.who.is_empty() { "nobody named" } else { &entry.who };
+    let caller = if entry.who.is_empty() { "nobody named" } else { &entry.who };
     let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
     let rest = [&entry.released_by, &entry.from, &entry.op, &entry.about, &entry.ended, &entry.why];
-    [at, who.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()
+    [at, caller.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()
 }
 
 /// Lines of all nodes.
 #[derive(Default)]
-struct Gathered {
+struct AuditResults {
     entries: Vec<AuditEntry>,
     /// Nodes that did not tell theirs, with the reason.
-    silent: Vec<(u64, String)>,
+    failed_nodes: Vec<(u64, String)>,
     /// Whether some node has more than is shown.
     has_more: bool,
 }
 
-async fn gather(reach: &Reach, query: AuditQuery, limit: usize) -> Result<Gathered, Failure> {
-    let status = reach.client()?.status().await.map_err(failure)?;
-    let mut gathered = Gathered::default();
+async fn gather(connection: &ClusterArgs, query: AuditQuery, limit: usize) -> Result<AuditResults, Failure> {
+    let status = connection.client()?.status().await.map_err(failure)?;
+    let mut results = AuditResults::default();
     let request = Request::Audit(query);
     for node in status.nodes {
-        let told = match reach.hasty_client(&node.client_address) {
-            Ok(client) => ask(&client, &request).await,
-            Err(fault) => Err(failure(fault)),
+        let reply = match connection.probe_client(&node.client_address) {
+            Ok(client) => send_request(&client, &request).await,
+            Err(error) => Err(failure(error)),
         };
-        match told {
-            Ok(AccessReply::Audit(mut told)) => {
-                gathered.has_more |= told.len() > limit;
-                gathered.entries.extend(told.drain(told.len().saturating_sub(limit)..));
+        match reply {
+            Ok(AccessReply::Audit(mut reply)) => {
+                results.has_more |= reply.len() > limit;
+                results.entries.extend(reply.drain(reply.len().saturating_sub(limit)..));
             }
-            Ok(_) => return Err(odd()),
+            Ok(_) => return Err(unexpected_reply()),
             // What is refused by one is refused by all.
-            Err(refused) if refused.exit() == Exit::Refused => return Err(refused),
-            Err(fault) => gathered.silent.push((node.id, fault.to_string())),
+            Err(rejected) if rejected.exit() == Exit::Rejected => return Err(rejected),
+            Err(error) => results.failed_nodes.push((node.id, error.to_string())),
         }
     }
-    Ok(gathered)
+    Ok(results)
 }

@@ -1,10 +1,10 @@
 //! `fen access issue`: a certificate for a person or a program.
 
-use crate::exit::{Exit, Failure, say};
-use crate::faults::of_authority;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::ca_failure;
 use clap::Args;
 use fen_access::Principal;
-use fen_cluster::certificates::AuthorityFolder;
+use fen_cluster::certificates::CaDirectory;
 use std::path::{Path, PathBuf};
 
 /// Issue a client certificate for a person or a program.
@@ -35,24 +35,24 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Arguments { principal, days, .. } = arguments;
-    let help = |fault| {
-        of_authority(fault).help(
+    let with_help = |error| {
+        ca_failure(error).help(
             "--authority names the folder with authority.pem and authority.key, --request the signing request",
         )
     };
-    let unreadable = |path: &Path, error| Failure::unreachable(format!("{}: {error}", path.display()));
+    let read_error = |path: &Path, error| Failure::unreachable(format!("{}: {error}", path.display()));
     let request = arguments.request.as_deref();
-    let request = request.map(|path| std::fs::read_to_string(path).map_err(|error| unreadable(path, error)));
+    let request = request.map(|path| std::fs::read_to_string(path).map_err(|error| read_error(path, error)));
     let request = request.transpose()?;
     let out = arguments.out.clone().unwrap_or_else(|| principal.short().replace('/', "-").into());
-    let authority = AuthorityFolder::open(&arguments.authority).map_err(help)?;
-    authority.issue_principal(principal, request.as_deref(), &out, *days).map_err(help)?;
-    let folder = out.display().to_string();
-    say(&if json {
-        let told = serde_json::json!({"principal": principal, "folder": folder, "days": days, "has_key": request.is_none()});
-        format!("{told}\n")
+    let ca = CaDirectory::open(&arguments.authority).map_err(with_help)?;
+    ca.issue_principal(principal, request.as_deref(), &out, *days).map_err(with_help)?;
+    let out_dir = out.display().to_string();
+    print_stdout(&if json {
+        let output = serde_json::json!({"principal": principal, "folder": out_dir, "days": days, "has_key": request.is_none()});
+        format!("{output}\n")
     } else {
-        format!("{principal} has a certificate for {days} days: --certificates {folder}\n")
+        format!("{principal} has a certificate for {days} days: --certificates {out_dir}\n")
     })?;
     Ok(Exit::Done)
 }

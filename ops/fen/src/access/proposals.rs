@@ -1,13 +1,13 @@
 //! `fen proposals` and `fen approve`: what waits for a second person.
 
-use super::{ask, command, odd};
-use crate::exit::{Exit, Failure, say};
+use super::{send_request, command, unexpected_reply};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{Column, table};
-use crate::reach::{Reach, wait};
-use crate::words::{sense, translate};
+use crate::connect::{ClusterArgs, block_on};
+use crate::i18n::{sense, translate};
 use clap::Args;
-use fen_access::audit::moment;
-use fen_access::request::{AccessReply, ProposalEffect, Request, ShownProposal};
+use fen_access::audit::format_timestamp;
+use fen_access::request::{AccessReply, ProposalEffect, Request, ProposalView};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// List proposals: requests that wait for a second person's approval.
@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     all: bool,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Approve another person's proposal, which carries it out; or withdraw a proposal.
@@ -39,7 +39,7 @@ pub(crate) struct Approve {
     #[arg(long)]
     withdraw: bool,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 fn now_ms() -> u64 {
@@ -47,9 +47,9 @@ fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn all(reach: &Reach) -> Result<Vec<ShownProposal>, Failure> {
-    let reply = wait(async { ask(&reach.client()?, &Request::Proposals).await })?;
-    let AccessReply::Proposals(proposals) = reply else { return Err(odd()) };
+fn all(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
+    let reply = block_on(async { send_request(&connection.client()?, &Request::Proposals).await })?;
+    let AccessReply::Proposals(proposals) = reply else { return Err(unexpected_reply()) };
     Ok(proposals)
 }
 
@@ -57,62 +57,62 @@ fn all(reach: &Reach) -> Result<Vec<ShownProposal>, Failure> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let now = now_ms();
     let mut proposals = all(&arguments.reach)?;
-    proposals.retain(|shown| arguments.all || shown.proposal.standing(now) == "waiting");
+    proposals.retain(|view| arguments.all || view.proposal.status_at(now) == "waiting");
     if json {
-        let told: Vec<serde_json::Value> = proposals
+        let output: Vec<serde_json::Value> = proposals
             .iter()
-            .map(|shown| {
-                let proposal = &shown.proposal;
+            .map(|view| {
+                let proposal = &view.proposal;
                 serde_json::json!({
                     "id": proposal.id, "operation": proposal.operation, "text": proposal.text, "by": proposal.by,
-                    "made_at": moment(proposal.made_at), "expires_at": moment(proposal.expires_at),
-                    "state": proposal.standing(now), "hash": proposal.hash(),
-                    "decided_by": proposal.decided_by(), "refusal": proposal.refusal(), "effects": shown.effects,
-                    "reason": proposal.reason, "may_release": shown.may_release, "may_withdraw": shown.may_withdraw,
+                    "made_at": format_timestamp(proposal.made_at), "expires_at": format_timestamp(proposal.expires_at),
+                    "state": proposal.status_at(now), "hash": proposal.hash(),
+                    "decided_by": proposal.decided_by(), "refusal": proposal.rejection(), "effects": view.effects,
+                    "reason": proposal.reason, "may_release": view.may_release, "may_withdraw": view.may_withdraw,
                 })
             })
             .collect();
-        say(&format!("{}\n", serde_json::Value::from(told)))?;
+        print_stdout(&format!("{}\n", serde_json::Value::from(output)))?;
         return Ok(Exit::Done);
     }
     if proposals.is_empty() {
-        say(&translate!("nothing waits for a second person\n"))?;
+        print_stdout(&translate!("nothing waits for a second person\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Figure("id"),
+        Column::Number("id"),
         Column::Text("state"),
         Column::Text("asked for by"),
         Column::Text(sense("until (it expires)")),
         Column::Text("operation"),
         Column::Text("what"),
     ];
-    let row = |shown: &ShownProposal| {
-        let proposal = &shown.proposal;
-        let why = proposal.refusal().filter(|why| !why.is_empty());
+    let row = |view: &ProposalView| {
+        let proposal = &view.proposal;
+        let rejection = proposal.rejection().filter(|rejection| !rejection.is_empty());
         vec![
             proposal.id.to_string(),
-            why.map_or_else(
-                || translate(proposal.standing(now)).to_owned(),
-                |why| translate!("refused: {}", why),
+            rejection.map_or_else(
+                || translate(proposal.status_at(now)).to_owned(),
+                |rejection| translate!("refused: {}", rejection),
             ),
             proposal.by.to_string(),
-            moment(proposal.expires_at).get(..16).unwrap_or_default().replace('T', " "),
+            format_timestamp(proposal.expires_at).get(..16).unwrap_or_default().replace('T', " "),
             proposal.operation.clone(),
             proposal.text.clone(),
         ]
     };
-    let mut told = table(&columns, proposals.iter().map(row));
-    for shown in &proposals {
-        let (id, reason) = (shown.proposal.id, &shown.proposal.reason);
+    let mut output = table(&columns, proposals.iter().map(row));
+    for view in &proposals {
+        let (id, reason) = (view.proposal.id, &view.proposal.reason);
         if !reason.is_empty() {
-            told.extend([translate!("\nreason for proposal {}: {}\n", id, reason)]);
+            output.extend([translate!("\nreason for proposal {}: {}\n", id, reason)]);
         }
-        if !shown.effects.is_empty() {
-            told = told + &translate!("\nproposal {} would change:\n", id) + &effects(&shown.effects);
+        if !view.effects.is_empty() {
+            output = output + &translate!("\nproposal {} would change:\n", id) + &effects(&view.effects);
         }
     }
-    say(&told)?;
+    print_stdout(&output)?;
     Ok(Exit::Done)
 }
 
@@ -125,24 +125,24 @@ fn effects(effects: &[ProposalEffect]) -> String {
 
 /// Runs `fen approve`.
 pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> {
-    let Approve { id, withdraw, reach } = arguments;
+    let Approve { id, withdraw, reach: connection } = arguments;
     if *withdraw {
         return command(
-            reach,
+            connection,
             &Request::Withdraw { id: *id },
             &translate!("proposal {} is withdrawn", id),
             json,
         );
     }
-    let shown = all(reach)?.into_iter().find(|shown| shown.proposal.id == *id);
-    let ShownProposal { proposal, effects: changes, .. } = shown.ok_or_else(|| {
-        Failure::refused(translate!("there is no proposal {}", id)).help("`fen proposals` lists what waits")
+    let view = all(connection)?.into_iter().find(|view| view.proposal.id == *id);
+    let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
+        Failure::rejected(translate!("there is no proposal {}", id)).help("`fen proposals` lists what waits")
     })?;
     // What is released is what is shown here, whatever happens in between.
     let request = Request::Release { id: *id, hash: proposal.hash() };
-    let reply = wait(async { ask(&reach.client()?, &request).await })?;
-    let AccessReply::Done { text } = reply else { return Err(odd()) };
-    say(&if json {
+    let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
+    let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
+    print_stdout(&if json {
         format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))
     } else {
         translate!("{}\n  {}, asked for by {}: {}\n", text, proposal.operation, proposal.by, proposal.text)

@@ -1,9 +1,9 @@
 //! `fen account limit`: how far an account may be overdrawn.
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{account, amount, ask, judged, money, next_step, tell};
+use crate::order::{account, amount, execute, require_success, money, next_step, print_outcome};
 use crate::print;
 use clap::Args;
 use serde_json::json;
@@ -23,23 +23,23 @@ pub(crate) struct Arguments {
     #[arg(value_name = "AMOUNT")]
     amount: String,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
-    let ledger = account(desk.as_ref(), arguments.account)?.ledger.get();
-    let minor = amount(&arguments.amount, ledger)?;
-    let event = json!({"account_id": arguments.account.to_string(), "limit": minor.to_string()});
-    let outcome = ask(desk.as_ref(), &json!({"op": "set_limits", "events": [event]}))?;
-    let outcome = if outcome.status == "set" { outcome } else { judged(outcome)? };
+    let connection = arguments.books.open()?;
+    let ledger = account(connection.as_ref(), arguments.account)?.ledger.get();
+    let minor_units = amount(&arguments.amount, ledger)?;
+    let event = json!({"account_id": arguments.account.to_string(), "limit": minor_units.to_string()});
+    let outcome = execute(connection.as_ref(), &json!({"op": "set_limits", "events": [event]}))?;
+    let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
     let name = print::id(arguments.account);
-    let words = translate!(
+    let message = translate!(
         "Account {} may be overdrawn by {}.\n{}",
         name,
-        money(ledger, minor),
+        money(ledger, minor_units),
         next_step("to look at it", &format!("account {name}"), &arguments.books)
     );
-    tell(&outcome, &[("account_id", arguments.account)], &words, json)
+    print_outcome(&outcome, &[("account_id", arguments.account)], &message, json)
 }

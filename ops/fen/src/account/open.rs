@@ -1,9 +1,9 @@
 //! `fen account open`: an account for a customer, or one of the bank's own.
 
-use crate::books::At;
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{amount, money, new_number, next_step, send, tell};
+use crate::order::{amount, money, new_number, next_step, send, print_outcome};
 use crate::print;
 use clap::Args;
 use fen_book::AccountId;
@@ -35,7 +35,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     bank: bool,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 fn currency(code: &str) -> Result<Currency, String> {
@@ -58,10 +58,10 @@ fn currency(code: &str) -> Result<Currency, String> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ledger = arguments.currency.number();
     let overdraft = arguments.overdraft.as_deref().map(|text| amount(text, ledger)).transpose()?;
-    let desk = arguments.books.open_or_new()?;
+    let connection = arguments.books.open_or_create()?;
     let id = match arguments.account {
         Some(id) => id,
-        None => new_number(|id| Ok(desk.account(AccountId::new(id))?.is_some()))?,
+        None => new_number(|id| Ok(connection.account(AccountId::new(id))?.is_some()))?,
     };
     let flags: &[&str] = if arguments.bank { &[] } else { &["debits_must_not_exceed_credits"] };
     let mut event = json!({"id": id.to_string(), "ledger": ledger, "code": arguments.code, "flags": flags});
@@ -70,19 +70,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         event["limit"] = json!(overdraft.to_string());
         limit = translate!(", may be overdrawn by {}", money(ledger, overdraft));
     }
-    let outcome = send(desk.as_ref(), &json!({"op": "create_accounts", "events": [event]}))?;
+    let outcome = send(connection.as_ref(), &json!({"op": "create_accounts", "events": [event]}))?;
     let name = print::id(id);
-    if outcome.is_repeated() && overdraft.is_some() {
+    if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been set anew since.
-        let now = desk.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
-        limit = translate!(", may be overdrawn by {}: `fen account limit` changes that", money(ledger, now));
+        let current_limit = connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
+        limit = translate!(", may be overdrawn by {}: `fen account limit` changes that", money(ledger, current_limit));
     }
-    let words = translate!(
+    let message = translate!(
         "Opened account {} in {}{}.\n{}",
         name,
         arguments.currency,
         limit,
         next_step("to look at it", &format!("account {name}"), &arguments.books)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }

@@ -3,14 +3,14 @@
 //! Without books a file is checked by itself. With them (`--data`, `--endpoint`) its accounts and loans are looked up, and its
 //! items in the files that were submitted before.
 
-use super::found::{json, words};
-use super::place::Bank;
-use super::{BatchBooks, FileArguments, bar_over, failure_of, rules, show};
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use super::check_output::{json, check_text};
+use super::location::Bank;
+use super::{BatchLocation, FileArguments, progress_bar_for, file_failure, rules, show_progress};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_export::Address;
-use fen_workflows::files::{FileStep, look};
+use fen_workflows::files::{FileEvent, check_offline};
 use std::path::PathBuf;
 
 /// Check a file without carrying anything out.
@@ -37,23 +37,23 @@ impl Arguments {
         if self.books.is_missing() {
             return Ok(None);
         }
-        let place = BatchBooks::from(At::from(self.books.clone()));
-        place.with_files(self.files.clone()).open_existing().map(Some)
+        let location = BatchLocation::from(LedgerArguments::from(self.books.clone()));
+        location.with_files(self.files.clone()).open_existing().map(Some)
     }
 }
 
 /// Runs the command.
-pub(super) fn run(arguments: &Arguments, json_wanted: bool) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
-    let (taken, bank) = (rules(arguments.file.rules.as_deref())?, arguments.bank()?);
-    let bar = bar_over(path);
-    let watch = |step: FileStep<'_>| show(&bar, step);
+    let (processing_rules, bank) = (rules(arguments.file.rules.as_deref())?, arguments.bank()?);
+    let bar = progress_bar_for(path);
+    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
-        Some(bank) => bank.files().watched(&watch).check(path, &taken, message_id.as_deref()),
-        None => look(path, &taken, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
+        Some(bank) => bank.files().with_progress(&on_step).check(path, &processing_rules, message_id.as_deref()),
+        None => check_offline(path, &processing_rules, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
     };
     bar.finish_and_clear();
-    let check = check.map_err(|fault| failure_of(path, fault))?;
-    say(&if json_wanted { json(&check) } else { words(path, &check) })?;
-    Ok(if check.is_wrong() { Exit::Refused } else { Exit::Done })
+    let check = check.map_err(|error| file_failure(path, error))?;
+    print_stdout(&if as_json { json(&check) } else { check_text(path, &check) })?;
+    Ok(if check.needs_review() { Exit::Rejected } else { Exit::Done })
 }

@@ -1,6 +1,6 @@
 //! `fen batch encrypt`: payment files lie encrypted from then on.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_payments::encrypted::{KeySource, encrypt_all};
@@ -32,29 +32,29 @@ pub(super) struct Arguments {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let beside = arguments.data.as_ref().map(|data| data.join(super::place::FILES));
-    let folder = beside.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::place::FILES.into());
-    let unreadable = |error: std::io::Error| {
-        Failure::unreachable(format!("{}: {error}", folder.display()))
+    let in_data_dir = arguments.data.as_ref().map(|data| data.join(super::location::FILES));
+    let directory = in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
+    let io_failure = |error: std::io::Error| {
+        Failure::unreachable(format!("{}: {error}", directory.display()))
             .help("is the key the one under which they were encrypted? Older keys stand below the new one")
     };
     let source = match (&arguments.key, &arguments.key_command) {
         // Later commands are given elsewhere.
-        (Some(file), _) => KeySource::Key(std::path::absolute(file).map_err(unreadable)?),
+        (Some(file), _) => KeySource::Key(std::path::absolute(file).map_err(io_failure)?),
         (None, Some(command)) => KeySource::KeyCommand(command.clone()),
         (None, None) => return Err(Failure::usage("name the key with --key or --key-command")),
     };
-    let (written, all) = encrypt_all(&folder, &source).map_err(unreadable)?;
-    say(&if json {
-        format!("{}\n", serde_json::json!({"files": all, "encrypted_now": written}))
+    let (newly_encrypted, total) = encrypt_all(&directory, &source).map_err(io_failure)?;
+    print_stdout(&if json {
+        format!("{}\n", serde_json::json!({"files": total, "encrypted_now": newly_encrypted}))
     } else {
         translate!(
             "{} payment {} in {} {} encrypted, {} of them just now; so are those to come\n",
-            count(all),
-            plural(all, "file", "files"),
-            folder.display(),
-            plural(all, "is", "are"),
-            count(written)
+            count(total),
+            plural(total, "file", "files"),
+            directory.display(),
+            plural(total, "is", "are"),
+            count(newly_encrypted)
         )
     })?;
     Ok(Exit::Done)

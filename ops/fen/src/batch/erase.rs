@@ -2,12 +2,12 @@
 //!
 //! What stays is what tells that each payment was done once: its ids, accounts and amounts, here and in the books.
 
-use super::place::BatchBooks;
-use super::{failure_with, find};
-use crate::exit::{Exit, Failure, say};
-use crate::words::translate;
+use super::location::BatchLocation;
+use super::{entry_failure, find};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use clap::Args;
-use fen_workflows::files::Erased;
+use fen_workflows::files::EraseResult;
 
 /// Erase names, IBANs and remittance information of a finished file.
 #[derive(Args, Debug)]
@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
 }
 
 /// Runs the command.
@@ -35,22 +35,22 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     if !entry.state.has_ended() {
-        return Err(Failure::refused(translate!(
+        return Err(Failure::rejected(translate!(
             "'{}' has not ended: some of it is still to be done",
             arguments.message_id
         ))
         .help("erase it when `fen batch status` says done, or cancel it first"));
     }
     let erased = bank.files().erase(&entry, arguments.item.as_deref());
-    let erased = erased.map_err(|fault| failure_with(&entry, fault))?;
-    say_erased(&erased, ("message_id", &arguments.message_id), "the file has no such payment", json)
+    let erased = erased.map_err(|error| entry_failure(&entry, error))?;
+    print_erased(&erased, ("message_id", &arguments.message_id), "the file has no such payment", json)
 }
 
 /// Tells what came of erasing the texts of something that is named so.
-pub(super) fn say_erased(
-    erased: &Erased,
+pub(super) fn print_erased(
+    erased: &EraseResult,
     (field, name): (&str, &str),
-    nothing: &str,
+    not_found_message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
     if !erased.missing.is_empty() {
@@ -59,11 +59,11 @@ pub(super) fn say_erased(
             "a node that was away erases it when it is back; to be sure, give the same command again then",
         ));
     }
-    let text = match (json, erased.was_there) {
-        (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.was_there})),
+    let text = match (json, erased.existed) {
+        (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.existed})),
         (false, true) => translate!("erased\n"),
-        (false, false) => translate(nothing).to_owned() + "\n",
+        (false, false) => translate(not_found_message).to_owned() + "\n",
     };
-    say(&text)?;
-    Ok(if erased.was_there { Exit::Done } else { Exit::Refused })
+    print_stdout(&text)?;
+    Ok(if erased.existed { Exit::Done } else { Exit::Rejected })
 }

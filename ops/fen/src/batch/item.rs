@@ -6,13 +6,13 @@
 //! file's own outcomes. Tested by `ops/fen/tests/batch.rs`.
 
 use super::find;
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{account_name, currency, unsigned_money};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::Args;
 use fen_book::{Transfer, TransferId};
-use fen_json::reply::JsonAnswer as _;
+use fen_json::reply::JsonResponse as _;
 use fen_ledger::loan_posting;
 use fen_payments::ids::FileIds;
 use fen_payments::item::Item;
@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
@@ -47,7 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             "END_TO_END_ID names no item: give the item's end-to-end or instruction id",
         ));
     }
-    let id = FileIds::of_key(entry.file.key).item(&item, 0);
+    let id = FileIds::from_key(entry.file.key).item(&item, 0);
     let found = bank.books.transfer(TransferId::new(id))?;
     let loan = found.as_ref().and_then(|transfer| Some((loan_posting(transfer)?, transfer.user_data_128)));
     let text = if json {
@@ -60,24 +60,24 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         found.write(&mut transfer);
         format!("{},\"transfer\":{transfer}}}\n", head.to_string().trim_end_matches('}'))
     } else {
-        let what = match (&found, loan) {
+        let description = match (&found, loan) {
             (Some(transfer), Some((event, loan_id))) => {
-                translate!("{}, loan {}\n{}", translate(event), loan_id, words(transfer))
+                translate!("{}, loan {}\n{}", translate(event), loan_id, transfer_text(transfer))
             }
-            (Some(transfer), None) => translate!("transferred\n{}", words(transfer)),
+            (Some(transfer), None) => translate!("transferred\n{}", transfer_text(transfer)),
             (None, _) => translate!(
                 "nothing of it is in the books; the file is {}: `fen batch result {}` tells of each item\n",
                 translate(entry.state.name()),
                 arguments.message_id
             ),
         };
-        format!("{}  {what}", Uuid::from_u128(id))
+        format!("{}  {description}", Uuid::from_u128(id))
     };
-    say(&text)?;
-    Ok(if found.is_some() { Exit::Done } else { Exit::Refused })
+    print_stdout(&text)?;
+    Ok(if found.is_some() { Exit::Done } else { Exit::Rejected })
 }
 
-fn words(transfer: &Transfer) -> String {
+fn transfer_text(transfer: &Transfer) -> String {
     let ledger = transfer.ledger.get();
     let (sum, currency) = (unsigned_money(ledger, transfer.amount.get()), currency(ledger));
     let (from, to) = (account_name(transfer.debit_account_id), account_name(transfer.credit_account_id));

@@ -1,19 +1,19 @@
 //! `fen batch standing`: what customers asked to be paid again and again. Instructions come as the items of a payment
 //! file of any form; `fen day-end run` does each on its days, as an item of that day's file.
 
-use super::erase::say_erased;
-use super::{BatchBooks, failure, failure_of, rules, show};
-use crate::exit::{Exit, Failure, say};
+use super::erase::print_erased;
+use super::{BatchLocation, failure, file_failure, rules, show_progress};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, person};
 use crate::print::{Column, count, table};
-use crate::words::{self, sense, translate};
+use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::batches::Instruction;
-use fen_payments::figure::{currency_code, money, print_id};
-use fen_payments::texts::Writings;
+use fen_payments::values::{currency_code, money, format_id};
+use fen_payments::texts::RemittanceStore;
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::files::{FileStep, FilesFault, Recurring};
+use fen_workflows::files::{FileEvent, FilesError, Recurrence};
 use indicatif::ProgressBar;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -34,11 +34,11 @@ used again. In CSV and NDJSON a loan repayment can have the amount `due`: whatev
 remittance information from the original file.")]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    act: Act,
+    act: Action,
 }
 
 #[derive(Subcommand, Debug)]
-enum Act {
+enum Action {
     /// Create standing instructions from the items of a file
     #[command(after_help = "Example:
   fen batch standing give rents.csv --every month --by anna --data ./books")]
@@ -48,7 +48,7 @@ enum Act {
   fen batch standing list --data ./books")]
     List {
         #[command(flatten)]
-        place: BatchBooks,
+        place: BatchLocation,
     },
     /// Cancel a standing instruction from the next business date on
     #[command(after_help = "Example:
@@ -60,7 +60,7 @@ enum Act {
         #[arg(long, value_name = "NAME", value_parser = person())]
         by: String,
         #[command(flatten)]
-        place: BatchBooks,
+        place: BatchLocation,
     },
     /// Erase names and remittance information of a standing instruction
     #[command(after_help = "Example:
@@ -71,7 +71,7 @@ Payments already made keep their texts. Erase those per day: fen batch erase STA
         /// The instruction's name: its item's id in the file.
         name: String,
         #[command(flatten)]
-        place: BatchBooks,
+        place: BatchLocation,
     },
 }
 
@@ -95,7 +95,7 @@ struct Give {
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
     by: String,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
 }
 
 const UNITS: [(&str, PeriodUnit); 3] =
@@ -113,13 +113,13 @@ fn period(text: &str) -> Result<Period, String> {
     }
 }
 
-fn shown(period: Period) -> String {
+fn period_name(period: Period) -> String {
     let name = UNITS.into_iter().find(|(_, unit)| *unit == period.unit).map_or("", |(name, _)| name);
     if period.every == 1 { name.to_owned() } else { format!("{} {name}s", period.every) }
 }
 
 /// The same for people.
-fn how_often(period: Period) -> String {
+fn frequency_text(period: Period) -> String {
     match (period.unit, period.every) {
         (PeriodUnit::Day, 1) => sense("day (each)").to_owned(),
         (PeriodUnit::Week, 1) => sense("week (each)").to_owned(),
@@ -137,75 +137,75 @@ fn date(date: BusinessDate) -> String {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Act::Give(arguments) => give(arguments, json),
-        Act::List { place } => {
-            let bank = place.open_existing()?;
-            let known = bank.files().standing().map_err(failure)?;
-            let (found, begun, mut texts) = (&known.found, known.begun, bank.files().writings());
-            say(&if json { lines(found, begun, &mut texts) } else { words(found, begun, &mut texts) })?;
+        Action::Give(arguments) => create(arguments, json),
+        Action::List { place: location } => {
+            let bank = location.open_existing()?;
+            let instructions = bank.files().standing().map_err(failure)?;
+            let (found, business_date, mut texts) = (&instructions.found, instructions.begun, bank.files().remittance_store());
+            print_stdout(&if json { json_lines(found, business_date, &mut texts) } else { table_text(found, business_date, &mut texts) })?;
             Ok(Exit::Done)
         }
-        Act::Cancel { name, by, place } => {
-            let status = place.open_existing()?.files().cancel_standing(name, by);
-            if let Err(FilesFault::NotDone(status)) = &status {
-                let refused = Failure::refused(translate!(
+        Action::Cancel { name, by, place: location } => {
+            let status = location.open_existing()?.files().cancel_standing(name, by);
+            if let Err(FilesError::Rejected(status)) = &status {
+                let rejected = Failure::rejected(translate!(
                     "'{}' is not cancelled: {}",
                     name,
-                    words::refusal(status.name()).unwrap_or(status.name())
+                    i18n::rejection(status.name()).unwrap_or(status.name())
                 ));
-                return Err(refused.help("`fen batch standing list` shows the instructions there are"));
+                return Err(rejected.help("`fen batch standing list` shows the instructions there are"));
             }
             let status = status.map_err(failure)?;
-            say(&if json {
+            print_stdout(&if json {
                 format!("{}\n", json!({"name": name, "status": status.name()}))
             } else {
                 translate!("{}: cancelled\n", name)
             })?;
             Ok(Exit::Done)
         }
-        Act::Erase { name, place } => {
-            let erased = place.open_existing()?.files().erase_standing(name).map_err(failure)?;
-            say_erased(&erased, ("name", name), "no text was given with such an instruction", json)
+        Action::Erase { name, place: location } => {
+            let erased = location.open_existing()?.files().erase_standing(name).map_err(failure)?;
+            print_erased(&erased, ("name", name), "no text was given with such an instruction", json)
         }
     }
 }
 
-fn give(arguments: &Give, json: bool) -> Result<Exit, Failure> {
+fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
     let path = &arguments.file;
-    let taken = rules(arguments.rules.as_deref())?;
+    let processing_rules = rules(arguments.rules.as_deref())?;
     let bank = arguments.place.open()?;
-    let recurring = Recurring {
+    let recurring = Recurrence {
         every: arguments.every,
         from: arguments.from,
         until: arguments.until,
         by: arguments.by.clone(),
     };
     let bar = ProgressBar::hidden();
-    let watch = |step: FileStep<'_>| show(&bar, step);
-    let given = bank.files().watched(&watch).give_standing(path, &taken, &recurring);
+    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let result = bank.files().with_progress(&on_step).create_standing(path, &processing_rules, &recurring);
     bar.finish_and_clear();
-    let told = given.map_err(|fault| failure_of(path, fault))?;
+    let summary = result.map_err(|error| file_failure(path, error))?;
     let text = if json {
-        let named: Vec<_> =
-            told.refused.iter().map(|(name, why)| json!({"name": name, "reason": why})).collect();
-        format!("{}\n", json!({"given": told.given, "known": told.known, "refused": named}))
+        let rejections: Vec<_> =
+            summary.rejected.iter().map(|(name, reason)| json!({"name": name, "reason": reason})).collect();
+        format!("{}\n", json!({"given": summary.created, "known": summary.existing, "refused": rejections}))
     } else {
-        let counts = [count(told.given), count(told.known), told.refused.len().to_string()];
+        let counts = [count(summary.created), count(summary.existing), summary.rejected.len().to_string()];
         let mut text =
             translate!("{} given, {} known already, {} refused\n", counts[0], counts[1], counts[2]);
-        for (name, why) in &told.refused {
-            writeln!(text, "  '{name}': {why}").expect("writing to a string cannot fail");
+        for (name, reason) in &summary.rejected {
+            writeln!(text, "  '{name}': {reason}").expect("writing to a string cannot fail");
         }
         text
     };
-    say(&text)?;
-    Ok(if told.refused.is_empty() { Exit::Done } else { Exit::Refused })
+    print_stdout(&text)?;
+    Ok(if summary.rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 /// What the payer wrote that it is for.
-fn purpose(instruction: &Instruction, texts: &mut Writings) -> String {
-    let written = texts.of_instruction(&instruction.name).unwrap_or_default().texts;
-    if written.remittance.is_empty() { written.reference } else { written.remittance.join(" ") }
+fn purpose(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
+    let payer_texts = texts.for_instruction(&instruction.name).unwrap_or_default().texts;
+    if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
 
 fn amount(instruction: &Instruction) -> String {
@@ -214,29 +214,29 @@ fn amount(instruction: &Instruction) -> String {
         .map_or_else(|| "due".to_owned(), |amount| money(amount.get(), instruction.ledger.get()))
 }
 
-fn lines(found: &[Instruction], begun: BusinessDate, texts: &mut Writings) -> String {
-    found.iter().fold(String::new(), |mut out, each| {
+fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
+    found.iter().fold(String::new(), |mut out, instruction| {
         let line = json!({
-            "name": each.name,
-            "debit_account": print_id(each.debit_account_id.get()),
-            "credit_account": print_id(each.credit_account_id.get()),
-            "loan_id": print_id(each.loan_id),
-            "amount": amount(each),
-            "currency": currency_code(each.ledger.get()),
-            "every": shown(each.every),
-            "first_on": date(each.first_on),
-            "last_on": each.last_on.map(date),
-            "next_on": each.next_after(begun).map(date),
-            "given_by": each.given_by,
-            "cancelled_by": each.cancelled_by,
-            "remittance": purpose(each, texts),
+            "name": instruction.name,
+            "debit_account": format_id(instruction.debit_account_id.get()),
+            "credit_account": format_id(instruction.credit_account_id.get()),
+            "loan_id": format_id(instruction.loan_id),
+            "amount": amount(instruction),
+            "currency": currency_code(instruction.ledger.get()),
+            "every": period_name(instruction.every),
+            "first_on": date(instruction.first_on),
+            "last_on": instruction.last_on.map(date),
+            "next_on": instruction.next_after(business_date).map(date),
+            "given_by": instruction.given_by,
+            "cancelled_by": instruction.cancelled_by,
+            "remittance": purpose(instruction, texts),
         });
         writeln!(out, "{line}").expect("writing to a string cannot fail");
         out
     })
 }
 
-fn words(found: &[Instruction], begun: BusinessDate, texts: &mut Writings) -> String {
+fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
     if found.is_empty() {
         return translate!("there are no standing instructions\n");
     }
@@ -244,33 +244,33 @@ fn words(found: &[Instruction], begun: BusinessDate, texts: &mut Writings) -> St
         Column::Text("name"),
         Column::Text("from"),
         Column::Text("to"),
-        Column::Figure("amount"),
+        Column::Number("amount"),
         Column::Text("every"),
         Column::Text("next"),
         Column::Text("for"),
         Column::Text("by"),
     ];
-    let rows = found.iter().map(|each| {
-        let from = each.debit_account_id;
-        let next = each.next_after(begun).map(date);
-        let ended = translate(if each.cancelled_by.is_empty() { "ended" } else { "cancelled" });
+    let rows = found.iter().map(|instruction| {
+        let from = instruction.debit_account_id;
+        let next = instruction.next_after(business_date).map(date);
+        let ended = translate(if instruction.cancelled_by.is_empty() { "ended" } else { "cancelled" });
         vec![
-            each.name.clone(),
-            if from.is_zero() { translate!("the loan's account") } else { print_id(from.get()) },
-            if each.loan_id == 0 {
-                print_id(each.credit_account_id.get())
+            instruction.name.clone(),
+            if from.is_zero() { translate!("the loan's account") } else { format_id(from.get()) },
+            if instruction.loan_id == 0 {
+                format_id(instruction.credit_account_id.get())
             } else {
-                translate!("loan {}", print_id(each.loan_id))
+                translate!("loan {}", format_id(instruction.loan_id))
             },
             format!(
                 "{} {}",
-                each.amount.map_or_else(|| sense("due (of a loan)").to_owned(), |_| amount(each)),
-                currency_code(each.ledger.get())
+                instruction.amount.map_or_else(|| sense("due (of a loan)").to_owned(), |_| amount(instruction)),
+                currency_code(instruction.ledger.get())
             ),
-            how_often(each.every),
+            frequency_text(instruction.every),
             next.unwrap_or_else(|| ended.to_owned()),
-            purpose(each, texts),
-            each.given_by.clone(),
+            purpose(instruction, texts),
+            instruction.given_by.clone(),
         ]
     });
     table(&columns, rows)

@@ -2,20 +2,20 @@
 //!
 //! What payers wrote is told from the files that lie here, or by the nodes of the cluster.
 
-use super::{failure, write_whole};
-use crate::books::At;
+use super::{failure, write_atomically};
+use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::day;
 use clap::{Args, ValueEnum};
-use fen_ledger::{AccountId, Direction, StatementAsked};
-use fen_payments::report::statement::{self, Beside, Kind, StatementFault, StatementRequest};
+use fen_ledger::{AccountId, Direction, StatementQuery};
+use fen_payments::report::statement::{self, StatementContext, Kind, StatementError, StatementRequest};
 use fen_payments::rules::Rules;
 use fen_terms::Day;
-use fen_workflows::files::{instant, now};
+use fen_workflows::files::{utc_now, now};
 use std::path::PathBuf;
 
 /// Entries that are read at once.
-const PAGE: u32 = 4_096;
+const PAGE_ENTRIES: u32 = 4_096;
 
 /// Write an account statement (camt.053) or a debit and credit notification (camt.054).
 #[derive(Args, Debug)]
@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     #[arg(long, value_enum, default_value_t = Message::Statement)]
     form: Message,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
     /// The folder with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
@@ -59,7 +59,7 @@ enum Message {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let account = fen_payments::figure::id(&arguments.account)
+    let account = fen_payments::values::id(&arguments.account)
         .ok_or_else(|| Failure::usage(translate!("ACCOUNT: '{}' is not an id", arguments.account)))?;
     let (from, to) = (arguments.from, arguments.to.unwrap_or(arguments.from));
     if to < from {
@@ -69,34 +69,34 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         Message::Statement => Kind::Statement,
         Message::Notification => Kind::Notification,
     };
-    let asked = StatementAsked {
+    let request = StatementQuery {
         account_id: AccountId::new(account),
-        period: statement::booked(from, to),
+        period: statement::booking_period(from, to),
         direction: Direction::OldestFirst,
         after: None,
-        limit: PAGE,
+        limit: PAGE_ENTRIES,
     };
     let bank = arguments.books.open_with_files(arguments.files.clone())?;
     // Before their first business date, books count days as the calendar does in Greenwich.
-    let today = bank.files().known_day().map_err(failure)?.unwrap_or(now(&Rules::default()).0);
+    let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&Rules::default()).0);
     if from > today {
-        return Err(Failure::refused(translate!(
+        return Err(Failure::rejected(translate!(
             "--from: {} has not come, the bank's day is {}",
             from,
             today
         )));
     }
-    let mut beside = Beside { today, writings: bank.files().writings() };
-    let mut pages = |after: Option<&str>| Ok(bank.books.statement(asked, after.map(str::to_owned))?);
-    let asked = StatementRequest { kind, days: (from, to), created: &instant() };
-    write_whole(arguments.out.as_deref(), |out| {
-        statement::write_beside(out, &asked, &mut beside, &mut pages).map_err(|fault| match fault {
-            StatementFault::NotFound => {
-                Failure::refused(translate!("there is no account {}", arguments.account))
+    let mut context = StatementContext { today, payment_details: bank.files().remittance_store() };
+    let mut pages = |after: Option<&str>| Ok(bank.books.statement(request, after.map(str::to_owned))?);
+    let request = StatementRequest { kind, days: (from, to), created: &utc_now() };
+    write_atomically(arguments.out.as_deref(), |out| {
+        statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
+            StatementError::NotFound => {
+                Failure::rejected(translate!("there is no account {}", arguments.account))
             }
-            StatementFault::Damaged(what) => Failure::refused(what),
-            StatementFault::Books(failure) => failure,
-            StatementFault::Written(error) => {
+            StatementError::Corrupt(reason) => Failure::rejected(reason),
+            StatementError::Ledger(failure) => failure,
+            StatementError::Write(error) => {
                 Failure::unreachable(translate!("the statement cannot be written: {}", error))
             }
         })

@@ -3,20 +3,20 @@
 //! A file that asks for payments which an earlier one made is held: nothing of it is done until the same command comes with
 //! `--confirm-repeats`. A file that the registry knows goes on where it was, without being asked anything.
 
-use super::found::{left_out_words, moved_json, moved_words, repeat_words};
+use super::check_output::{skipped_text, moved_json, moved_text, repeats_text};
 use super::{
-    BatchBooks, FileArguments, Form, bar_over, begin, failure_of, failure_with, rules, show, write_result,
-    write_whole,
+    BatchLocation, FileArguments, Form, progress_bar_for, execute_file, file_failure, entry_failure, rules, show_progress, write_result,
+    write_atomically,
 };
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::person;
-use crate::words;
+use crate::i18n;
 use clap::Args;
-use fen_payments::file_folder::DeskFault;
-use fen_payments::reason::{FileFault, Reason};
-use fen_payments::repeats::Repeats;
+use fen_payments::file_store::FileStoreError;
+use fen_payments::reason::{FileError, Reason};
+use fen_payments::repeats::Duplicates;
 use fen_payments::report::status_report;
-use fen_workflows::files::{FileStep, FilesFault, OnRepeats, Taken, instant};
+use fen_workflows::files::{FileEvent, FilesError, DuplicatePolicy, LoadedRules, utc_now};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -31,7 +31,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,
     #[command(flatten)]
-    place: BatchBooks,
+    place: BatchLocation,
     /// The person who submits it. Another person may have to approve it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
     by: String,
@@ -49,109 +49,109 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
-    let taken = rules(arguments.file.rules.as_deref())?;
+    let processing_rules = rules(arguments.file.rules.as_deref())?;
     let bank = arguments.place.open()?;
-    let bar = bar_over(path);
-    let watch = |step: FileStep<'_>| show(&bar, step);
-    let (files, by) = (bank.files().watched(&watch), (&*arguments.by, message_id.as_deref()));
+    let bar = progress_bar_for(path);
+    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let (files, by) = (bank.files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
     let on_repeats = match (arguments.confirm_repeats, arguments.only_new) {
-        (true, _) => OnRepeats::PayAgain,
-        (false, true) => OnRepeats::PayOnlyNew,
-        (false, false) => OnRepeats::Hold,
+        (true, _) => DuplicatePolicy::PayAgain,
+        (false, true) => DuplicatePolicy::PayOnlyNew,
+        (false, false) => DuplicatePolicy::Hold,
     };
-    let entered = files.enter(path, &taken, by, on_repeats);
+    let registered = files.register(path, &processing_rules, by, on_repeats);
     bar.finish_and_clear();
     // Where nothing is new, an amount may still be another than the one that was paid: that is told.
-    let entered = entered.map_err(|fault| {
-        let is_all_known = matches!(&fault, FilesFault::Desk(DeskFault::Refused(fault)) if fault.reason == Reason::Duplicate);
-        let check = is_all_known.then(|| files.check(path, &taken, message_id.as_deref()).ok()).flatten();
+    let registered = registered.map_err(|error| {
+        let is_all_known = matches!(&error, FilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
+        let check = is_all_known.then(|| files.check(path, &processing_rules, message_id.as_deref()).ok()).flatten();
         let changed = check.map(|check| check.repeats).filter(|repeats| repeats.changed > 0);
-        changed.map_or(fault, FilesFault::Repeats)
+        changed.map_or(error, FilesError::Repeats)
     });
-    let entered = match entered {
-        Ok(entered) => entered,
-        Err(fault) => {
+    let registered = match registered {
+        Ok(registered) => registered,
+        Err(error) => {
             if let Some(report) = &arguments.report {
                 // The bank's answer is for programs.
-                let refusal = words::in_english(|| refusal(&fault));
-                let refusal = match (&refusal, &fault) {
-                    (None, FilesFault::Desk(DeskFault::Refused(fault))) => Some(fault),
-                    (refusal, _) => refusal.as_ref(),
+                let rejection = i18n::in_english(|| rejection(&error));
+                let rejection = match (&rejection, &error) {
+                    (None, FilesError::Store(FileStoreError::Rejected(error))) => Some(error),
+                    (rejection, _) => rejection.as_ref(),
                 };
-                if let Some(refusal) = refusal {
-                    report_refusal(report, path, (&taken, message_id.as_deref()), refusal)?;
+                if let Some(rejection) = rejection {
+                    report_rejection(report, path, (&processing_rules, message_id.as_deref()), rejection)?;
                 }
             }
-            let fault = refusal(&fault).map_or(fault, |refusal| DeskFault::Refused(refusal).into());
-            return Err(failure_of(path, fault));
+            let error = rejection(&error).map_or(error, |rejection| FileStoreError::Rejected(rejection).into());
+            return Err(file_failure(path, error));
         }
     };
-    let (looked, moved) = (&entered.looked, &entered.moved);
-    if entered.is_new && !json && (!moved.is_empty() || looked.begins_on.is_some()) {
-        say(&moved_words(looked, moved))?;
+    let (validated, moved) = (&registered.inspection, &registered.rescheduled);
+    if registered.is_new && !json && (!moved.is_empty() || validated.starts_on.is_some()) {
+        print_stdout(&moved_text(validated, moved))?;
     }
-    if entered.left_out.new_count > 0 && !json {
-        say(&left_out_words(&entered.left_out))?;
+    if registered.skipped.new_count > 0 && !json {
+        print_stdout(&skipped_text(&registered.skipped))?;
     }
-    let mut exit = begin(&bank, &entered.entry, json, entered.is_new.then(|| moved_json(moved)))?;
+    let mut exit = execute_file(&bank, &registered.entry, json, registered.is_new.then(|| moved_json(moved)))?;
     // What was left out as it was paid before is no refusal; an amount that was corrected asks for somebody.
-    let is_only_left_out = || {
-        entered.left_out.changed == 0
-            && files.again(&entered.entry).is_ok_and(|now| now.progress.refused == entered.left_out.count)
+    let only_skipped_repeats = || {
+        registered.skipped.changed == 0
+            && files.reload(&registered.entry).is_ok_and(|current| current.progress.refused == registered.skipped.count)
     };
-    if exit == Exit::Refused && entered.left_out.count > 0 && is_only_left_out() {
+    if exit == Exit::Rejected && registered.skipped.count > 0 && only_skipped_repeats() {
         exit = Exit::Done;
     }
     if let Some(report) = &arguments.report {
-        let entry = files.again(&entered.entry).map_err(|fault| failure_with(&entered.entry, fault))?;
+        let entry = files.reload(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
         write_result(&bank, &entry, Form::StatusReport, Some(report))?;
     }
     Ok(exit)
 }
 
 /// Why a file is held that pays again what was paid.
-pub(super) fn held(repeats: &Repeats) -> FileFault {
-    let how = if repeats.new_count == 0 {
+pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
+    let remedy = if repeats.new_count == 0 {
         "nothing of it was done: to pay all of it once more, submit the file again with --confirm-repeats"
     } else {
         "nothing of it was done: submit the file again with --only-new to pay what is new, or with --confirm-repeats to pay all of it"
     };
-    FileFault::of(Reason::Duplicate, "", repeat_words(repeats)).help(how)
+    FileError::of(Reason::Duplicate, "", repeats_text(repeats)).help(remedy)
 }
 
 /// A file that is not entered is refused, also where earlier ones could not be compared.
-fn refusal(fault: &FilesFault) -> Option<FileFault> {
-    match fault {
-        FilesFault::Repeats(repeats) => Some(held(repeats)),
-        FilesFault::Stopped(fault) => Some(FileFault::of(
+fn rejection(error: &FilesError) -> Option<FileError> {
+    match error {
+        FilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
+        FilesError::Stopped(error) => Some(FileError::of(
             Reason::Narrative,
             "",
-            translate!("earlier files cannot be compared: {}", fault),
+            translate!("earlier files cannot be compared: {}", error),
         )
         .help("nothing of it was done; give the same command again, or with --confirm-repeats to go without")),
-        FilesFault::Desk(_)
-        | FilesFault::NotDone(_)
-        | FilesFault::Unknown
-        | FilesFault::Books(_)
-        | FilesFault::Written(_) => None,
+        FilesError::Store(_)
+        | FilesError::Rejected(_)
+        | FilesError::Unknown
+        | FilesError::Books(_)
+        | FilesError::Write(_) => None,
     }
 }
 
 /// The answer to a file that was refused: what it said of itself before it broke off.
-fn report_refusal(
+fn report_rejection(
     report: &Path,
     path: &Path,
-    (taken, message_id): (&Taken, Option<&str>),
-    fault: &FileFault,
+    (processing_rules, message_id): (&LoadedRules, Option<&str>),
+    error: &FileError,
 ) -> Result<(), Failure> {
     let file =
         File::open(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
-    let (mut head, format) = fen_payments::open::head(std::io::BufReader::new(file), taken.rules());
+    let (mut head, format) = fen_payments::open::header(std::io::BufReader::new(file), processing_rules.rules());
     if head.message_id.is_empty() {
         message_id.unwrap_or_default().clone_into(&mut head.message_id);
     }
-    write_whole(Some(report), |out| {
-        status_report::refused(out, (&head, format), fault, &instant())
+    write_atomically(Some(report), |out| {
+        status_report::write_rejection(out, (&head, format), error, &utc_now())
             .map_err(|error| Failure::unreachable(format!("{}: {error}", report.display())))
     })
 }

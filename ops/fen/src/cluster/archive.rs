@@ -1,7 +1,7 @@
 //! `fen cluster archive`: what the log archive is good for, and what of it may go.
 
-use super::backup::{KeyArguments, told};
-use crate::exit::{Failure, say};
+use super::backup::{KeyArguments, backup_error};
+use crate::exit::{Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_cluster::backup;
@@ -31,23 +31,23 @@ pub(super) struct Archive {
 }
 
 /// Runs the command.
-pub(super) fn show(asked: &Archive, json: bool) -> Result<(), Failure> {
-    let span = backup::span(asked.keys.folder(&asked.folder)?, &asked.logs, asked.remove).map_err(told)?;
-    let moments = span.written();
+pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
+    let span = backup::span(options.keys.backup_dir(&options.folder)?, &options.logs, options.remove).map_err(backup_error)?;
+    let ranges = span.formatted_ranges();
     let text = if json {
-        let moments = moments.iter().map(|(from, until)| json!({"from": from, "until": until}));
-        let told = json!({
-            "moments": moments.collect::<Vec<_>>(), "files": span.files, "bytes": span.bytes,
-            "old_files": span.old_files, "old_bytes": span.old_bytes, "removed": span.is_removed, "damaged": span.damaged,
+        let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));
+        let output = json!({
+            "moments": ranges.collect::<Vec<_>>(), "files": span.files, "bytes": span.bytes,
+            "old_files": span.old_files, "old_bytes": span.old_bytes, "removed": span.is_removed, "damaged": span.corrupt,
             "diverged": span.diverged,
         });
-        format!("{told}\n")
+        format!("{output}\n")
     } else {
         let mut text = String::new();
-        let mut line = |words: std::fmt::Arguments<'_>| {
-            writeln!(text, "{words}").expect("writing to a string cannot fail");
+        let mut line = |args: std::fmt::Arguments<'_>| {
+            writeln!(text, "{args}").expect("writing to a string cannot fail");
         };
-        for (from, until) in &moments {
+        for (from, until) in &ranges {
             line(format_args!("any moment can be restored from {from} to {until}"));
         }
         let files = |files: u64| format!("{} {}", count(files), plural(files, "file", "files"));
@@ -56,30 +56,30 @@ pub(super) fn show(asked: &Archive, json: bool) -> Result<(), Failure> {
             files(span.files),
             count(span.bytes.div_ceil(1 << 20))
         ));
-        let gone = match (asked.remove, span.is_removed) {
+        let disposition = match (options.remove, span.is_removed) {
             (_, true) => "were removed",
             (true, false) => "were kept, because the archive fails verification",
             (false, false) => "may go: --remove",
         };
         if span.old_files > 0 {
             let mib = count(span.old_bytes.div_ceil(1 << 20));
-            line(format_args!("  {}, {mib} MiB, older than every backup, {gone}", files(span.old_files)));
+            line(format_args!("  {}, {mib} MiB, older than every backup, {disposition}", files(span.old_files)));
         }
         text
     };
-    say(&text)?;
+    print_stdout(&text)?;
     if let Some(group) = span.diverged.first() {
-        return Err(Failure::refused(format!(
+        return Err(Failure::rejected(format!(
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
-            fen_api::standing::name(*group)
+            fen_api::cluster_status::name(*group)
         ))
         .help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
     }
-    match span.damaged.first() {
+    match span.corrupt.first() {
         None => Ok(()),
-        Some(first) => Err(Failure::refused(format!(
+        Some(first) => Err(Failure::rejected(format!(
             "damaged files: {}; the first: {first}",
-            count(span.damaged.len() as u64)
+            count(span.corrupt.len() as u64)
         ))
         .help("take a backup now: from then on every moment can be restored again")),
     }

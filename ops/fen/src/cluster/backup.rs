@@ -1,12 +1,12 @@
 //! `fen cluster backup` and `restore`.
 
 use super::Config;
-use crate::exit::{Failure, say};
+use crate::exit::{Failure, print_stdout};
 use crate::print::plural;
 use crate::progress;
-use crate::reach::{Reach, failure, wait};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
-use fen_cluster::backup::{self, BackupFault, Folder, Keys, Moment, Progress, Taken};
+use fen_cluster::backup::{self, BackupError, BackupDirectory, Keys, RestorePoint, Progress, BackupOutcome};
 use futures_util::future::join_all;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -25,14 +25,14 @@ pub(super) struct KeyArguments {
 
 impl KeyArguments {
     /// The folder with the keys that were named.
-    pub(super) fn folder(&self, path: &Path) -> Result<Folder, Failure> {
+    pub(super) fn backup_dir(&self, path: &Path) -> Result<BackupDirectory, Failure> {
         let keys = match (&self.key, &self.key_command) {
-            (Some(file), _) => Some(Keys::in_file(file)),
-            (None, Some(command)) => Some(Keys::of_command(command)),
+            (Some(file), _) => Some(Keys::from_file(file)),
+            (None, Some(command)) => Some(Keys::from_command(command)),
             (None, None) => None,
         };
         let keys = keys.transpose().map_err(|reason| Failure::usage(format!("key: {reason}")))?;
-        Ok(Folder::from(path).with_keys(keys))
+        Ok(BackupDirectory::from(path).with_keys(keys))
     }
 }
 
@@ -54,7 +54,7 @@ pub(super) struct Backup {
     #[command(flatten)]
     keys: KeyArguments,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Restore a backup into a new cluster. Start its nodes afterwards; `fen cluster init` is not needed.
@@ -94,66 +94,66 @@ pub(super) struct Restore {
 }
 
 /// The moment that was asked for, and where the logs are.
-fn moment(until: &str, archive: Option<&Path>, configs: &[Config]) -> Result<Moment, Failure> {
-    let nanoseconds = Moment::read(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
+fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Result<RestorePoint, Failure> {
+    let nanoseconds = RestorePoint::parse_time(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
     let configured = configs.iter().find_map(|config| config.archive.as_ref());
     let archive = archive.or(configured.map(|archive| archive.directory.as_path()));
     let archive = archive.ok_or_else(|| {
         Failure::usage("--until needs the log archive: name its folder with --archive".to_owned())
     })?;
-    Ok(Moment { nanoseconds, archive: archive.to_owned() })
+    Ok(RestorePoint { nanoseconds, archive: archive.to_owned() })
 }
 
-pub(super) fn told(fault: BackupFault) -> Failure {
-    match fault {
-        BackupFault::Client(fault) => failure(fault),
-        BackupFault::File { .. } => Failure::unreachable(fault.to_string()),
-        BackupFault::Refused(reason) => Failure::refused(reason),
-        BackupFault::Damaged(_) => Failure::refused(fault.to_string()).help(
+pub(super) fn backup_error(error: BackupError) -> Failure {
+    match error {
+        BackupError::Client(error) => failure(error),
+        BackupError::File { .. } => Failure::unreachable(error.to_string()),
+        BackupError::Rejected(reason) => Failure::rejected(reason),
+        BackupError::Corrupt(_) => Failure::rejected(error.to_string()).help(
             "fen cluster backup --check fetches it anew while the cluster runs; else take another backup or copy",
         ),
     }
 }
 
 /// Tells every node of a backup, so that alerts know its age. It counts without that: a node that is down hears of the next one.
-async fn tell_nodes(reach: &Reach, is_checked: bool) -> Result<(), Failure> {
-    let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
+async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
+    let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
     let nodes = reach.client()?.status().await.map_err(failure)?.nodes;
-    let telling = nodes.iter().map(|node| async move {
-        reach.hasty_client(&node.client_address)?.note_backup(at_ms, is_checked).await
+    let notifications = nodes.iter().map(|node| async move {
+        reach.probe_client(&node.client_address)?.note_backup(at_ms, is_checked).await
     });
-    let _nodes_that_are_down = join_all(telling).await;
+    let _results = join_all(notifications).await;
     Ok(())
 }
 
 /// Runs `fen cluster backup`.
-pub(super) fn back_up(asked: &Backup, json: bool) -> Result<(), Failure> {
+pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
     let bar = progress::bytes("backup", 0);
-    let watch = |progress: Progress| {
+    let on_progress = |progress: Progress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
-    let folder = asked.keys.folder(&asked.folder)?;
-    let taken = wait(async {
-        let client = asked.reach.client()?;
-        backup::take_checked(&client, folder, asked.check, &watch).await.map_err(told)
+    let backup_dir = options.keys.backup_dir(&options.folder)?;
+    let result = block_on(async {
+        let client = options.reach.client()?;
+        backup::take_checked(&client, backup_dir, options.check, &on_progress).await.map_err(backup_error)
     })?;
     bar.finish_and_clear();
     // Damaged files of earlier ones are named below; this one is right all the same.
-    let is_right = taken.is_checked && taken.faults.is_empty();
-    let told = wait(tell_nodes(&asked.reach, is_right));
-    if let Err(fault) = told {
-        eprintln!("fen: the backup is whole, but no node could be told of it: {fault}");
+    let is_verified = result.is_checked && result.errors.is_empty();
+    let notified = block_on(notify_nodes(&options.reach, is_verified));
+    if let Err(error) = notified {
+        eprintln!("fen: the backup is whole, but no node could be told of it: {error}");
     }
-    let Taken { name, progress, is_checked, faults, damaged } = taken;
-    say(&if json {
-        let is_sound = is_checked && faults.is_empty();
+    let BackupOutcome { name, progress, is_checked, errors, corrupt_files: corrupt } = result;
+    print_stdout(&if json {
+        let is_consistent = is_checked && errors.is_empty();
         format!(
             "{}\n",
             json!({
                 "backup": name, "bytes": progress.bytes, "bytes_fetched": progress.bytes_fetched,
-                "checked": is_sound, "faults": faults, "damaged": damaged,
+                "checked": is_consistent, "faults": errors, "damaged": corrupt,
             })
         )
     } else {
@@ -166,43 +166,43 @@ pub(super) fn back_up(asked: &Backup, json: bool) -> Result<(), Failure> {
             mib(progress.bytes_fetched)
         )
     })?;
-    if faults.is_empty() && !damaged.is_empty() {
-        return Err(Failure::refused(format!(
+    if errors.is_empty() && !corrupt.is_empty() {
+        return Err(Failure::rejected(format!(
             "this backup is whole, but {} {} of earlier ones {} damaged or gone, the first is {}",
-            damaged.len(),
-            plural(damaged.len() as u64, "file", "files"),
-            plural(damaged.len() as u64, "is", "are"),
-            damaged[0]
+            corrupt.len(),
+            plural(corrupt.len() as u64, "file", "files"),
+            plural(corrupt.len() as u64, "is", "are"),
+            corrupt[0]
         ))
         .help("copy them again from where the folder is kept twice, or remove the backups that need them; and look at the disk"));
     }
-    if faults.is_empty() {
+    if errors.is_empty() {
         return Ok(());
     }
-    Err(Failure::refused(format!("the backup is whole, but the books are not right: {}", faults.join("; ")))
+    Err(Failure::rejected(format!("the backup is whole, but the books are not right: {}", errors.join("; ")))
         .help("fen verify --endpoint names the transfers and says what helps; keep the earlier backups until then"))
 }
 
 /// Runs `fen cluster restore`.
-pub(super) fn restore(asked: &Restore, json: bool) -> Result<(), Failure> {
-    let configs = asked.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|fault| Failure::usage(fault.to_string()))?;
+pub(super) fn restore(options: &Restore, json: bool) -> Result<(), Failure> {
+    let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
+    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
     let bar = progress::bytes("restore", 0);
-    let watch = |progress: Progress| {
+    let on_progress = |progress: Progress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
-    let moment = asked.until.as_deref().map(|until| moment(until, asked.archive.as_deref(), &configs));
-    let moment = moment.transpose()?;
-    let (folder, name) = (asked.keys.folder(&asked.folder)?, asked.backup.as_deref());
-    let restored = match &moment {
-        Some(moment) => backup::restore_until(folder, (name, moment), &configs, asked.node, &watch),
-        None => backup::restore(folder, name, &configs, asked.node, &watch),
+    let target = options.until.as_deref().map(|until| restore_target(until, options.archive.as_deref(), &configs));
+    let target = target.transpose()?;
+    let (backup_dir, name) = (options.keys.backup_dir(&options.folder)?, options.backup.as_deref());
+    let restored = match &target {
+        Some(target) => backup::restore_until(backup_dir, (name, target), &configs, options.node, &on_progress),
+        None => backup::restore(backup_dir, name, &configs, options.node, &on_progress),
     };
-    let restored = restored.map_err(told)?;
-    let until = moment.map(|moment| Moment::written(moment.nanoseconds));
+    let restored = restored.map_err(backup_error)?;
+    let until = target.map(|target| RestorePoint::format_time(target.nanoseconds));
     bar.finish_and_clear();
-    say(&if json {
+    print_stdout(&if json {
         let (backup, from) = (restored.backup, restored.from_cluster);
         format!(
             "{}\n",

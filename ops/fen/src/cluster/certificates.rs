@@ -1,13 +1,13 @@
 //! `fen cluster issue` and `revoke`: certificates of nodes and clients, from the folder of the cluster's authority.
 
-use crate::access::{ask, odd};
-use crate::exit::{Failure, say};
-use crate::faults::of_authority;
-use crate::reach::{Reach, wait};
+use crate::access::{send_request, unexpected_reply};
+use crate::exit::{Failure, print_stdout};
+use crate::errors::ca_failure;
+use crate::connect::{ClusterArgs, block_on};
 use clap::Args;
 use fen_access::request::{AccessReply, Request};
 use fen_cluster::Config;
-use fen_cluster::certificates::AuthorityFolder;
+use fen_cluster::certificates::CaDirectory;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -67,89 +67,89 @@ pub(super) struct Revoke {
 }
 
 /// Runs `fen cluster issue`.
-pub(super) fn issue(asked: &Issue, json: bool) -> Result<(), Failure> {
-    let configs = asked.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|fault| Failure::usage(fault.to_string()))?;
-    let authority = AuthorityFolder::open_or_create(&asked.authority).map_err(of_authority)?;
+pub(super) fn issue(options: &Issue, json: bool) -> Result<(), Failure> {
+    let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
+    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+    let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
     let mut lines = Vec::new();
     if authority.is_new {
-        let folder = asked.authority.display();
-        lines.push(format!("a new authority is in {folder}; keep {folder}/authority.key where no node runs"));
+        let dir = options.authority.display();
+        lines.push(format!("a new authority is in {dir}; keep {dir}/authority.key where no node runs"));
     }
     for config in &configs {
-        authority.issue_node(config, asked.days).map_err(of_authority)?;
-        let file = config.security.certificate.as_deref().unwrap_or(&asked.authority);
-        lines.push(format!("node {}: {}, for {} days", config.node, file.display(), asked.days));
+        authority.issue_node(config, options.days).map_err(ca_failure)?;
+        let file = config.security.certificate.as_deref().unwrap_or(&options.authority);
+        lines.push(format!("node {}: {}, for {} days", config.node, file.display(), options.days));
     }
-    for node in &asked.nodes {
-        let folder = Path::new("nodes");
-        let file = authority.issue_node_to(*node, &asked.host, folder, asked.days).map_err(of_authority)?;
-        lines.push(format!("node {node}: {}, for {} days", file.display(), asked.days));
+    for node in &options.nodes {
+        let dir = Path::new("nodes");
+        let file = authority.issue_node_to(*node, &options.host, dir, options.days).map_err(ca_failure)?;
+        lines.push(format!("node {node}: {}, for {} days", file.display(), options.days));
     }
-    for name in &asked.client {
-        let folder = PathBuf::from(name);
-        authority.issue_client(name, &folder, asked.days).map_err(of_authority)?;
-        lines.push(format!("client {name}: --certificates {name}, for {} days", asked.days));
+    for name in &options.client {
+        let dir = PathBuf::from(name);
+        authority.issue_client(name, &dir, options.days).map_err(ca_failure)?;
+        lines.push(format!("client {name}: --certificates {name}, for {} days", options.days));
     }
     let nodes: Vec<u64> =
-        configs.iter().map(|config| config.node).chain(asked.nodes.iter().copied()).collect();
-    say(&if json {
-        format!("{}\n", json!({"nodes": nodes, "clients": asked.client, "new_authority": authority.is_new}))
+        configs.iter().map(|config| config.node).chain(options.nodes.iter().copied()).collect();
+    print_stdout(&if json {
+        format!("{}\n", json!({"nodes": nodes, "clients": options.client, "new_authority": authority.is_new}))
     } else {
         lines.join("\n") + "\n"
     })
 }
 
 /// Runs `fen cluster revoke`.
-pub(super) fn revoke(asked: &Revoke, json: bool) -> Result<(), Failure> {
-    let is_told = !asked.endpoint.is_empty();
-    let lists = match &asked.authority {
-        Some(folder) => {
-            let authority = AuthorityFolder::open(folder).map_err(of_authority)?;
-            let known = if is_told { known_to_cluster(asked)? } else { String::new() };
-            let revoked = asked
+pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
+    let notifies_cluster = !options.endpoint.is_empty();
+    let crls = match &options.authority {
+        Some(dir) => {
+            let authority = CaDirectory::open(dir).map_err(ca_failure)?;
+            let cluster_crls = if notifies_cluster { fetch_cluster_crls(options)? } else { String::new() };
+            let revoked = options
                 .files
                 .iter()
-                .map(|certificate| authority.revoke_beside(&known, certificate).map_err(of_authority));
+                .map(|certificate| authority.revoke_and_merge(&cluster_crls, certificate).map_err(ca_failure));
             revoked.collect::<Result<Vec<_>, _>>()?.pop().into_iter().collect()
         }
-        None => asked.files.clone(),
+        None => options.files.clone(),
     };
-    let told = if is_told { tell_cluster(asked, &lists)? } else { String::new() };
-    let list = lists.first().map(|list| list.display().to_string()).unwrap_or_default();
-    say(&if json {
-        format!("{}\n", json!({"revoked": asked.files.len(), "list": list, "cluster_told": is_told}))
-    } else if is_told {
-        format!("revoked: {told}, and connections and logins that they opened are closed\n")
+    let cluster_reply = if notifies_cluster { publish_crls(options, &crls)? } else { String::new() };
+    let crl = crls.first().map(|crl| crl.display().to_string()).unwrap_or_default();
+    print_stdout(&if json {
+        format!("{}\n", json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster}))
+    } else if notifies_cluster {
+        format!("revoked: {cluster_reply}, and connections and logins that they opened are closed\n")
     } else {
         format!(
-            "revoked in {list}. No node knows yet: fen cluster revoke {list} --endpoint ... tells them all, or copy it to each, where \
+            "revoked in {crl}. No node knows yet: fen cluster revoke {crl} --endpoint ... tells them all, or copy it to each, where \
              security.revoked in its configuration names it\n"
         )
     })
 }
 
 /// The lists that a cluster goes by: the authority's folder may have missed some. One of an earlier release does not tell them.
-fn known_to_cluster(asked: &Revoke) -> Result<String, Failure> {
-    let reach = Reach::of(asked.endpoint.clone(), asked.certificates.clone());
-    match wait(async { ask(&reach.client()?, &Request::Revoked).await }) {
-        Ok(AccessReply::Revoked { lists }) => Ok(lists),
-        Ok(_) => Err(odd()),
-        Err(refusal) if refusal.to_string().contains("unknown variant") => Ok(String::new()),
-        Err(refusal) => Err(refusal),
+fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
+    let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
+    match block_on(async { send_request(&connection.client()?, &Request::Revoked).await }) {
+        Ok(AccessReply::Revoked { lists: crls }) => Ok(crls),
+        Ok(_) => Err(unexpected_reply()),
+        Err(error) if error.to_string().contains("unknown variant") => Ok(String::new()),
+        Err(error) => Err(error),
     }
 }
 
 /// Every node hears of it by the directory. Says which refuse it by now.
-fn tell_cluster(asked: &Revoke, lists: &[PathBuf]) -> Result<String, Failure> {
-    let read = |list: &PathBuf| {
-        std::fs::read_to_string(list)
-            .map_err(|error| Failure::unreachable(format!("{}: {error}", list.display())))
+fn publish_crls(options: &Revoke, crls: &[PathBuf]) -> Result<String, Failure> {
+    let read = |crl: &PathBuf| {
+        std::fs::read_to_string(crl)
+            .map_err(|error| Failure::unreachable(format!("{}: {error}", crl.display())))
     };
-    let lists = lists.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
-    let reach = Reach::of(asked.endpoint.clone(), asked.certificates.clone());
-    let request = Request::RevokeCertificates { lists };
-    let reply = wait(async { ask(&reach.client()?, &request).await })?;
-    let AccessReply::Done { text } = reply else { return Err(odd()) };
+    let crls = crls.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
+    let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
+    let request = Request::RevokeCertificates { lists: crls };
+    let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
+    let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     Ok(text)
 }

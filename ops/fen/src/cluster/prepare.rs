@@ -1,10 +1,10 @@
 //! `fen cluster prepare`: the configurations and certificates of a new cluster, a folder for each machine.
 
-use crate::exit::{Failure, say};
-use crate::faults::of_authority;
+use crate::exit::{Failure, print_stdout};
+use crate::errors::ca_failure;
 use clap::Args;
 use fen_cluster::Config;
-use fen_cluster::certificates::AuthorityFolder;
+use fen_cluster::certificates::CaDirectory;
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 /// What every node begins with; packages have it as an example.
 const TEMPLATE: &str = include_str!("../../../deploy/node.toml");
 /// What stands there for the machine's address, and for the cluster's id.
-const ADDRESS: &str = "10.0.0.1";
-const CLUSTER: &str = "00000000000000000000000000000000";
+const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
+const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
 
 /// Write the configurations and certificates of a new cluster: one folder for each machine.
 #[derive(Args, Debug)]
@@ -35,60 +35,60 @@ pub(super) struct Prepare {
 }
 
 /// Runs the command.
-pub(super) fn prepare(asked: &Prepare, json: bool) -> Result<(), Failure> {
-    let folder = &asked.folder;
-    if folder.exists() {
-        return Err(Failure::refused(format!("{} exists already", folder.display()))
+pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
+    let dir = &options.folder;
+    if dir.exists() {
+        return Err(Failure::rejected(format!("{} exists already", dir.display()))
             .help("name another folder; `fen cluster issue` renews the certificates of a cluster"));
     }
-    let mut hosts = asked.hosts.clone();
+    let mut hosts = options.hosts.clone();
     hosts.sort_unstable();
     hosts.dedup();
-    if hosts.len() < asked.hosts.len() {
+    if hosts.len() < options.hosts.len() {
         return Err(Failure::usage("a machine is named twice: each node has one of its own"));
     }
-    if let Some(host) = asked.hosts.iter().find(|host| !is_host(host)) {
+    if let Some(host) = options.hosts.iter().find(|host| !is_host(host)) {
         return Err(Failure::usage(format!("{host}: name an address or a host, without a port")));
     }
     let cluster = uuid::Uuid::new_v4().simple().to_string();
-    let authority = AuthorityFolder::open_or_create(&folder.join("authority")).map_err(of_authority)?;
-    for (node, host) in (1..).zip(&asked.hosts) {
-        let file = folder.join(format!("node-{node}")).join("node.toml");
-        write(&file, &configuration(&cluster, node, host))?;
-        let config = Config::read(&file).map_err(|fault| Failure::usage(fault.to_string()))?;
-        authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(of_authority)?;
+    let authority = CaDirectory::open_or_create(&dir.join("authority")).map_err(ca_failure)?;
+    for (node, host) in (1..).zip(&options.hosts) {
+        let file = dir.join(format!("node-{node}")).join("node.toml");
+        write(&file, &render_config(&cluster, node, host))?;
+        let config = Config::read(&file).map_err(|error| Failure::usage(error.to_string()))?;
+        authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
     }
-    let operator = folder.join("operator");
-    authority.issue_client("operator", &operator, fen_net::CERTIFICATE_DAYS).map_err(of_authority)?;
-    say(&if json {
-        format!("{}\n", json!({"cluster": cluster, "nodes": asked.hosts.len(), "folder": folder}))
+    let operator = dir.join("operator");
+    authority.issue_client("operator", &operator, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
+    print_stdout(&if json {
+        format!("{}\n", json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir}))
     } else {
         format!(
             "the files of {} nodes are in {}/node-*: copy each folder's files to /etc/fen of its machine, and start fen there\n\
              then: fen cluster init {}/node-*/node.toml\n",
-            asked.hosts.len(),
-            folder.display(),
-            folder.display()
+            options.hosts.len(),
+            dir.display(),
+            dir.display()
         )
     })
 }
 
 /// An IP address, or a name that may stand before a port.
 fn is_host(text: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '.';
-    text.parse::<IpAddr>().is_ok() || !text.is_empty() && text.chars().all(is_plain)
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '.';
+    text.parse::<IpAddr>().is_ok() || !text.is_empty() && text.chars().all(is_allowed)
 }
 
 /// The packaged example with this machine's id and address. A machine with a name listens on all its addresses.
-fn configuration(cluster: &str, node: u64, host: &str) -> String {
-    let text = TEMPLATE.replace(CLUSTER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
+fn render_config(cluster: &str, node: u64, host: &str) -> String {
+    let text = TEMPLATE.replace(CLUSTER_ID_PLACEHOLDER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
     let text = text.replace("node-1.", &format!("node-{node}."));
     match host.parse::<IpAddr>() {
-        Ok(IpAddr::V4(address)) => text.replace(ADDRESS, &address.to_string()),
-        Ok(IpAddr::V6(address)) => text.replace(ADDRESS, &format!("[{address}]")),
+        Ok(IpAddr::V4(address)) => text.replace(ADDRESS_PLACEHOLDER, &address.to_string()),
+        Ok(IpAddr::V6(address)) => text.replace(ADDRESS_PLACEHOLDER, &format!("[{address}]")),
         Err(_) => {
             let advertise = format!("[advertise]\npeer = \"{host}:7101\"\nclient = \"{host}:7001\"\n\n");
-            text.replace(ADDRESS, "0.0.0.0").replacen(
+            text.replace(ADDRESS_PLACEHOLDER, "0.0.0.0").replacen(
                 "# Certificates of one",
                 &(advertise + "# Certificates of one"),
                 1,
@@ -98,9 +98,9 @@ fn configuration(cluster: &str, node: u64, host: &str) -> String {
 }
 
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
-    let fault = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", file.display()));
-    std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))).map_err(fault)?;
-    std::fs::write(file, text).map_err(fault)
+    let error = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", file.display()));
+    std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))).map_err(error)?;
+    std::fs::write(file, text).map_err(error)
 }
 
 #[cfg(test)]
@@ -108,20 +108,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_host_has_a_configuration_of_its_own() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("node.toml");
+    fn config_is_rendered_for_each_kind_of_host() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
         let cluster = "5".repeat(32);
-        for (host, listens, reached) in [
+        for (host, listen_address, advertised) in [
             ("10.1.2.3", "10.1.2.3:7001", None),
             ("fd00::7", "[fd00::7]:7001", None),
             ("node-2.bank.example", "0.0.0.0:7001", Some("node-2.bank.example:7001")),
         ] {
-            std::fs::write(&file, configuration(&cluster, 2, host)).unwrap();
+            std::fs::write(&file, render_config(&cluster, 2, host)).unwrap();
             let config = Config::read(&file).unwrap();
             assert_eq!((config.node, config.cluster.as_str()), (2, cluster.as_str()));
-            assert_eq!(config.client_address.to_string(), listens);
-            assert_eq!(config.advertise.client.as_deref(), reached);
+            assert_eq!(config.client_address.to_string(), listen_address);
+            assert_eq!(config.advertise.client.as_deref(), advertised);
             assert!(config.security.key.unwrap().ends_with("node-2.key"));
         }
         assert!(!is_host("10.0.0.1:7001") && !is_host("") && is_host("node-1"));

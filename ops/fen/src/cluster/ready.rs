@@ -1,7 +1,7 @@
 //! `fen cluster ready`: asks the node on this machine whether it serves, for probes of containers and for scripts. It needs no certificate:
 //! the node answers at its `watch_address`.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_cluster::Config;
 use serde_json::json;
@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long the node may take to answer. Probes of containers wait as long.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// More than any answer has.
-const ANSWER_BYTES_MAX: u64 = 64 << 10;
+const RESPONSE_BYTES_MAX: u64 = 64 << 10;
 
 /// Ask the node on this machine whether it serves customers.
 #[derive(Args, Debug)]
@@ -31,33 +31,33 @@ pub(super) struct Ready {
     live: bool,
 }
 
-pub(super) fn ask(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
-    let config = Config::read(&arguments.config).map_err(|fault| Failure::usage(fault.to_string()))?;
+pub(super) fn run(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
+    let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
     let address = config.watch_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
             .help("add watch_address = \"127.0.0.1:7201\", and start the node again")
     })?;
-    let page = if arguments.live { "/healthz" } else { "/readyz" };
-    let (is_ready, reasons) = get(address, page)
+    let path = if arguments.live { "/healthz" } else { "/readyz" };
+    let (is_ready, reasons) = get(address, path)
         .map_err(|error| Failure::unreachable(format!("the node does not answer at {address}: {error}")))?;
     let reasons = reasons.trim_end();
-    say(&if json {
+    print_stdout(&if json {
         format!("{}\n", json!({"ready": is_ready, "reasons": reasons.lines().collect::<Vec<_>>()}))
     } else {
         format!("{reasons}\n")
     })?;
-    Ok(if is_ready { Exit::Done } else { Exit::Refused })
+    Ok(if is_ready { Exit::Done } else { Exit::Rejected })
 }
 
 /// Whether a page answers with success, and its text.
-fn get(address: SocketAddr, page: &str) -> std::io::Result<(bool, String)> {
-    let mut stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+fn get(address: SocketAddr, path: &str) -> std::io::Result<(bool, String)> {
+    let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     // HTTP 1.0: the answer ends with the connection, and comes in one piece.
-    write!(stream, "GET {page} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
-    let (head, text) = answer.split_once("\r\n\r\n").unwrap_or((&answer, ""));
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
+    let mut response = String::new();
+    stream.take(RESPONSE_BYTES_MAX).read_to_string(&mut response)?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
     let status = head.split_whitespace().nth(1).unwrap_or_default();
-    Ok((status == "200", text.to_owned()))
+    Ok((status == "200", body.to_owned()))
 }

@@ -5,11 +5,11 @@ mod lost;
 pub(super) mod promote;
 
 use super::Config;
-use super::backup::{KeyArguments, told};
+use super::backup::{KeyArguments, backup_error};
 use crate::confirm;
-use crate::exit::{Failure, say};
+use crate::exit::{Failure, print_stdout};
 use crate::progress;
-use crate::reach::{Reach, failure};
+use crate::connect::{ClusterArgs, failure};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::{self, Progress};
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 /// How long a problem must last before a command gives up.
 const DEBOUNCE: Duration = Duration::from_secs(5);
 /// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Begin a standby site, which follows another cluster's log archive. Start its nodes afterwards.
 #[derive(Args, Debug)]
@@ -60,68 +60,68 @@ struct StandbySite {
 
 impl StandbySite {
     fn read(file: &Path) -> Result<Self, Failure> {
-        let wrong = |reason: String| Failure::usage(format!("{}: {reason}", file.display()));
-        let text = fen_tabular::read_document_file(file).map_err(|fault| wrong(fault.to_string()))?;
-        let site: Self = fen_tabular::from_toml(&text).map_err(wrong)?;
+        let invalid = |reason: String| Failure::usage(format!("{}: {reason}", file.display()));
+        let text = fen_tabular::read_document_file(file).map_err(|error| invalid(error.to_string()))?;
+        let site: Self = fen_tabular::from_toml(&text).map_err(invalid)?;
         if site.site.trim().is_empty() || site.nodes.is_empty() {
-            return Err(wrong("site and nodes: a standby has a name and nodes".to_owned()));
+            return Err(invalid("site and nodes: a standby has a name and nodes".to_owned()));
         }
-        let folder = std::path::absolute(file).map_err(|error| wrong(error.to_string()))?;
-        let folder = folder.parent().unwrap_or(Path::new("/"));
+        let dir = std::path::absolute(file).map_err(|error| invalid(error.to_string()))?;
+        let dir = dir.parent().unwrap_or(Path::new("/"));
         Ok(Self {
-            backup: folder.join(site.backup),
-            archive: folder.join(site.archive),
-            nodes: site.nodes.iter().map(|node| folder.join(node)).collect(),
+            backup: dir.join(site.backup),
+            archive: dir.join(site.archive),
+            nodes: site.nodes.iter().map(|node| dir.join(node)).collect(),
             site: site.site,
         })
     }
 }
 
 /// Runs `fen cluster follow`.
-pub(super) fn follow(asked: &Follow, json: bool) -> Result<(), Failure> {
-    let site = StandbySite::read(&asked.file)?;
+pub(super) fn follow(options: &Follow, json: bool) -> Result<(), Failure> {
+    let site = StandbySite::read(&options.file)?;
     let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|fault| Failure::usage(fault.to_string()))?;
+    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
     let bar = progress::bytes("follow", 0);
-    let watch = |progress: Progress| {
+    let on_progress = |progress: Progress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
-    let folder = asked.keys.folder(&site.backup)?;
-    let begun = backup::follow(folder, (None, &site.site, &site.archive), &configs, asked.node, &watch);
-    let begun = begun.map_err(told)?;
+    let dir = options.keys.backup_dir(&site.backup)?;
+    let restored = backup::restore_standby(dir, (None, &site.site, &site.archive), &configs, options.node, &on_progress);
+    let restored = restored.map_err(backup_error)?;
     bar.finish_and_clear();
-    say(&if json {
-        let (site, backup, from) = (site.site, begun.backup, begun.from_cluster);
-        format!("{}\n", json!({"site": site, "backup": backup, "from": from, "nodes": begun.nodes}))
+    print_stdout(&if json {
+        let (site, backup, from) = (site.site, restored.backup, restored.from_cluster);
+        format!("{}\n", json!({"site": site, "backup": backup, "from": from, "nodes": restored.nodes}))
     } else {
         format!(
             "site {} follows cluster {}, from {} on, on nodes {:?}; start them now: fen start --config ...\n",
-            site.site, begun.from_cluster, begun.backup, begun.nodes
+            site.site, restored.from_cluster, restored.backup, restored.nodes
         )
     })
 }
 
 /// What may not be done by mistake is typed; a script says it in the command.
-fn typed(given: Option<&str>, wanted: &str, question: &str) -> Result<(), Failure> {
+fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Result<(), Failure> {
     let given = match given {
         Some(given) => given.to_owned(),
-        None if confirm::is_person_there() => confirm::ask_for(question)?,
-        None => return Err(Failure::usage(format!("nobody is there to confirm it: --confirm {wanted}"))),
+        None if confirm::is_interactive() => confirm::prompt_line(prompt)?,
+        None => return Err(Failure::usage(format!("nobody is there to confirm it: --confirm {expected}"))),
     };
-    if given.trim() == wanted {
+    if given.trim() == expected {
         return Ok(());
     }
-    Err(Failure::refused(format!("'{}' is not {wanted}: nothing was done", given.trim())))
+    Err(Failure::rejected(format!("'{}' is not {expected}: nothing was done", given.trim())))
 }
 
 /// A site's status, with the standby's errors as its directory's leader reports them. Other nodes do not know them.
-async fn status_from_leader(reach: &Reach, client: &Client) -> Result<wire::StatusReply, Failure> {
+async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result<wire::StatusReply, Failure> {
     let mut status = client.status().await.map_err(failure)?;
     let leader = status.groups.iter().find(|group| group.group == 0).map(|group| group.leader);
     let leader = status.nodes.iter().find(|node| Some(node.id) == leader && node.id != status.node);
     if let Some(leader) = leader.filter(|_| status.standby.is_some())
-        && let Ok(leader) = reach.hasty_client(&leader.client_address)
+        && let Ok(leader) = connection.probe_client(&leader.client_address)
         && let Ok(wire::StatusReply { standby: Some(standby), .. }) = leader.status().await
     {
         status.standby = Some(standby);

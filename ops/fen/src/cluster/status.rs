@@ -5,97 +5,97 @@
 
 use crate::exit::Failure;
 use crate::print::{count, plural};
-use crate::reach::{Reach, failure};
-use fen_api::standing::{Standing, StatusAnswer};
-use fen_api::troubles::name;
-use fen_api::{ClientFault, wire};
+use crate::connect::{ClusterArgs, failure};
+use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
+use fen_api::problems::name;
+use fen_api::{ClientError, wire};
 use futures_util::future::join_all;
 use serde_json::json;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Longer than a node tells again what it has found.
-const A_MOMENT: Duration = Duration::from_millis(1_200);
+const RECHECK_DELAY: Duration = Duration::from_millis(1_200);
 
 /// A node may only just have lost a leader: where it found something that does not commit, it counts what it finds a moment later.
-async fn look_again(reach: &Reach, nodes: &[wire::Node], healths: &mut [wire::HealthReply]) {
-    let is_whole = |health: &wire::HealthReply| health.groups.iter().all(|group| group.fault.is_empty());
-    if healths.iter().all(is_whole) {
+async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths: &mut [wire::HealthReply]) {
+    let is_healthy = |health: &wire::HealthReply| health.groups.iter().all(|group| group.fault.is_empty());
+    if healths.iter().all(is_healthy) {
         return;
     }
-    tokio::time::sleep(A_MOMENT).await;
-    let looking = healths.iter_mut().filter(|health| !is_whole(health)).map(|health| async move {
+    tokio::time::sleep(RECHECK_DELAY).await;
+    let rechecks = healths.iter_mut().filter(|health| !is_healthy(health)).map(|health| async move {
         let node = nodes.iter().find(|node| node.id == health.node)?;
-        *health = reach.hasty_client(&node.client_address).ok()?.health().await.ok()?;
+        *health = connection.probe_client(&node.client_address).ok()?.health().await.ok()?;
         Some(())
     });
-    let _looked = join_all(looking).await;
+    let _results = join_all(rechecks).await;
 }
 
 /// That a node does not say how it is, is trouble as well. One of an earlier release does not know the question.
-fn health_of(node: u64, told: Result<wire::HealthReply, ClientFault>) -> Option<wire::HealthReply> {
-    match told {
+fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Option<wire::HealthReply> {
+    match result {
         Ok(health) => Some(health),
-        Err(ClientFault::Refused(_)) => None,
-        Err(fault) => Some(wire::HealthReply {
+        Err(ClientError::Refused(_)) => None,
+        Err(error) => Some(wire::HealthReply {
             node,
-            refusals: vec![format!("it does not say whether it is well: {fault}")],
+            refusals: vec![format!("it does not say whether it is well: {error}")],
             ..wire::HealthReply::default()
         }),
     }
 }
 
 /// Asks one node, and then all others that it names.
-pub(super) async fn ask(reach: &Reach) -> Result<Standing, Failure> {
-    let mut client = reach.client()?;
+pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
+    let mut client = connection.client()?;
     let mut reply = client.status().await.map_err(failure)?;
     if reply.nodes.is_empty() {
         // One that has lost its disk knows no others. They know the cluster, and may refuse it.
         let others =
-            join_all(reach.each().map(|other| async move { Some((other.status().await.ok()?, other)) }));
-        let known = others.await.into_iter().flatten().find(|(told, _)| !told.nodes.is_empty());
-        let Some((told, other)) = known else {
+            join_all(connection.client_per_node().map(|other| async move { Some((other.status().await.ok()?, other)) }));
+        let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
+        let Some((response, other)) = informed else {
             let healths = health_of(reply.node, client.health().await).into_iter().collect();
-            return Ok(Standing { reply, healths, ..Standing::default() });
+            return Ok(ClusterStatus { reply, healths, ..ClusterStatus::default() });
         };
-        (client, reply) = (other, told);
+        (client, reply) = (other, response);
     }
-    let asking = reply.nodes.iter().map(|node| async move {
-        let told = async {
-            let client = reach.hasty_client(&node.client_address)?;
+    let requests = reply.nodes.iter().map(|node| async move {
+        let response = async {
+            let client = connection.probe_client(&node.client_address)?;
             let (status, health) = tokio::join!(client.status(), client.health());
             Ok((status?, health_of(node.id, health)))
         };
-        (node.id, told.await.map_err(|fault: ClientFault| fault.to_string()))
+        (node.id, response.await.map_err(|error: ClientError| error.to_string()))
     });
-    let told: Vec<(u64, Result<StatusAnswer, String>)> = join_all(asking).await;
-    let mut standing = Standing::of(reply, told);
-    look_again(reach, &standing.reply.nodes, &mut standing.healths).await;
+    let response: Vec<(u64, Result<NodeStatusResponse, String>)> = join_all(requests).await;
+    let mut overview = ClusterStatus::of(reply, response);
+    recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
     // Before the founding, and while the directory cannot commit, there is no plan to be had: who asks has no time to wait for one.
-    let is_founded = standing.reply.groups.iter().any(|group| group.group > 0);
-    let directory = standing.groups.iter().find(|group| group.group == 0);
-    if is_founded && directory.is_none_or(|directory| standing.commits(directory)) {
-        standing.plan = client.plan().await.unwrap_or_default();
+    let is_bootstrapped = overview.reply.groups.iter().any(|group| group.group > 0);
+    let directory = overview.groups.iter().find(|group| group.group == 0);
+    if is_bootstrapped && directory.is_none_or(|directory| overview.commits(directory)) {
+        overview.plan = client.plan().await.unwrap_or_default();
     }
-    standing.releases = client.releases().await.unwrap_or_default();
-    Ok(standing)
+    overview.releases = client.releases().await.unwrap_or_default();
+    Ok(overview)
 }
 
 /// What somebody who was woken wants to know first.
-fn payments(standing: &Standing) -> String {
-    if standing.reply.nodes.is_empty() {
+fn payment_summary(overview: &ClusterStatus) -> String {
+    if overview.reply.nodes.is_empty() {
         return "it takes no part".to_owned();
     }
-    if standing.reply.standby.is_some() {
+    if overview.reply.standby.is_some() {
         return "a standby".to_owned();
     }
-    if standing.reply.fence.is_some() {
+    if overview.reply.fence.is_some() {
         return "it serves nobody any more".to_owned();
     }
-    let shards = standing.groups.iter().filter(|group| group.group > 0);
-    let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| standing.commits(group));
+    let shards = overview.groups.iter().filter(|group| group.group > 0);
+    let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.commits(group));
     let names: Vec<String> = stopped.iter().map(|group| name(group.group)).collect();
-    let split = standing.reply.split.as_ref().filter(|split| split.blocks_customers);
+    let split = overview.reply.split.as_ref().filter(|split| split.blocks_customers);
     match (&paying[..], &stopped[..]) {
         (_, []) => split.map_or_else(
             || "customers can pay".to_owned(),
@@ -107,10 +107,10 @@ fn payments(standing: &Standing) -> String {
 }
 
 /// For people.
-pub(super) fn text(standing: &Standing) -> String {
-    let mut text = format!("cluster {}, seen from node {}", standing.reply.cluster_id, standing.reply.node);
-    let troubles = standing.troubles();
-    if standing.reply.nodes.is_empty() && troubles.is_empty() {
+pub(super) fn text(overview: &ClusterStatus) -> String {
+    let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
+    let problems = overview.troubles();
+    if overview.reply.nodes.is_empty() && problems.is_empty() {
         text.push_str(
             ": this node knows of no cluster\n  \
              if it was a member, its folder is lost or not mounted: start its peers and ask them, and found nothing\n  \
@@ -118,22 +118,22 @@ pub(super) fn text(standing: &Standing) -> String {
         );
         return text;
     }
-    let mut line = |words: std::fmt::Arguments<'_>| {
-        writeln!(text, "{words}").expect("writing to a string cannot fail");
+    let mut line = |args: std::fmt::Arguments<'_>| {
+        writeln!(text, "{args}").expect("writing to a string cannot fail");
     };
-    match troubles.len() {
+    match problems.len() {
         0 => line(format_args!(": all is well")),
-        some => line(format_args!(
-            ": {}; {some} {} to look at",
-            payments(standing),
-            plural(some as u64, "thing", "things")
+        problem_count => line(format_args!(
+            ": {}; {problem_count} {} to look at",
+            payment_summary(overview),
+            plural(problem_count as u64, "thing", "things")
         )),
     }
-    for trouble in &troubles {
-        line(format_args!("  ! {}", trouble.what));
-        line(format_args!("    help: {}", trouble.help));
+    for problem in &problems {
+        line(format_args!("  ! {}", problem.what));
+        line(format_args!("    help: {}", problem.help));
     }
-    if let Some(standby) = &standing.reply.standby {
+    if let Some(standby) = &overview.reply.standby {
         let seconds = standby.behind_ms.div_ceil(1_000);
         line(format_args!(
             "  site {} is a standby, {} s behind cluster {}",
@@ -142,13 +142,13 @@ pub(super) fn text(standing: &Standing) -> String {
             standby.cluster
         ));
     }
-    for step in &standing.plan {
+    for step in &overview.plan {
         line(format_args!("  under way: {step}"));
     }
-    if let Some(versions) = standing.versions() {
+    if let Some(versions) = overview.versions() {
         line(format_args!("  {versions}"));
     }
-    match standing.reply.access.as_str() {
+    match overview.reply.access.as_str() {
         "open" => {
             line(format_args!(
                 "  access is open: everybody who is let in may do everything (docs/access.md)"
@@ -160,13 +160,13 @@ pub(super) fn text(standing: &Standing) -> String {
         // Closed, as it should be; or a release that does not tell.
         _other => {}
     }
-    for node in &standing.reply.nodes {
-        let release = standing.releases.iter().find(|told| told.node == node.id && told.fault.is_empty());
-        let release = release.map_or(String::new(), |told| format!(", release {}", told.release));
+    for node in &overview.reply.nodes {
+        let release = overview.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
+        let release = release.map_or(String::new(), |info| format!(", release {}", info.release));
         let (peers, clients) = (&node.peer_address, &node.client_address);
         line(format_args!("  node {}: peers {peers}, clients {clients}{release}", node.id));
     }
-    for group in &standing.groups {
+    for group in &overview.groups {
         let leader = match group.leader {
             0 => "nobody leads".to_owned(),
             node => format!("node {node} leads"),
@@ -188,20 +188,20 @@ pub(super) fn text(standing: &Standing) -> String {
 }
 
 /// For machines.
-pub(super) fn json(standing: &Standing) -> String {
-    let nodes = standing.reply.nodes.iter().map(|node| {
-        let told = standing.releases.iter().find(|told| told.node == node.id);
-        let fault = standing.silent.iter().find(|(silent, _)| *silent == node.id).map(|(_, fault)| fault);
-        let health = standing.healths.iter().find(|health| health.node == node.id);
+pub(super) fn json(overview: &ClusterStatus) -> String {
+    let nodes = overview.reply.nodes.iter().map(|node| {
+        let info = overview.releases.iter().find(|info| info.node == node.id);
+        let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
+        let health = overview.healths.iter().find(|health| health.node == node.id);
         json!({
             "node": node.id, "peer_address": node.peer_address, "client_address": node.client_address,
-            "release": told.map(|told| &told.release), "knows": told.map(|told| told.behaviour), "fault": fault,
+            "release": info.map(|info| &info.release), "knows": info.map(|info| info.behaviour), "fault": error,
             "disk_free_bytes": health.map(|health| health.disk_free_bytes),
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
         })
     });
-    let groups = standing.groups.iter().map(|group| {
+    let groups = overview.groups.iter().map(|group| {
         let lags = group.lags.iter().map(|lag| json!({"node": lag.node, "entries": lag.entries}));
         json!({
             "group": group.group, "leader": group.leader, "term": group.term, "last_index": group.last_index,
@@ -210,22 +210,22 @@ pub(super) fn json(standing: &Standing) -> String {
         })
     });
     let mut status = json!({
-        "cluster": standing.reply.cluster_id, "node": standing.reply.node, "behaviour": standing.reply.behaviour,
-        "access": standing.reply.access,
-        "troubles": standing.troubles().iter().map(|trouble| &trouble.what).collect::<Vec<_>>(),
-        "help": standing.troubles().iter().map(|trouble| trouble.help).collect::<Vec<_>>(),
+        "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
+        "access": overview.reply.access,
+        "troubles": overview.troubles().iter().map(|problem| &problem.what).collect::<Vec<_>>(),
+        "help": overview.troubles().iter().map(|problem| problem.help).collect::<Vec<_>>(),
         "nodes": nodes.collect::<Vec<_>>(), "groups": groups.collect::<Vec<_>>(),
-        "under_way": standing.plan,
+        "under_way": overview.plan,
     });
-    if let (Some(standby), Some(status)) = (&standing.reply.standby, status.as_object_mut()) {
+    if let (Some(standby), Some(status)) = (&overview.reply.standby, status.as_object_mut()) {
         let seconds_behind = standby.behind_ms.div_ceil(1_000);
-        let told = json!({
+        let info = json!({
             "site": standby.site, "seconds_behind": seconds_behind, "cluster": standby.cluster,
             "taking_over": standby.is_taking_over,
         });
-        status.insert("standby".to_owned(), told);
+        status.insert("standby".to_owned(), info);
     }
-    if let (Some(fence), Some(status)) = (&standing.reply.fence, status.as_object_mut()) {
+    if let (Some(fence), Some(status)) = (&overview.reply.fence, status.as_object_mut()) {
         status.insert("fence".to_owned(), json!({"site": fence.site, "term": fence.term}));
     }
     format!("{status}\n")
@@ -241,7 +241,7 @@ mod tests {
             let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
             let groups = vec![wire::GroupStatus { group: 1, leader: 1, ..Default::default() }];
-            text(&Standing { reply, groups, ..Standing::default() }).lines().next().unwrap().to_owned()
+            text(&ClusterStatus { reply, groups, ..ClusterStatus::default() }).lines().next().unwrap().to_owned()
         };
         assert!(verdict(false).ends_with("all is well"));
         assert!(verdict(true).contains("some customers of shard 1 cannot pay"));

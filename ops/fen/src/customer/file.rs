@@ -1,13 +1,13 @@
 //! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which has the names that the books have not.
 
-use crate::books::{At, BooksLocation, cluster};
+use crate::books::{LedgerArguments, LedgerLocation, cluster};
 use crate::confirm;
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::print::{self, Column};
-use crate::words::sense;
+use crate::i18n::sense;
 use clap::Args;
-use fen_customers::backup::{BackupFolders, KEY_DAYS, Keys, back_up, restore as put_back};
+use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, restore as put_back};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerImport, CustomerStore, DetailField};
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, Unsettled};
@@ -18,19 +18,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Where it lies in a data directory.
-const FOLDER: &str = "customers";
+const DIR_NAME: &str = "customers";
 
 /// Customers that are entered at once.
-const AT_ONCE: usize = 500;
+const IMPORT_BATCH_SIZE: usize = 500;
 
 /// Rows that are named one by one when they are refused.
-const TOLD_MAX: usize = 20;
+const REPORTED_ROWS_MAX: usize = 20;
 
 /// The customer file beside books that are open: nobody else has it then.
-pub(super) fn of(books: &At) -> Result<Arc<dyn CustomerFile>, Failure> {
-    Ok(match books.place() {
-        BooksLocation::Directory(directory) => Arc::new(CustomerStore::new(directory.join(FOLDER), 0)),
-        BooksLocation::Cluster(reach) => Arc::new(cluster(&reach)?),
+pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
+    Ok(match books.location() {
+        LedgerLocation::Directory(directory) => Arc::new(CustomerStore::new(directory.join(DIR_NAME), 0)),
+        LedgerLocation::Cluster(connection) => Arc::new(cluster(&connection)?),
     })
 }
 
@@ -43,11 +43,11 @@ fn customers(count: u64) -> String {
 }
 
 /// Says which nodes have yet to hear of a change.
-pub(super) fn tell_missing(missing: &[String]) {
-    if !missing.is_empty() {
+pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
+    if !lagging_nodes.is_empty() {
         eprintln!(
             "fen: {}",
-            translate!("these nodes have yet to hear of it, and will: {}", missing.join("; "))
+            translate!("these nodes have yet to hear of it, and will: {}", lagging_nodes.join("; "))
         );
     }
 }
@@ -67,18 +67,18 @@ pub(super) struct Find {
     #[arg(long, value_name = "N", default_value_t = 50)]
     limit: usize,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// See [`Find`].
-pub(super) fn find(asked: &Find, json: bool) -> Result<Exit, Failure> {
-    let _books = asked.books.open()?;
-    let found = of(&asked.books)?.find(&asked.text.join(" "), asked.limit)?;
+pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
+    let _books = options.books.open()?;
+    let found = open_customer_file(&options.books)?.find(&options.text.join(" "), options.limit)?;
     if json {
-        let told = found
+        let matches = found
             .iter()
             .map(|found| json!({"customer": found.customer.to_string(), "details": found.details}));
-        say(&(json!({ "customers": told.collect::<Vec<_>>() }).to_string() + "\n"))?;
+        print_stdout(&(json!({ "customers": matches.collect::<Vec<_>>() }).to_string() + "\n"))?;
     } else if !found.is_empty() {
         let fields = [DetailField::Name, DetailField::OtherName, DetailField::Identity, DetailField::Phone];
         let columns =
@@ -87,9 +87,9 @@ pub(super) fn find(asked: &Find, json: bool) -> Result<Exit, Failure> {
             let texts = fields.iter().map(|field| found.details.get(*field).to_owned());
             std::iter::once(found.customer.to_string()).chain(texts).collect()
         });
-        say(&print::table(&columns, rows))?;
+        print_stdout(&print::table(&columns, rows))?;
     }
-    if found.is_empty() { Err(Failure::refused("nobody has such a name")) } else { Ok(Exit::Done) }
+    if found.is_empty() { Err(Failure::rejected("nobody has such a name")) } else { Ok(Exit::Done) }
 }
 
 /// Enter customers from a CSV, or change those that are there.
@@ -109,7 +109,7 @@ pub(super) struct Import {
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<TextEncoding>,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 fn encoding(name: &str) -> Result<TextEncoding, String> {
@@ -117,62 +117,62 @@ fn encoding(name: &str) -> Result<TextEncoding, String> {
 }
 
 /// See [`Import`].
-pub(super) fn import(asked: &Import, json: bool) -> Result<Exit, Failure> {
-    let _books = asked.books.open_or_new()?;
-    let file = of(&asked.books)?;
-    let unreadable =
-        |what: &dyn std::fmt::Display| Failure::usage(format!("{}: {what}", asked.file.display()));
-    let reader: Box<dyn Read> = if asked.file == Path::new("-") {
+pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
+    let _books = options.books.open_or_create()?;
+    let file = open_customer_file(&options.books)?;
+    let invalid_input =
+        |reason: &dyn std::fmt::Display| Failure::usage(format!("{}: {reason}", options.file.display()));
+    let reader: Box<dyn Read> = if options.file == Path::new("-") {
         Box::new(std::io::stdin())
     } else {
         Box::new(
-            File::open(&asked.file)
-                .map_err(|error| Failure::unreachable(format!("{}: {error}", asked.file.display())))?,
+            File::open(&options.file)
+                .map_err(|error| Failure::unreachable(format!("{}: {error}", options.file.display())))?,
         )
     };
-    let mut rows = CustomerImport::open(reader, asked.encoding).map_err(|what| unreadable(&what))?;
+    let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
     let unknown = rows.unknown_columns().join(", ");
     if !unknown.is_empty() {
         eprintln!("fen: {}", translate!("these columns are not known and not kept: {}", unknown));
     }
-    let (mut entered, mut refused, mut some, mut missing) = (0_u64, Vec::new(), Vec::new(), Vec::new());
-    let mut is_over = false;
-    while !is_over {
+    let (mut imported, mut rejected, mut batch, mut lagging_nodes) = (0_u64, Vec::new(), Vec::new(), Vec::new());
+    let mut is_finished = false;
+    while !is_finished {
         match rows.next_row() {
-            Ok(Some(row)) => some.push((row.customer, row.details)),
-            Ok(None) => is_over = true,
-            Err((line, what)) => refused.push((line, what)),
+            Ok(Some(row)) => batch.push((row.customer, row.details)),
+            Ok(None) => is_finished = true,
+            Err((line, reason)) => rejected.push((line, reason)),
         }
-        if some.len() >= AT_ONCE || (is_over && !some.is_empty()) {
-            let count = some.len() as u64;
-            match file.change(std::mem::take(&mut some)) {
-                Ok(told) => {
-                    entered += count;
-                    missing = told;
+        if batch.len() >= IMPORT_BATCH_SIZE || (is_finished && !batch.is_empty()) {
+            let count = batch.len() as u64;
+            match file.change(std::mem::take(&mut batch)) {
+                Ok(lagging) => {
+                    imported += count;
+                    lagging_nodes = lagging;
                 }
-                Err(fault) => {
+                Err(error) => {
                     return Err(
-                        Failure::from(fault).help(translate!("{} customers were entered before", entered))
+                        Failure::from(error).help(translate!("{} customers were entered before", imported))
                     );
                 }
             }
         }
     }
-    tell_missing(&missing);
+    report_lagging_nodes(&lagging_nodes);
     if json {
-        let refused: Vec<String> =
-            refused.iter().map(|(line, what)| format!("line {line}: {what}")).collect();
-        say(&(json!({ "entered": entered, "refused": refused }).to_string() + "\n"))?;
+        let rejected: Vec<String> =
+            rejected.iter().map(|(line, reason)| format!("line {line}: {reason}")).collect();
+        print_stdout(&(json!({ "entered": imported, "refused": rejected }).to_string() + "\n"))?;
     } else {
-        for (line, what) in refused.iter().take(TOLD_MAX) {
-            eprintln!("fen: {}", translate!("line {}: {}", line, what));
+        for (line, reason) in rejected.iter().take(REPORTED_ROWS_MAX) {
+            eprintln!("fen: {}", translate!("line {}: {}", line, reason));
         }
-        if refused.len() > TOLD_MAX {
-            eprintln!("fen: {}", translate!("and {} more rows", refused.len() - TOLD_MAX));
+        if rejected.len() > REPORTED_ROWS_MAX {
+            eprintln!("fen: {}", translate!("and {} more rows", rejected.len() - REPORTED_ROWS_MAX));
         }
-        say(&translate!("Entered {}, refused {} rows.\n", customers(entered), refused.len()))?;
+        print_stdout(&translate!("Entered {}, refused {} rows.\n", customers(imported), rejected.len()))?;
     }
-    Ok(if refused.is_empty() { Exit::Done } else { Exit::Refused })
+    Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 /// Erase a customer's name, address and contacts for good, by destroying the key to them.
@@ -188,28 +188,28 @@ pub(super) struct Erase {
     #[arg(value_name = "CUSTOMER", value_parser = id)]
     customer: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// See [`Erase`].
-pub(super) fn erase(asked: &Erase, json: bool) -> Result<Exit, Failure> {
-    let (desk, number) = (asked.books.open()?, customer::of(asked.customer));
-    match customer::unsettled(desk.as_ref(), &customer::accounts(desk.as_ref(), number)?)? {
+pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
+    let (connection, number) = (options.books.open()?, customer::of(options.customer));
+    match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
         None => {}
-        Some(left) => {
+        Some(item) => {
             return Err(
-                unsettled(&left).help("settle it first: who has money here, or owes some, has a name")
+                unsettled(&item).help("settle it first: who has money here, or owes some, has a name")
             );
         }
     }
-    if confirm::is_person_there()
-        && !confirm::ask(&translate!("Erase all that is kept of customer {}, for good?", number))?
+    if confirm::is_interactive()
+        && !confirm::prompt_yes_no(&translate!("Erase all that is kept of customer {}, for good?", number))?
     {
-        return Err(Failure::refused("nothing was erased"));
+        return Err(Failure::rejected("nothing was erased"));
     }
-    let missing = of(&asked.books)?.erase(number)?;
-    tell_missing(&missing);
-    say(&if json {
+    let lagging_nodes = open_customer_file(&options.books)?.erase(number)?;
+    report_lagging_nodes(&lagging_nodes);
+    print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
     } else {
         translate!("Erased the name and the contacts of customer {}.\n", number)
@@ -218,8 +218,8 @@ pub(super) fn erase(asked: &Erase, json: bool) -> Result<Exit, Failure> {
 }
 
 /// What keeps a customer from being let go, in words.
-pub(super) fn unsettled(left: &Unsettled) -> Failure {
-    Failure::refused(match left {
+pub(super) fn unsettled(item: &Unsettled) -> Failure {
+    Failure::rejected(match item {
         Unsettled::Account(account) => translate!("account {} is not settled", print::id(account.get())),
         Unsettled::Loan(loan) => translate!("loan {} is not paid back", loan),
     })
@@ -240,10 +240,10 @@ struct Folders {
 }
 
 impl Folders {
-    fn open(&self) -> Result<BackupFolders, Failure> {
-        let key = self.key.as_deref().map(Keys::in_file).transpose();
-        let sealed_by = key.map_err(|reason| Failure::usage(translate!("key: {}", reason)))?.map(Arc::new);
-        Ok(BackupFolders { records: self.records.clone(), keys: self.keys.clone(), sealed_by })
+    fn open(&self) -> Result<BackupDirs, Failure> {
+        let key = self.key.as_deref().map(Keys::from_file).transpose();
+        let encryption_keys = key.map_err(|reason| Failure::usage(translate!("key: {}", reason)))?.map(Arc::new);
+        Ok(BackupDirs { records: self.records.clone(), keys: self.keys.clone(), encryption_keys })
     }
 }
 
@@ -257,25 +257,25 @@ pub(super) struct Backup {
     #[command(flatten)]
     folders: Folders,
     /// For how many days copies of the keys are kept.
-    #[arg(long, value_name = "DAYS", default_value_t = KEY_DAYS)]
+    #[arg(long, value_name = "DAYS", default_value_t = KEY_RETENTION_DAYS)]
     key_days: u32,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// See [`Backup`].
-pub(super) fn backup(asked: &Backup, json: bool) -> Result<Exit, Failure> {
-    let _books = asked.books.open()?;
-    let done = back_up(of(&asked.books)?.as_ref(), &asked.folders.open()?, asked.key_days)?;
-    say(&if json {
-        json!({"customers": done.customers, "expired": done.expired}).to_string() + "\n"
+pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
+    let _books = options.books.open()?;
+    let summary = back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
+    print_stdout(&if json {
+        json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
     } else {
-        let (copied, expired) = (customers(done.customers), done.expired);
+        let (copied, expired) = (customers(summary.customers), summary.expired);
         translate!(
             "Copied {}. Deleted {} copies of keys that were older than {} days.\n",
             copied,
             expired,
-            asked.key_days
+            options.key_days
         )
     })?;
     Ok(Exit::Done)
@@ -297,9 +297,9 @@ pub(super) struct Restore {
 }
 
 /// See [`Restore`].
-pub(super) fn restore(asked: &Restore, json: bool) -> Result<Exit, Failure> {
-    let restored = put_back(&asked.folders.open()?, &CustomerStore::new(asked.data.join(FOLDER), 0))?;
-    say(&if json {
+pub(super) fn restore(options: &Restore, json: bool) -> Result<Exit, Failure> {
+    let restored = put_back(&options.folders.open()?, &CustomerStore::new(options.data.join(DIR_NAME), 0))?;
+    print_stdout(&if json {
         json!({ "customers": restored }).to_string() + "\n"
     } else {
         translate!("Restored {}.\n", customers(restored))
@@ -335,7 +335,7 @@ pub(super) struct DetailOptions {
 
 impl DetailOptions {
     /// What is stated; `None` where nothing is.
-    pub(super) fn stated(&self) -> Option<CustomerDetails> {
+    pub(super) fn specified(&self) -> Option<CustomerDetails> {
         let texts = [
             &self.name,
             &self.other_name,
@@ -345,10 +345,10 @@ impl DetailOptions {
             &self.email,
             &self.notes,
         ];
-        let stated =
+        let specified =
             DetailField::ALL.into_iter().zip(texts).filter_map(|(field, text)| Some((field, text.as_ref()?)));
         let details =
-            stated.fold(CustomerDetails::default(), |details, (field, text)| details.with(field, text));
+            specified.fold(CustomerDetails::default(), |details, (field, text)| details.with(field, text));
         (!details.is_empty()).then_some(details)
     }
 }

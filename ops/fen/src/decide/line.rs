@@ -4,13 +4,13 @@ use super::{LineDecider, now};
 use crate::exit::Failure;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, Scratch};
-use fen_json::{Json, Path, Wrong, id, required, text};
-use fen_workflows::credit::case::{Edge, Field, LineFaults, of_fields};
+use fen_json::{Json, Path, FieldError, id, required, text};
+use fen_workflows::credit::case::{ParseContext, Field, LineErrors, from_fields};
 use std::collections::BTreeMap;
 
 const OP: &str = "decide";
 /// What a line has beside a case.
-const BESIDE: [&str; 3] = ["op", "policy", "disburse"];
+const NON_CASE_FIELDS: [&str; 3] = ["op", "policy", "disburse"];
 
 /// Whether a line asks for a decision.
 pub(crate) fn is_decision(fields: &[Field]) -> bool {
@@ -18,47 +18,47 @@ pub(crate) fn is_decision(fields: &[Field]) -> bool {
 }
 
 /// A policy that was named before, with the order in which features came last.
-struct Known<'b> {
-    desk: LineDecider<'b>,
-    order: Vec<usize>,
+struct LoadedPolicy<'b> {
+    line_decider: LineDecider<'b>,
+    feature_order: Vec<usize>,
 }
 
 /// The policies of a session, each read when it is first named.
 #[derive(Default)]
-pub(crate) struct Desks<'b> {
-    known: BTreeMap<(String, Option<u128>), Known<'b>>,
+pub(crate) struct PolicyCache<'b> {
+    loaded: BTreeMap<(String, Option<u128>), LoadedPolicy<'b>>,
     scratch: Scratch,
 }
 
-impl<'b> Desks<'b> {
+impl<'b> PolicyCache<'b> {
     /// Decides a case, records it, and pays out where that is asked for.
-    pub(crate) fn answer(
+    pub(crate) fn decide_line(
         &mut self,
         books: &'b dyn Connection,
         mut fields: Vec<Field>,
-    ) -> Result<Result<String, Wrong>, Failure> {
-        let known = match named(&fields).and_then(|named| self.open(books, named)) {
-            Ok(known) => known,
-            Err(wrong) => return Ok(Err(wrong)),
+    ) -> Result<Result<String, FieldError>, Failure> {
+        let loaded = match parse_policy_key(&fields).and_then(|policy_key| self.open(books, policy_key)) {
+            Ok(loaded) => loaded,
+            Err(invalid) => return Ok(Err(invalid)),
         };
-        fields.retain(|(name, _)| !BESIDE.contains(&name.as_ref()));
-        let Known { desk, order } = self.known.get_mut(&known).expect("it was opened");
-        let decider = desk.credit.decider();
-        let mut reader = FeatureReader::after(decider.schema(), std::mem::take(order));
-        let edge = Edge { policy: decider.policy(), decided_at: &|_| now() };
-        let case = of_fields(&fields, 0, &mut reader, &edge);
-        *order = reader.into_order();
-        let case = case.and_then(|case| match desk.credit.lacks(&case) {
-            Some((field, what)) => Err(LineFaults::new(0, field, what)),
+        fields.retain(|(name, _)| !NON_CASE_FIELDS.contains(&name.as_ref()));
+        let LoadedPolicy { line_decider, feature_order } = self.loaded.get_mut(&loaded).expect("it was opened");
+        let decider = line_decider.credit.decider();
+        let mut reader = FeatureReader::with_order(decider.schema(), std::mem::take(feature_order));
+        let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now() };
+        let case = from_fields(&fields, 0, &mut reader, &case_context);
+        *feature_order = reader.into_order();
+        let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
+            Some((field, reason)) => Err(LineErrors::new(0, field, reason)),
             None => Ok(case),
         });
-        let answer = match case {
-            Ok(case) => desk.answer(&case, 0, &mut self.scratch)?,
-            Err(faults) => Err(faults),
+        let decide_line = match case {
+            Ok(case) => line_decider.decide_case(&case, 0, &mut self.scratch)?,
+            Err(errors) => Err(errors),
         };
-        Ok(match answer {
-            Ok((answer, _is_done)) => Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", answer.trim_end())),
-            Err(LineFaults { field, reason, .. }) => Err(Wrong { field, reason }),
+        Ok(match decide_line {
+            Ok((decide_line, _is_done)) => Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", decide_line.trim_end())),
+            Err(LineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
         })
     }
 
@@ -66,24 +66,24 @@ impl<'b> Desks<'b> {
     fn open(
         &mut self,
         books: &'b dyn Connection,
-        named: (String, Option<u128>),
-    ) -> Result<(String, Option<u128>), Wrong> {
-        if self.known.contains_key(&named) {
-            return Ok(named);
+        policy_key: (String, Option<u128>),
+    ) -> Result<(String, Option<u128>), FieldError> {
+        if self.loaded.contains_key(&policy_key) {
+            return Ok(policy_key);
         }
-        let wrong = |field: &str, failure: &Failure| Path::Line.field(field).wrong(failure.to_string());
-        let (policy, disburse) = &named;
-        let desk = LineDecider::open(policy.as_ref(), Some(books), *disburse, true);
-        let desk = desk.map_err(|failure| wrong("policy", &failure))?;
-        desk.can_pay_out().map_err(|failure| wrong("disburse", &failure))?;
-        self.known.insert(named.clone(), Known { desk, order: Vec::new() });
-        Ok(named)
+        let invalid = |field: &str, failure: &Failure| Path::Root.field(field).error(failure.to_string());
+        let (policy, disburse) = &policy_key;
+        let line_decider = LineDecider::open(policy.as_ref(), Some(books), *disburse, true);
+        let line_decider = line_decider.map_err(|failure| invalid("policy", &failure))?;
+        line_decider.check_disbursable().map_err(|failure| invalid("disburse", &failure))?;
+        self.loaded.insert(policy_key.clone(), LoadedPolicy { line_decider, feature_order: Vec::new() });
+        Ok(policy_key)
     }
 }
 
 /// The policy that a line names, and the product under which it pays out.
-fn named(fields: &[Field]) -> Result<(String, Option<u128>), Wrong> {
-    let line = Path::Line;
+fn parse_policy_key(fields: &[Field]) -> Result<(String, Option<u128>), FieldError> {
+    let line = Path::Root;
     let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);
     let policy = text(required(find("policy"), &line, "policy")?, &line.field("policy"))?;
     let disburse = find("disburse").map(|value| id(value, &line.field("disburse"))).transpose()?;

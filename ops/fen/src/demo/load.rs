@@ -3,9 +3,9 @@
 //! A figure for the tour, not a benchmark: it is short, and says so. `fen bench` measures.
 
 use super::heading;
-use super::story::{account, payment};
+use super::bank_day::{account, payment};
 use crate::exit::Failure;
-use crate::faults::broken;
+use crate::errors::ledger_stopped;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, EVENTS_MAX};
 use fen_ledger::{Body, Ledger};
@@ -16,32 +16,32 @@ const ACCOUNTS: u128 = 100_000;
 /// In a build without optimisation the tour must not take minutes.
 const BATCHES: u128 = if cfg!(debug_assertions) { 10 } else { 120 };
 /// Batches under way at a time, so that the disk and the book are both busy.
-const UNDER_WAY_MAX: usize = 8;
+const IN_FLIGHT_MAX: usize = 8;
 const FIRST_ID: u128 = 1 << 64;
 
 /// What the load did.
-pub(super) struct Load {
+pub(super) struct LoadReport {
     /// Posted.
     pub(super) transfers: u64,
     seconds: f64,
 }
 
 /// Opens the accounts and posts between them.
-pub(super) fn run(ledger: &Ledger) -> Result<Load, Failure> {
+pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     let ids: Vec<u128> = (0..ACCOUNTS).collect();
     for ids in ids.chunks(EVENTS_MAX) {
         let accounts: Vec<_> =
             ids.iter().map(|index| account(customer(*index), AccountFlags::NONE)).collect();
-        ledger.create_accounts(&accounts).map_err(|fault| broken(&fault))?;
+        ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
     }
     let batches: Vec<Body> = (0..BATCHES).map(batch).collect();
-    let begun = Instant::now();
-    let mut under_way = VecDeque::new();
+    let started = Instant::now();
+    let mut in_flight = VecDeque::new();
     let mut transfers = 0_u64;
-    let mut settle = |ticket: fen_ledger::Ticket| -> Result<(), Failure> {
-        let reply = ticket.wait().map_err(|fault| broken(&fault))?;
+    let mut await_batch = |ticket: fen_ledger::Ticket| -> Result<(), Failure> {
+        let reply = ticket.wait().map_err(|error| ledger_stopped(&error))?;
         let fen_ledger::Reply::Transfers(outcomes) = reply else {
-            return Err(Failure::refused("the ledger answered another command"));
+            return Err(Failure::rejected("the ledger answered another command"));
         };
         let created =
             |status: fen_book::CreateTransferStatus| status == fen_book::CreateTransferStatus::Created;
@@ -49,13 +49,13 @@ pub(super) fn run(ledger: &Ledger) -> Result<Load, Failure> {
         Ok(())
     };
     for body in batches {
-        if under_way.len() == UNDER_WAY_MAX {
-            under_way.pop_front().map_or(Ok(()), &mut settle)?;
+        if in_flight.len() == IN_FLIGHT_MAX {
+            in_flight.pop_front().map_or(Ok(()), &mut await_batch)?;
         }
-        under_way.push_back(ledger.submit(body).map_err(|fault| broken(&fault))?);
+        in_flight.push_back(ledger.submit(body).map_err(|error| ledger_stopped(&error))?);
     }
-    under_way.into_iter().try_for_each(settle)?;
-    Ok(Load { transfers, seconds: begun.elapsed().as_secs_f64() })
+    in_flight.into_iter().try_for_each(await_batch)?;
+    Ok(LoadReport { transfers, seconds: started.elapsed().as_secs_f64() })
 }
 
 fn customer(index: u128) -> AccountId {
@@ -74,14 +74,14 @@ fn batch(number: u128) -> Body {
     Body::Transfers(payments.collect())
 }
 
-impl Load {
+impl LoadReport {
     /// Posted a second.
     pub(super) fn per_second(&self) -> f64 {
         // Counts of a tour are far below 2^52, where a float would begin to round them.
         f64::from(u32::try_from(self.transfers).unwrap_or(u32::MAX)) / self.seconds.max(1e-9)
     }
 
-    pub(super) fn words(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let build = if cfg!(debug_assertions) {
             " This build is not optimised: cargo run --release -- demo."
         } else if env!("FEN_PROFILE") == "quick" {

@@ -1,12 +1,12 @@
 //! `fen gl adjust`: late entries, such as an auditor's adjustments.
 
-use super::Charted;
+use super::ChartArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::{day, id};
-use crate::order::{self, send, tell};
+use crate::order::{self, send, print_outcome};
 use crate::print;
 use clap::Args;
-use fen_accounting::days::must_be_closed;
+use fen_accounting::days::ensure_closed;
 use fen_accounting::late;
 use fen_book::{AccountId, TransferId};
 use fen_terms::Day;
@@ -39,14 +39,14 @@ pub(super) struct Adjust {
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<u128>,
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
 }
 
 /// Runs the command.
 pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
     let Adjust { date, debit, credit, .. } = arguments;
     let books = arguments.charted.books.open()?;
-    must_be_closed(books.as_ref(), *date)?;
+    ensure_closed(books.as_ref(), *date)?;
     let ledger = order::account(books.as_ref(), *debit)?.ledger.get();
     let amount = order::amount(&arguments.amount, ledger)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
@@ -56,7 +56,7 @@ pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
         "amount": amount.to_string(), "ledger": ledger, "code": entry.code.get(), "user_data_32": entry.user_data_32,
         "user_data_128": entry.user_data_128.to_string()});
     let outcome = send(books.as_ref(), &json!({"op": "create_transfers", "events": [event]}))?;
-    let words = translate!(
+    let message = translate!(
         "Debited {} and credited {} {}; it counts on {}.\n  entry {}",
         print::id(*debit),
         print::id(*credit),
@@ -64,5 +64,5 @@ pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
         date,
         print::id(id)
     );
-    tell(&outcome, &[("id", id)], &words, json)
+    print_outcome(&outcome, &[("id", id)], &message, json)
 }

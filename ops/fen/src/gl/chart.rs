@@ -1,12 +1,12 @@
 //! `fen gl chart`: checks a chart of accounts, by itself or against books.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count, plural};
-use crate::words::{self, sense, translate};
+use crate::i18n::{self, sense, translate};
 use clap::Args;
-use fen_accounting::chart::Missing;
-use fen_accounting::held::{accounts, held};
+use fen_accounting::chart::UnmappedSource;
+use fen_accounting::balances::{accounts, source_balances};
 use fen_accounting::{BalanceSource, Chart, ChartAccount};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_connection::Connection;
@@ -35,16 +35,16 @@ pub(super) struct Arguments {
 /// What the books say of a chart.
 #[derive(Default)]
 struct ChartComparison {
-    missing: Vec<Missing>,
+    missing: Vec<UnmappedSource>,
     unknown: Vec<String>,
     unused: Vec<u16>,
 }
 
-fn against(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
-    let all = held(books, None, &|role| chart.splits(role))?;
+fn compare(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
+    let all = source_balances(books, None, &|role| chart.splits_by_product(role))?;
     // Every product has the account of every role: one role's are enough to know them.
     let mut products = Vec::new();
-    for ledger in all.iter().map(|held| held.ledger).collect::<std::collections::BTreeSet<_>>() {
+    for ledger in all.iter().map(|balance| balance.ledger).collect::<std::collections::BTreeSet<_>>() {
         for account in accounts(books, ledger, CONTROL_CODE)? {
             if let BalanceSource::Loans { product: Some(product), .. } = BalanceSource::of(&account) {
                 products.push(product);
@@ -62,52 +62,52 @@ fn against(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Fai
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Arguments { chart: path, books } = arguments;
     let chart = super::read_chart(path)?;
-    let is_alone = books.is_missing();
-    let held = if is_alone {
+    let is_standalone = books.is_missing();
+    let comparison = if is_standalone {
         ChartComparison::default()
     } else {
-        against(&chart, At::from(books.clone()).open()?.as_ref())?
+        compare(&chart, LedgerArguments::from(books.clone()).open()?.as_ref())?
     };
-    let is_whole = held.missing.is_empty() && held.unknown.is_empty();
-    say(&if json { in_json(&chart, &held) } else { in_words(&chart, &held, is_alone) })?;
-    if is_whole {
+    let is_complete = comparison.missing.is_empty() && comparison.unknown.is_empty();
+    print_stdout(&if json { to_json(&chart, &comparison) } else { to_text(&chart, &comparison, is_standalone) })?;
+    if is_complete {
         return Ok(Exit::Done);
     }
-    let missing = held.missing.iter().map(|missing| {
+    let missing = comparison.missing.iter().map(|missing| {
         let accounts = plural(missing.accounts, "account", "accounts");
-        translate!("{} has no place: {} {}", missing.what(), count(missing.accounts), accounts)
+        translate!("{} has no place: {} {}", missing.description(), count(missing.accounts), accounts)
     });
-    let faults: Vec<String> =
-        missing.chain(held.unknown).map(|what| format!("{}: {what}", path.display())).collect();
-    let failure = Failure::refused(faults.join("\n"));
-    let remedies: Vec<String> = held.missing.iter().map(Missing::remedy).collect();
+    let errors: Vec<String> =
+        missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
+    let failure = Failure::rejected(errors.join("\n"));
+    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedSource::remedy).collect();
     if remedies.is_empty() {
         return Err(failure);
     }
-    let words =
+    let advice =
         translate("add codes and roles to accounts of the chart, or these lines with your number and name");
-    Err(failure.help(format!("{words}:\n\n{}", remedies.join("\n\n"))))
+    Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 
 /// The accounts that the file states: the balance sheet adds others for what is overdrawn.
-fn of_the_file(chart: &Chart) -> impl Iterator<Item = &ChartAccount> {
+fn declared_accounts(chart: &Chart) -> impl Iterator<Item = &ChartAccount> {
     chart.accounts.iter().filter(|account| account.line > 0)
 }
 
 /// What stands under an account.
 fn sources(account: &ChartAccount) -> String {
     let codes = account.codes.iter().map(ToString::to_string);
-    let roles = account.roles.iter().map(|role| words::named(role.name()));
+    let roles = account.roles.iter().map(|role| i18n::display_name(role.name()));
     let mut all = codes.chain(roles).collect::<Vec<_>>().join(", ");
     if !account.products.is_empty() {
         let products: Vec<String> = account.products.iter().map(|product| print::id(*product)).collect();
-        let what = plural(products.len() as u64, "product", "products");
-        all += &translate!(" (of {} {})", what, products.join(", "));
+        let noun = plural(products.len() as u64, "product", "products");
+        all += &translate!(" (of {} {})", noun, products.join(", "));
     }
     all
 }
 
-fn in_words(chart: &Chart, held: &ChartComparison, is_alone: bool) -> String {
+fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> String {
     let columns = [
         Column::Text(sense("account (of a chart)")),
         Column::Text("name"),
@@ -115,7 +115,7 @@ fn in_words(chart: &Chart, held: &ChartComparison, is_alone: bool) -> String {
         Column::Text("branch"),
         Column::Text("codes and control roles"),
     ];
-    let rows = of_the_file(chart).map(|account| {
+    let rows = declared_accounts(chart).map(|account| {
         let ChartAccount { number, name, kind, branch, .. } = account;
         vec![
             number.clone(),
@@ -126,11 +126,11 @@ fn in_words(chart: &Chart, held: &ChartComparison, is_alone: bool) -> String {
         ]
     });
     let mut out = translate!("{}, in {}\n\n{}\n", chart.name, chart.currency, print::table(&columns, rows));
-    if !held.unused.is_empty() {
-        let codes: Vec<String> = held.unused.iter().map(ToString::to_string).collect();
+    if !comparison.unused.is_empty() {
+        let codes: Vec<String> = comparison.unused.iter().map(ToString::to_string).collect();
         out += &translate!("No account in the books has code {} yet.\n", codes.join(", "));
     }
-    out += &match (is_alone, held.missing.is_empty() && held.unknown.is_empty()) {
+    out += &match (is_standalone, comparison.missing.is_empty() && comparison.unknown.is_empty()) {
         (true, _) => {
             translate!(
                 "Nothing has two places. With --data or --endpoint the chart is held against the books.\n"
@@ -142,19 +142,19 @@ fn in_words(chart: &Chart, held: &ChartComparison, is_alone: bool) -> String {
     out
 }
 
-fn in_json(chart: &Chart, held: &ChartComparison) -> String {
+fn to_json(chart: &Chart, comparison: &ChartComparison) -> String {
     let account = |account: &ChartAccount| {
         let roles: Vec<&str> = account.roles.iter().map(|role| role.name()).collect();
         let products: Vec<String> = account.products.iter().map(ToString::to_string).collect();
         json!({"number": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
             "codes": account.codes, "roles": roles, "products": products})
     };
-    let missing = |missing: &Missing| json!({"what": missing.what(), "accounts": missing.accounts, "add": missing.remedy()});
-    let told = json!({
+    let missing = |missing: &UnmappedSource| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.remedy()});
+    let object = json!({
         "name": chart.name, "currency": chart.currency.code(),
-        "accounts": of_the_file(chart).map(account).collect::<Vec<_>>(),
-        "missing": held.missing.iter().map(missing).collect::<Vec<_>>(),
-        "unknown": held.unknown, "unused_codes": held.unused,
+        "accounts": declared_accounts(chart).map(account).collect::<Vec<_>>(),
+        "missing": comparison.missing.iter().map(missing).collect::<Vec<_>>(),
+        "unknown": comparison.unknown, "unused_codes": comparison.unused,
     });
-    told.to_string() + "\n"
+    object.to_string() + "\n"
 }

@@ -1,17 +1,17 @@
 //! `fen gl close`: the end of a month, a quarter or a year.
 
 use super::period::{self, ReportPeriod};
-use super::{Charted, money};
-use crate::exit::{Exit, Failure, say};
-use crate::order::tell;
+use super::{ChartArguments, money};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::order::print_outcome;
 use crate::print::{self, Column, count, plural};
-use crate::words::{sense, translate};
+use crate::i18n::{sense, translate};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::close::{self, Closing, ClosingLine};
-use fen_accounting::forgotten::{self, Forgotten};
-use fen_accounting::{AccountingFault, Chart, PostingSide};
-use fen_connection::BooksFault;
+use fen_accounting::omissions::{self, Omission};
+use fen_accounting::{AccountingError, Chart, PostingSide};
+use fen_connection::ConnectionError;
 use fen_terms::Day;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -39,7 +39,7 @@ pub(super) struct Arguments {
     #[arg(value_name = "PERIOD", value_parser = ReportPeriod::parse)]
     period: ReportPeriod,
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
     /// Exchange rates of the year's days: a CSV with the columns currency and rate, and date.
     #[arg(long, value_name = "FILE")]
     rates: Option<PathBuf>,
@@ -59,42 +59,42 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let rates = arguments.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let books = arguments.charted.books.open()?;
     let closing = close::plan(books.as_ref(), &chart, year, rates.as_ref())?;
-    let forgotten = forgotten::at_the_end(books.as_ref(), &chart, rates.as_ref(), year)?;
-    let done = if arguments.preview {
+    let omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
+    let posted_counts = if arguments.preview {
         None
     } else {
-        let done = closing.carry_out(books.as_ref())?;
+        let posted_counts = closing.execute(books.as_ref())?;
         period::close(books.as_ref(), last)?;
-        Some(done)
+        Some(posted_counts)
     };
-    say(&if json {
-        in_json(&chart, &closing, done, &forgotten)
+    print_stdout(&if json {
+        to_json(&chart, &closing, posted_counts, &omissions)
     } else {
-        let notes = notes(&forgotten, year, &arguments.charted.arguments());
-        in_words(&chart, &closing, done) + &notes
+        let notes = notes(&omissions, year, &arguments.charted.arguments());
+        to_text(&chart, &closing, posted_counts) + &notes
     })?;
     Ok(Exit::Done)
 }
 
 /// A month or a quarter posts nothing.
 fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) -> Result<Exit, Failure> {
-    let Arguments { charted, rates, preview, .. } = arguments;
-    let books = charted.books.open()?;
+    let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
+    let books = chart_arguments.books.open()?;
     // What seems forgotten is seen with the help of a chart; without one the month is closed all the same.
-    let chart = (charted.chart.exists() || rates.is_some()).then(|| charted.read()).transpose()?;
+    let chart = (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
     let period = BusinessYear { first, last };
-    let mut forgotten = Vec::new();
+    let mut omissions = Vec::new();
     if let Some(chart) = &chart {
         let rates = rates.as_deref().map(|path| super::read_rates(chart, path)).transpose()?;
-        forgotten = match forgotten::at_the_end(books.as_ref(), chart, rates.as_ref(), period) {
+        omissions = match omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period) {
             // Who runs the nodes closes months, too, and sees no sums.
-            Err(AccountingFault::Books(BooksFault::Refused(_))) => Vec::new(),
-            told => told?,
+            Err(AccountingError::Books(ConnectionError::Rejected(_))) => Vec::new(),
+            result => result?,
         };
     }
-    let notes = notes(&forgotten, period, &charted.arguments());
+    let notes = notes(&omissions, period, &chart_arguments.arguments());
     if *preview {
-        say(&translate!(
+        print_stdout(&translate!(
             "Events would bear no value date up to {} any more; nothing is posted.\n{}",
             last,
             notes
@@ -103,37 +103,37 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     }
     let mut outcome = period::close(books.as_ref(), last)?;
     if let Some(fields) = outcome.result.as_object_mut() {
-        let forgotten: Vec<String> = forgotten.iter().map(ToString::to_string).collect();
-        fields.insert("forgotten".to_owned(), json!(forgotten));
+        let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
+        fields.insert("forgotten".to_owned(), json!(omissions));
     }
-    let words = translate!(
+    let message = translate!(
         "Closed {} to {}: no event bears a value date up to {} any more.\n{}",
         first,
         last,
         last,
         notes
     );
-    tell(&outcome, &[], words.trim_end(), json)
+    print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
 /// What seems forgotten, and what to do about it.
-fn notes(forgotten: &[Forgotten], year: BusinessYear, at: &str) -> String {
-    if forgotten.is_empty() {
+fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> String {
+    if omissions.is_empty() {
         return String::new();
     }
     let mut out = translate!("\nSeems forgotten:\n");
-    for what in forgotten {
-        writeln!(out, "  {what}").expect("writing to a string cannot fail");
+    for omission in omissions {
+        writeln!(out, "  {omission}").expect("writing to a string cannot fail");
     }
-    if forgotten.iter().any(|what| matches!(what, Forgotten::Revaluation { .. })) {
+    if omissions.iter().any(|omission| matches!(omission, Omission::Revaluation { .. })) {
         let (last, name) = (year.last, period_name(year));
         out += &translate!(
             "To book it into {} all the same: fen gl reopen {}{}, fen gl revalue --on {} --rates FILE{}, then this command again.\n",
             name,
             name,
-            at,
+            ledger_arguments,
             last,
-            at
+            ledger_arguments
         );
     }
     out
@@ -151,7 +151,7 @@ fn period_name(year: BusinessYear) -> String {
     )
 }
 
-fn in_words(chart: &Chart, closing: &Closing, done: Option<(usize, usize)>) -> String {
+fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize)>) -> String {
     let year = closing.year;
     if closing.lines.is_empty() {
         return translate!("{} has no income and no expense: there is nothing to close.\n", year);
@@ -161,31 +161,31 @@ fn in_words(chart: &Chart, closing: &Closing, done: Option<(usize, usize)>) -> S
         Column::Text("name"),
         Column::Text("in the books"),
         Column::Text("currency"),
-        Column::Figure("debit"),
-        Column::Figure("credit"),
+        Column::Number("debit"),
+        Column::Number("credit"),
     ];
     let rows = closing.lines.iter().map(|line| {
-        let ClosingLine { place, ledger, side, amount, account, .. } = *line;
-        let of_chart = &chart.accounts[place];
+        let ClosingLine { chart_index: place, ledger, side, amount, account, .. } = *line;
+        let chart_account = &chart.accounts[place];
         let amount = print::unsigned_money(ledger, amount);
         // What was earned stands on the credit, and is taken away by a debit.
         let (debit, credit) =
             if side == PostingSide::Credit { (amount, String::new()) } else { (String::new(), amount) };
         let name = print::account_name(account).replace('_', " ");
-        vec![of_chart.number.clone(), of_chart.name.clone(), name, print::currency(ledger), debit, credit]
+        vec![chart_account.number.clone(), chart_account.name.clone(), name, print::currency(ledger), debit, credit]
     });
     let mut out = print::table(&columns, rows) + "\n";
     for (ledger, result) in &closing.results {
         let (side, amount) = result.net();
-        let what = if side == PostingSide::Credit { translate("profit") } else { sense("loss (of a year)") };
-        out += &translate!("{} of {}: {} {}\n", what, year, money(*ledger, amount), print::currency(*ledger));
+        let label = if side == PostingSide::Credit { translate("profit") } else { sense("loss (of a year)") };
+        out += &translate!("{} of {}: {} {}\n", label, year, money(*ledger, amount), print::currency(*ledger));
     }
     let retained = chart
-        .numbered(&chart.retained_earnings)
+        .with_number(&chart.retained_earnings)
         .next()
         .map(|(_, account)| account.title())
         .unwrap_or_default();
-    let verdict = match done {
+    let summary = match posted_counts {
         None => translate!("Nothing was posted: this is a preview.\n"),
         Some((0, _)) => translate!("{} was closed before; nothing was posted again.\n", year),
         Some((posted, _)) => {
@@ -193,31 +193,31 @@ fn in_words(chart: &Chart, closing: &Closing, done: Option<(usize, usize)>) -> S
             translate!("Closed {} to {}: {} {}.\n", year, retained, count(posted as u64), transfers)
         }
     };
-    out + &verdict
+    out + &summary
 }
 
-fn in_json(
+fn to_json(
     chart: &Chart,
     closing: &Closing,
-    done: Option<(usize, usize)>,
-    forgotten: &[Forgotten],
+    posted_counts: Option<(usize, usize)>,
+    omissions: &[Omission],
 ) -> String {
     let line = |line: &ClosingLine| {
-        let account = &chart.accounts[line.place];
+        let account = &chart.accounts[line.chart_index];
         json!({"account": account.number, "name": account.name, "account_id": line.account.get().to_string(),
             "ledger": line.ledger, "side": side(line.side), "amount": line.amount.to_string(),
             "transfer_id": line.transfer.get().to_string()})
     };
     let results = closing.results.iter().map(|(ledger, result)| {
-        let (of, amount) = result.net();
-        json!({"ledger": ledger, "side": side(of), "amount": amount.to_string()})
+        let (net_side, amount) = result.net();
+        json!({"ledger": ledger, "side": side(net_side), "amount": amount.to_string()})
     });
-    let (posted, known) = done.unwrap_or_default();
-    let forgotten: Vec<String> = forgotten.iter().map(ToString::to_string).collect();
+    let (posted, already_posted) = posted_counts.unwrap_or_default();
+    let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     let BusinessYear { first, last } = closing.year;
-    let told = json!({"year": first.ymd().0, "from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "lines": closing.lines.iter().map(line).collect::<Vec<_>>(),
-        "results": results.collect::<Vec<_>>(), "posted": posted, "posted_before": known, "preview": done.is_none()});
-    told.to_string() + "\n"
+    let object = json!({"year": first.ymd().0, "from": first.to_string(), "to": last.to_string(), "forgotten": omissions, "lines": closing.lines.iter().map(line).collect::<Vec<_>>(),
+        "results": results.collect::<Vec<_>>(), "posted": posted, "posted_before": already_posted, "preview": posted_counts.is_none()});
+    object.to_string() + "\n"
 }
 
 fn side(side: PostingSide) -> &'static str {

@@ -1,12 +1,12 @@
 //! `fen gl day`: the day's journal for the bank's accounting system.
 
-use super::{Charted, plain_money};
-use crate::exit::{Exit, Failure, say};
+use super::{ChartArguments, plain_money};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use clap::Args;
 use fen_accounting::Chart;
 use fen_accounting::journal::{self, DayJournal, JournalLine};
-use fen_payments::figure::currency_code;
+use fen_payments::values::currency_code;
 use fen_terms::Day;
 use serde_json::json;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     #[arg(value_name = "DATE", value_parser = ids::day)]
     date: Day,
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
     /// Write to this file [default: standard output].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -38,28 +38,28 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let books = arguments.charted.books.open()?;
     let journal = journal::day(books.as_ref(), &chart, arguments.date)?;
-    let text = if json { in_json(&chart, &journal) } else { in_csv(&chart, &journal)? };
+    let text = if json { to_json(&chart, &journal) } else { to_csv(&chart, &journal)? };
     let Some(path) = &arguments.out else {
-        say(&text)?;
+        print_stdout(&text)?;
         return Ok(Exit::Done);
     };
     // A file bears its name only when it is whole.
-    let part = fen_export::part_of(path);
-    std::fs::write(&part, text)
-        .and_then(|()| std::fs::rename(&part, path))
+    let temp_path = fen_export::temp_path(path);
+    std::fs::write(&temp_path, text)
+        .and_then(|()| std::fs::rename(&temp_path, path))
         .map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
     Ok(Exit::Done)
 }
 
-fn in_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
+fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
     let fault = |error: &dyn std::fmt::Display| {
         Failure::unreachable(translate!("the journal cannot be written: {}", error))
     };
     let mut writer = csv::Writer::from_writer(Vec::new());
-    let head = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];
-    writer.write_record(head).map_err(|error| fault(&error))?;
+    let header = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];
+    writer.write_record(header).map_err(|error| fault(&error))?;
     for line in journal.lines(chart) {
-        let JournalLine { entry, branch, ledger, number, name, debit, credit, transfers, counts_on } = line;
+        let JournalLine { entry, branch, ledger, number, name, debit, credit, transfers, effective_date: counts_on } = line;
         let amount = |total| {
             if total == fen_ledger::Total::default() { String::new() } else { plain_money(ledger, total) }
         };
@@ -86,11 +86,11 @@ fn currency(ledger: u32) -> String {
     if code == "XXX" { ledger.to_string() } else { code.to_owned() }
 }
 
-fn in_json(chart: &Chart, journal: &DayJournal) -> String {
+fn to_json(chart: &Chart, journal: &DayJournal) -> String {
     let line = |line: &JournalLine<'_>| {
         json!({"entry": line.entry, "branch": line.branch, "currency": currency(line.ledger), "ledger": line.ledger,
             "account": line.number, "name": line.name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
-            "transfers": line.transfers, "date": line.counts_on.to_string()})
+            "transfers": line.transfers, "date": line.effective_date.to_string()})
     };
     let lines: Vec<_> = journal.lines(chart).iter().map(line).collect();
     json!({"date": journal.day.to_string(), "chart": chart.name, "lines": lines}).to_string() + "\n"

@@ -1,13 +1,13 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currencies.
 
-use super::{Charted, money};
-use crate::exit::{Exit, Failure, say};
+use super::{ChartArguments, money};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::order;
 use crate::print::{self, Column, plural};
 use clap::Args;
-use fen_accounting::days::must_be_closed;
-use fen_accounting::exchange::{self, CurrencyPosition, ExchangeOrder, Revalued, rates_day};
+use fen_accounting::days::ensure_closed;
+use fen_accounting::exchange::{self, CurrencyPosition, ExchangeOrder, PositionRevaluation, rate_date};
 use fen_accounting::rates::PARTS;
 use fen_accounting::{DebitsAndCredits, PostingSide};
 use fen_book::TransferId;
@@ -25,7 +25,7 @@ A position is what the bank has of a currency minus what it owes, without this y
 beside it, and join it when the year is closed. `fen gl revalue --preview` shows what both are worth.")]
 pub(super) struct Positions {
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
 }
 
 /// Revalue all foreign currency positions at today's rates, and post the gain or loss.
@@ -41,7 +41,7 @@ rate of its day, and what its value has changed since is a gain or a loss. Safe 
 Exit codes: 0 done, 1 a rate is missing.")]
 pub(super) struct Revalue {
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
     /// Exchange rates: a CSV with the columns currency and rate.
     #[arg(long, value_name = "FILE")]
     rates: PathBuf,
@@ -73,7 +73,7 @@ pub(super) struct Exchange {
     #[arg(value_name = "AMOUNT")]
     amount: String,
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
     /// Exchange rates: a CSV with the columns currency and rate.
     #[arg(long, value_name = "FILE")]
     rates: PathBuf,
@@ -97,57 +97,57 @@ fn percent(text: &str) -> Result<u128, String> {
 }
 
 /// What one side has more, with a minus where that is not the one that counts.
-fn balance(ledger: u32, sum: &DebitsAndCredits, counts: PostingSide) -> String {
+fn balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
     let (side, amount) = sum.net();
-    let sign = if side == counts || sum.is_even() { "" } else { "-" };
+    let sign = if side == normal_side || sum.is_balanced() { "" } else { "-" };
     format!("{sign}{}", money(ledger, amount))
 }
 
 /// Runs `fen gl positions`.
 pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
-    let own = chart.currency;
-    let books = arguments.charted.books.open()?;
-    let positions = exchange::positions_and_results(books.as_ref(), &chart)?;
-    for what in exchange::not_in_positions(books.as_ref(), &chart)? {
+    let base_currency = chart.currency;
+    let connection = arguments.charted.books.open()?;
+    let positions = exchange::positions_and_results(connection.as_ref(), &chart)?;
+    for omitted in exchange::unmapped_foreign_balances(connection.as_ref(), &chart)? {
         eprintln!(
             "fen: {}",
-            translate!("left out: {}; `fen gl chart FILE` with the books lists the lines to add", what)
+            translate!("left out: {}; `fen gl chart FILE` with the books lists the lines to add", omitted)
         );
     }
     if json {
         let line = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
             let ledger = position.ledger;
-            let minor = |sum: &DebitsAndCredits, counts| {
+            let minor = |sum: &DebitsAndCredits, normal_side| {
                 let (side, amount) = sum.net();
-                format!("{}{amount}", if side == counts || sum.is_even() { "" } else { "-" })
+                format!("{}{amount}", if side == normal_side || sum.is_balanced() { "" } else { "-" })
             };
             json!({"currency": print::currency(ledger), "ledger": ledger,
                 "position": minor(&position.position, PostingSide::Credit), "cost": minor(&position.equivalent, PostingSide::Debit),
                 "result_not_closed": minor(result, PostingSide::Credit)})
         };
         let lines: Vec<_> = positions.iter().map(line).collect();
-        say(&(json!({"currency": own.code(), "positions": lines}).to_string() + "\n"))?;
+        print_stdout(&(json!({"currency": base_currency.code(), "positions": lines}).to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
     if positions.is_empty() {
-        say(&translate!("The bank has no position in a foreign currency.\n"))?;
+        print_stdout(&translate!("The bank has no position in a foreign currency.\n"))?;
         return Ok(Exit::Done);
     }
-    let has_results = positions.iter().any(|(_, result)| !result.is_even());
-    let mut columns = vec![Column::Text("currency"), Column::Figure("position"), Column::Figure("cost")];
-    columns.extend(has_results.then_some(Column::Figure("result not closed yet")));
+    let has_results = positions.iter().any(|(_, result)| !result.is_balanced());
+    let mut columns = vec![Column::Text("currency"), Column::Number("position"), Column::Number("cost")];
+    columns.extend(has_results.then_some(Column::Number("result not closed yet")));
     let row = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
         let ledger = position.ledger;
         let mut row = vec![
             print::currency(ledger),
             balance(ledger, &position.position, PostingSide::Credit),
-            balance(own.number(), &position.equivalent, PostingSide::Debit),
+            balance(base_currency.number(), &position.equivalent, PostingSide::Debit),
         ];
         row.extend(has_results.then(|| balance(ledger, result, PostingSide::Credit)));
         row
     };
-    say(&translate!("costs in {}\n\n{}", own, print::table(&columns, positions.iter().map(row))))?;
+    print_stdout(&translate!("costs in {}\n\n{}", base_currency, print::table(&columns, positions.iter().map(row))))?;
     Ok(Exit::Done)
 }
 
@@ -155,61 +155,61 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
 pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
-    let books = arguments.charted.books.open()?;
+    let connection = arguments.charted.books.open()?;
     let day = match arguments.on {
         Some(day) => {
-            must_be_closed(books.as_ref(), day)?;
+            ensure_closed(connection.as_ref(), day)?;
             day
         }
-        None => rates_day(books.as_ref())?,
+        None => rate_date(connection.as_ref())?,
     };
-    let revalued = exchange::revaluation(books.as_ref(), &chart, &rates, day)?;
+    let revalued = exchange::revaluation(connection.as_ref(), &chart, &rates, day)?;
     let posted =
-        if arguments.preview { 0 } else { exchange::revalue(books.as_ref(), chart.currency, &revalued)? };
-    let own = chart.currency.number();
-    let sign = |(side, amount): (PostingSide, u128), counts: PostingSide| {
-        if side == counts || amount == 0 { "" } else { "-" }
+        if arguments.preview { 0 } else { exchange::revalue(connection.as_ref(), chart.currency, &revalued)? };
+    let base_currency = chart.currency.number();
+    let sign = |(side, amount): (PostingSide, u128), normal_side: PostingSide| {
+        if side == normal_side || amount == 0 { "" } else { "-" }
     };
     if json {
-        let line = |line: &Revalued| {
-            let (worth, result) = (line.worth, line.result);
+        let line = |line: &PositionRevaluation| {
+            let (worth, result) = (line.market_value, line.result);
             json!({"currency": print::currency(line.position.ledger), "ledger": line.position.ledger,
                 "worth": format!("{}{}", sign(worth, PostingSide::Debit), worth.1),
                 "result": format!("{}{}", sign(result, PostingSide::Credit), result.1),
                 "transfer_id": line.entry.map(|entry| entry.id.get().to_string())})
         };
         let lines: Vec<_> = revalued.iter().map(line).collect();
-        say(&(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
+        print_stdout(&(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
             + "\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [
         Column::Text("currency"),
-        Column::Figure("position"),
-        Column::Figure("cost"),
-        Column::Figure("worth"),
-        Column::Figure("gain"),
+        Column::Number("position"),
+        Column::Number("cost"),
+        Column::Number("worth"),
+        Column::Number("gain"),
     ];
-    let row = |line: &Revalued| {
+    let row = |line: &PositionRevaluation| {
         let CurrencyPosition { ledger, position, equivalent } = &line.position;
-        let signed = |amount: (PostingSide, u128), counts| {
-            format!("{}{}", sign(amount, counts), print::unsigned_money(own, amount.1))
+        let signed = |amount: (PostingSide, u128), normal_side| {
+            format!("{}{}", sign(amount, normal_side), print::unsigned_money(base_currency, amount.1))
         };
         vec![
             print::currency(*ledger),
             balance(*ledger, position, PostingSide::Credit),
-            balance(own, equivalent, PostingSide::Debit),
-            signed(line.worth, PostingSide::Debit),
+            balance(base_currency, equivalent, PostingSide::Debit),
+            signed(line.market_value, PostingSide::Debit),
             signed(line.result, PostingSide::Credit),
         ]
     };
     let out = print::table(&columns, revalued.iter().map(row));
-    let verdict = match (arguments.preview, posted) {
+    let summary = match (arguments.preview, posted) {
         (true, _) => translate!("\nNothing was posted: this is a preview.\n"),
         (false, 0) => translate!("\nEvery position stands at what it is worth; nothing was posted.\n"),
         (false, posted) => translate!("\nPosted {} {}.\n", posted, plural(posted as u64, "entry", "entries")),
     };
-    say(&(out + &verdict))?;
+    print_stdout(&(out + &summary))?;
     Ok(Exit::Done)
 }
 
@@ -217,25 +217,25 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
 pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
-    let books = arguments.charted.books.open()?;
-    let [payer, payee] = [arguments.from, arguments.to].map(|id| order::account(books.as_ref(), id));
+    let connection = arguments.charted.books.open()?;
+    let [payer, payee] = [arguments.from, arguments.to].map(|id| order::account(connection.as_ref(), id));
     let (payer, payee) = (payer?, payee?);
-    let (from, to, own) = (payer.ledger.get(), payee.ledger.get(), chart.currency.number());
+    let (from, to, base_currency) = (payer.ledger.get(), payee.ledger.get(), chart.currency.number());
     let amount = order::amount(&arguments.amount, from)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
-    let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, kept: arguments.margin };
-    let planned = order.plan(&rates, rates_day(books.as_ref())?)?;
-    let is_new = if arguments.preview { None } else { Some(planned.carry_out(books.as_ref())?) };
+    let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, margin_ppm: arguments.margin };
+    let plan = order.plan(&rates, rate_date(connection.as_ref())?)?;
+    let is_new = if arguments.preview { None } else { Some(plan.execute(connection.as_ref())?) };
     if json {
-        let told = json!({"id": id.to_string(), "paid": amount.to_string(), "received": planned.received.to_string(),
-            "margin": planned.margin.to_string(), "margin_ledger": own,
+        let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received.to_string(),
+            "margin": plan.margin.to_string(), "margin_ledger": base_currency,
             "status": match is_new { None => "preview", Some(true) => "created", Some(false) => "exists" }});
-        say(&(told.to_string() + "\n"))?;
+        print_stdout(&(response.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
-    let (paid, received) = (order::money(from, amount), order::money(to, planned.received));
-    let margin = translate!("  the bank's margin {}\n", order::money(own, planned.margin));
-    say(&match is_new {
+    let (paid, received) = (order::money(from, amount), order::money(to, plan.received));
+    let margin = translate!("  the bank's margin {}\n", order::money(base_currency, plan.margin));
+    print_stdout(&match is_new {
         None => translate!("{} would be exchanged for {}.\n{}", paid, received, margin),
         Some(true) => {
             let (payer, payee) = (print::id(arguments.from), print::id(arguments.to));

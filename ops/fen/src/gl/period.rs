@@ -1,8 +1,8 @@
 //! Periods that are closed to value dates: a month, a quarter, a business year; and `fen gl reopen`.
 
-use super::Charted;
+use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::order::{OrderOutcome, send, tell};
+use crate::order::{CommandOutcome, send, print_outcome};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_connection::Connection;
@@ -35,32 +35,32 @@ fn month(text: &str) -> Option<(Day, Day)> {
 impl ReportPeriod {
     /// Reads `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let wrong =
+        let invalid =
             || translate!("invalid period '{}': write 2026, 2026-11, 2026-Q4 or 2026-04..2027-03", text);
         if let Some((from, to)) = text.split_once("..") {
-            let ((first, _), (_, last)) = month(from).zip(month(to)).ok_or_else(wrong)?;
-            return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(wrong()) };
+            let ((first, _), (_, last)) = month(from).zip(month(to)).ok_or_else(invalid)?;
+            return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
         }
         let Some((year, part)) = text.split_once('-') else {
-            return text.parse().map(Self::Year).map_err(|_| wrong());
+            return text.parse().map(Self::Year).map_err(|_| invalid());
         };
         if let Some(quarter) = part.strip_prefix(['Q', 'q']) {
             let quarter: u32 =
-                quarter.parse().ok().filter(|quarter| (1..=4).contains(quarter)).ok_or_else(wrong)?;
+                quarter.parse().ok().filter(|quarter| (1..=4).contains(quarter)).ok_or_else(invalid)?;
             let first = year.parse().ok().and_then(|year| Day::from_ymd(year, quarter * 3 - 2, 1));
-            let first = first.ok_or_else(wrong)?;
-            let last = first.plus_months(3).and_then(|next| next.plus_days(-1)).ok_or_else(wrong)?;
+            let first = first.ok_or_else(invalid)?;
+            let last = first.plus_months(3).and_then(|next| next.plus_days(-1)).ok_or_else(invalid)?;
             return Ok(Self::Months { first, last });
         }
-        let (first, last) = month(text).ok_or_else(wrong)?;
+        let (first, last) = month(text).ok_or_else(invalid)?;
         Ok(Self::Months { first, last })
     }
 
     /// Its first and its last day, where business years begin in a month.
-    pub(super) fn days(self, year_begins: u32) -> Result<(Day, Day), Failure> {
+    pub(super) fn days(self, year_start_month: u32) -> Result<(Day, Day), Failure> {
         match self {
             Self::Year(year) => {
-                let BusinessYear { first, last } = BusinessYear::of(year, year_begins)?;
+                let BusinessYear { first, last } = BusinessYear::of(year, year_start_month)?;
                 Ok((first, last))
             }
             Self::Months { first, last } | Self::Span(BusinessYear { first, last }) => Ok((first, last)),
@@ -69,8 +69,8 @@ impl ReportPeriod {
 }
 
 /// Refuses value dates up to a day from now on.
-pub(super) fn close(books: &dyn Connection, through: Day) -> Result<OrderOutcome, Failure> {
-    send(books, &json!({"op": "close_period", "through": through.to_string()}))
+pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
+    send(connection, &json!({"op": "close_period", "through": through.to_string()}))
 }
 
 /// Reopen a closed month, quarter or year, and all later ones, to backdated entries.
@@ -87,18 +87,18 @@ pub(super) struct Reopen {
     #[arg(value_name = "PERIOD", value_parser = ReportPeriod::parse)]
     period: ReportPeriod,
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
 }
 
 /// Runs `fen gl reopen`.
 pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
     // Only a year depends on the chart, which says in which month it begins.
     let needs_chart = matches!(arguments.period, ReportPeriod::Year(_)) && arguments.charted.chart.exists();
-    let year_begins = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
-    let (first, _) = arguments.period.days(year_begins)?;
-    let books = arguments.charted.books.open()?;
-    let outcome = send(books.as_ref(), &json!({"op": "reopen_period", "from": first.to_string()}))?;
-    tell(&outcome, &[], &translate!("Value dates from {} on are taken again.", first), json)
+    let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
+    let (first, _) = arguments.period.days(year_start_month)?;
+    let connection = arguments.charted.books.open()?;
+    let outcome = send(connection.as_ref(), &json!({"op": "reopen_period", "from": first.to_string()}))?;
+    print_outcome(&outcome, &[], &translate!("Value dates from {} on are taken again.", first), json)
 }
 
 #[cfg(test)]
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn months_quarters_and_years_are_read() {
+    fn months_quarters_and_years_are_parsed() {
         let days = |text| {
             ReportPeriod::parse(text)
                 .map(|period| period.days(1).unwrap())

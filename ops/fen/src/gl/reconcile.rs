@@ -1,14 +1,14 @@
 //! `fen gl reconcile`: another bank's statement against our account there.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::order;
 use crate::print::{self, Column, count};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::Args;
 use fen_accounting::bank_statement::{self, BankEntry, BankStatement, MissingPart, NotBooked, missing_parts};
-use fen_accounting::reconcile::{OwnEntry, Reconciled, reconcile};
+use fen_accounting::reconcile::{LedgerEntry, Reconciliation, reconcile};
 use fen_book::AccountId;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -41,50 +41,50 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DAYS", default_value_t = 5, value_parser = clap::value_parser!(u16).range(..=366))]
     days: u16,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut statements = Vec::new();
     for path in &arguments.files {
-        take_new(&mut statements, read(path, arguments.map.as_deref())?);
+        add_unique(&mut statements, read(path, arguments.map.as_deref())?);
     }
-    let books = arguments.books.open()?;
-    let ledger = order::account(books.as_ref(), arguments.account)?.ledger.get();
-    let statements = of_one_account(statements, arguments.statement_of.as_deref(), ledger)?;
+    let connection = arguments.books.open()?;
+    let ledger = order::account(connection.as_ref(), arguments.account)?.ledger.get();
+    let statements = select_account(statements, arguments.statement_of.as_deref(), ledger)?;
     if let Some(currency) = statements
         .iter()
         .filter_map(|statement| statement.currency)
         .find(|currency| currency.number() != ledger)
     {
-        let what = translate!(
+        let message = translate!(
             "the statement is in {}, and account {} in {}",
             currency,
             print::id(arguments.account),
             print::currency(ledger)
         );
-        return Err(Failure::refused(what).help("name our account in that currency"));
+        return Err(Failure::rejected(message).help("name our account in that currency"));
     }
-    let found = reconcile(books.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
-    let left_out: Vec<&(NotBooked, BankEntry)> =
-        statements.iter().flat_map(|statement| &statement.left_out).collect();
+    let reconciled = reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
+    let unbooked: Vec<&(NotBooked, BankEntry)> =
+        statements.iter().flat_map(|statement| &statement.skipped).collect();
     let missing: Vec<String> =
-        missing_parts(&statements).into_iter().map(|part| told_missing(ledger, part)).collect();
-    let besides = Besides { left_out, missing };
-    say(&if json { in_json(&found, &besides) } else { in_words(ledger, &found, &besides) })?;
-    Ok(if found.agrees() && besides.missing.is_empty() { Exit::Done } else { Exit::Refused })
+        missing_parts(&statements).into_iter().map(|part| describe_missing(ledger, part)).collect();
+    let findings = StatementFindings { unbooked, missing };
+    print_stdout(&if json { format_json(&reconciled, &findings) } else { format_text(ledger, &reconciled, &findings) })?;
+    Ok(if reconciled.is_reconciled() && findings.missing.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 /// What is told of the statements themselves.
-struct Besides<'s> {
+struct StatementFindings<'s> {
     /// What stands in them and is not booked there.
-    left_out: Vec<&'s (NotBooked, BankEntry)>,
+    unbooked: Vec<&'s (NotBooked, BankEntry)>,
     /// What lacks.
     missing: Vec<String>,
 }
 
-fn told_missing(ledger: u32, part: MissingPart) -> String {
+fn describe_missing(ledger: u32, part: MissingPart) -> String {
     match part {
         MissingPart::End((day, balance)) => format!(
             "the statement that begins on {day} with {} has no closing balance: it breaks off; fetch it again",
@@ -99,8 +99,8 @@ fn told_missing(ledger: u32, part: MissingPart) -> String {
 }
 
 /// Takes in statements that are not there yet: that of a day comes again with that of its month, and in files that were put together.
-fn take_new(statements: &mut Vec<BankStatement>, found: Vec<BankStatement>) {
-    for statement in found {
+fn add_unique(statements: &mut Vec<BankStatement>, incoming: Vec<BankStatement>) {
+    for statement in incoming {
         if !statements.contains(&statement) {
             statements.push(statement);
         }
@@ -111,15 +111,15 @@ fn take_new(statements: &mut Vec<BankStatement>, found: Vec<BankStatement>) {
 fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> {
     let bytes =
         std::fs::read(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
-    let found = bank_statement::read(&bytes);
-    match (found, map) {
-        (Ok(found), _) => Ok(found),
-        (Err(_no_statement), Some(map)) if !bank_statement::is_in_a_known_form(&bytes) => {
+    let parsed = bank_statement::read(&bytes);
+    match (parsed, map) {
+        (Ok(parsed), _) => Ok(parsed),
+        (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
             crate::import::statements(path, map)
         }
-        (Err(what), _) => {
-            let failure = Failure::refused(format!("{}: {what}", path.display()));
-            let is_other = !bank_statement::is_in_a_known_form(&bytes);
+        (Err(message), _) => {
+            let failure = Failure::rejected(format!("{}: {message}", path.display()));
+            let is_other = !bank_statement::has_known_format(&bytes);
             let help = "for a CSV add --map MAP.toml; `fen import --guess FILE` proposes the mapping";
             Err(if is_other { failure.help(help) } else { failure })
         }
@@ -128,111 +128,111 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
 
 /// The statements of the account that is asked for; without a name they must be of one. An account of several currencies has a statement of
 /// each: the one in our account's currency is meant.
-fn of_one_account(
+fn select_account(
     all: Vec<BankStatement>,
-    asked: Option<&str>,
+    requested: Option<&str>,
     ledger: u32,
 ) -> Result<Vec<BankStatement>, Failure> {
     let mut names: Vec<String> = all.iter().map(|statement| statement.account.clone()).collect();
     names.sort_unstable();
     names.dedup();
-    let mut found = all;
-    let first = found.first().map(|statement| statement.account.clone()).unwrap_or_default();
-    let is_other = |statement: &BankStatement| !statement.is_of(&first) && statement.account != first;
-    if let Some(name) = asked {
-        found.retain(|statement| statement.is_of(name));
-    } else if found.iter().any(is_other) {
-        let what = translate!("the statements are of several accounts: {}", names.join(", "));
-        let last = print::pasted(names.last().map_or("ACCOUNT", String::as_str));
-        return Err(Failure::usage(what).help(translate!("say which is meant: --statement-of {}", last)));
+    let mut selected = all;
+    let first = selected.first().map(|statement| statement.account.clone()).unwrap_or_default();
+    let is_other = |statement: &BankStatement| !statement.belongs_to(&first) && statement.account != first;
+    if let Some(name) = requested {
+        selected.retain(|statement| statement.belongs_to(name));
+    } else if selected.iter().any(is_other) {
+        let message = translate!("the statements are of several accounts: {}", names.join(", "));
+        let last = print::shell_quote(names.last().map_or("ACCOUNT", String::as_str));
+        return Err(Failure::usage(message).help(translate!("say which is meant: --statement-of {}", last)));
     }
-    if found.is_empty() {
-        let what = translate!("there is no statement of account {}", asked.unwrap_or_default());
-        return Err(Failure::usage(what).help(translate!("the statements are of {}", names.join(", "))));
+    if selected.is_empty() {
+        let message = translate!("there is no statement of account {}", requested.unwrap_or_default());
+        return Err(Failure::usage(message).help(translate!("the statements are of {}", names.join(", "))));
     }
     let is_ours =
         |statement: &BankStatement| statement.currency.is_none_or(|currency| currency.number() == ledger);
-    if found.iter().any(is_ours) {
-        found.retain(is_ours);
+    if selected.iter().any(is_ours) {
+        selected.retain(is_ours);
     }
-    Ok(found)
+    Ok(selected)
 }
 
-fn in_words(ledger: u32, found: &Reconciled, Besides { left_out, missing }: &Besides<'_>) -> String {
+fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unbooked, missing }: &StatementFindings<'_>) -> String {
     let money = |amount| print::money(ledger, amount);
     let columns =
-        [Column::Text("date"), Column::Figure("amount"), Column::Text("reference"), Column::Text("text")];
+        [Column::Text("date"), Column::Number("amount"), Column::Text("reference"), Column::Text("text")];
     let theirs = |entry: &BankEntry| {
         vec![entry.booked_on.to_string(), money(entry.amount), entry.references.join(" "), entry.text.clone()]
     };
-    let ours = |entry: &OwnEntry| {
+    let ours = |entry: &LedgerEntry| {
         let transfer = translate!("transfer {}", print::id(entry.transfer.id.get()));
         let own = Some(entry.transfer.user_data_128).filter(|reference| *reference != 0);
         let reference = own.map_or_else(String::new, |reference| format!("{}, ", print::id(reference)));
         vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
     };
-    let (first, last) = found.days;
-    let agree = print::plural(found.matched as u64, "entry agrees", "entries agree");
-    let (currency, matched) = (print::currency(ledger), count(found.matched as u64));
-    let mut out = translate!("from {} to {}, in {}: {} {}\n", first, last, currency, matched, agree);
-    if !found.only_theirs.is_empty() {
+    let (first, last) = reconciled.days;
+    let match_label = print::plural(reconciled.matched as u64, "entry agrees", "entries agree");
+    let (currency, matched) = (print::currency(ledger), count(reconciled.matched as u64));
+    let mut out = translate!("from {} to {}, in {}: {} {}\n", first, last, currency, matched, match_label);
+    if !reconciled.only_theirs.is_empty() {
         out += &translate!("\nonly on the other bank's statement; book them here, or ask there\n\n");
-        out += &print::table(&columns, found.only_theirs.iter().map(theirs));
+        out += &print::table(&columns, reconciled.only_theirs.iter().map(theirs));
     }
-    if !found.only_ours.is_empty() {
+    if !reconciled.only_ours.is_empty() {
         out += &translate!("\nonly in our books; the other bank has not booked them yet, or never will\n\n");
-        out += &print::table(&columns[..3], found.only_ours.iter().map(ours));
+        out += &print::table(&columns[..3], reconciled.only_ours.iter().map(ours));
     }
-    if !left_out.is_empty() {
+    if !unbooked.is_empty() {
         out +=
             &translate!("\nleft out: these stand in the files, and the other bank has not booked them\n\n");
-        let row = |(why, entry): &&(NotBooked, BankEntry)| {
+        let row = |(reason, entry): &&(NotBooked, BankEntry)| {
             vec![
                 entry.booked_on.to_string(),
                 money(entry.amount),
-                translate(&why.to_string()).to_owned(),
+                translate(&reason.to_string()).to_owned(),
                 entry.text.clone(),
             ]
         };
         let columns =
-            [Column::Text("date"), Column::Figure("amount"), Column::Text("why"), Column::Text("text")];
-        out += &print::table(&columns, left_out.iter().map(row));
+            [Column::Text("date"), Column::Number("amount"), Column::Text("why"), Column::Text("text")];
+        out += &print::table(&columns, unbooked.iter().map(row));
     }
-    let mut balances = vec![vec![translate!("our balance"), money(found.our_balance)]];
-    if found.booked_later != 0 {
-        balances.push(vec![translate!("booked here later"), money(found.booked_later)]);
+    let mut balances = vec![vec![translate!("our balance"), money(reconciled.our_balance)]];
+    if reconciled.booked_later != 0 {
+        balances.push(vec![translate!("booked here later"), money(reconciled.booked_later)]);
     }
-    if let Some((theirs, carried)) = found.their_balance.zip(found.carried()) {
+    if let Some((theirs, carried)) = reconciled.their_balance.zip(reconciled.carried_forward()) {
         balances.push(vec![translate!("their balance"), money(theirs)]);
         balances.push(vec![translate!("open before these days"), money(carried)]);
     }
     out.push('\n');
-    out += &print::table(&[Column::Text(""), Column::Figure("")], balances);
-    for what in missing {
-        out.extend(["\n", what, "\n"]);
+    out += &print::table(&[Column::Text(""), Column::Number("")], balances);
+    for message in missing {
+        out.extend(["\n", message, "\n"]);
     }
-    if found.agrees() && missing.is_empty() {
+    if reconciled.is_reconciled() && missing.is_empty() {
         out += &translate!("\nNothing is open.\n");
     }
     out
 }
 
-fn in_json(found: &Reconciled, Besides { left_out, missing }: &Besides<'_>) -> String {
+fn format_json(reconciled: &Reconciliation, StatementFindings { unbooked, missing }: &StatementFindings<'_>) -> String {
     let theirs = |entry: &BankEntry| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "references": entry.references, "text": entry.text});
-    let ours = |entry: &OwnEntry| {
+    let ours = |entry: &LedgerEntry| {
         json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "transfer_id": entry.transfer.id.get().to_string(),
         "reference": entry.transfer.user_data_128.to_string()})
     };
-    let told = json!({
-        "from": found.days.0.to_string(), "to": found.days.1.to_string(), "matched": found.matched,
-        "only_theirs": found.only_theirs.iter().map(theirs).collect::<Vec<_>>(),
-        "only_ours": found.only_ours.iter().map(ours).collect::<Vec<_>>(),
-        "left_out": left_out.iter().map(|(why, entry)| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "why": why.to_string(), "text": entry.text})).collect::<Vec<_>>(),
-        "our_balance": found.our_balance.to_string(), "booked_later": found.booked_later.to_string(),
-        "their_balance": found.their_balance.map(|balance| balance.to_string()),
-        "open_before": found.carried().map(|carried| carried.to_string()), "missing": missing, "agrees": found.agrees() && missing.is_empty(),
+    let report = json!({
+        "from": reconciled.days.0.to_string(), "to": reconciled.days.1.to_string(), "matched": reconciled.matched,
+        "only_theirs": reconciled.only_theirs.iter().map(theirs).collect::<Vec<_>>(),
+        "only_ours": reconciled.only_ours.iter().map(ours).collect::<Vec<_>>(),
+        "left_out": unbooked.iter().map(|(reason, entry)| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "why": reason.to_string(), "text": entry.text})).collect::<Vec<_>>(),
+        "our_balance": reconciled.our_balance.to_string(), "booked_later": reconciled.booked_later.to_string(),
+        "their_balance": reconciled.their_balance.map(|balance| balance.to_string()),
+        "open_before": reconciled.carried_forward().map(|carried| carried.to_string()), "missing": missing, "agrees": reconciled.is_reconciled() && missing.is_empty(),
     });
-    told.to_string() + "\n"
+    report.to_string() + "\n"
 }
 
 #[cfg(test)]
@@ -240,11 +240,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_statement_counts_once_however_often_it_comes() {
-        let of = |account: &str| BankStatement { account: account.to_owned(), ..BankStatement::default() };
+    fn duplicate_statements_count_once() {
+        let statement_for = |account: &str| BankStatement { account: account.to_owned(), ..BankStatement::default() };
         let mut statements = Vec::new();
-        take_new(&mut statements, vec![of("1"), of("1"), of("2")]);
-        take_new(&mut statements, vec![of("2")]);
-        assert_eq!(statements, [of("1"), of("2")]);
+        add_unique(&mut statements, vec![statement_for("1"), statement_for("1"), statement_for("2")]);
+        add_unique(&mut statements, vec![statement_for("2")]);
+        assert_eq!(statements, [statement_for("1"), statement_for("2")]);
     }
 }

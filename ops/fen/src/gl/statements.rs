@@ -1,13 +1,13 @@
 //! `fen gl balance-sheet` and `fen gl income`: the statements, and the accounts behind a figure.
 
-use super::{Charted, money, signed};
-use crate::exit::{Exit, Failure, say};
+use super::{ChartArguments, money, signed};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column};
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::Args;
-use fen_accounting::abroad;
-use fen_accounting::statements::{self, Behind, Figures, Sheet};
+use fen_accounting::foreign_currency;
+use fen_accounting::statements::{self, DrillDownAccount, ChartTotals, BalanceSheetReport};
 use fen_accounting::{AccountKind, Chart, DebitsAndCredits, PostingSide};
 use fen_connection::Connection;
 use fen_ledger::Total;
@@ -20,7 +20,7 @@ use std::path::PathBuf;
 #[derive(Args, Debug)]
 struct Shared {
     #[command(flatten)]
-    charted: Charted,
+    charted: ChartArguments,
     /// Convert everything to the bank's own currency at these rates: a CSV with the columns currency and rate.
     #[arg(long, value_name = "FILE")]
     rates: Option<PathBuf>,
@@ -78,54 +78,54 @@ pub(super) struct Income {
 pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit, Failure> {
     let BalanceSheet { date, shared } = arguments;
     let chart = shared.charted.read()?;
-    let books = shared.charted.books.open()?;
+    let connection = shared.charted.books.open()?;
     if let Some(number) = &shared.detail {
-        return detail(books.as_ref(), &chart, shared, (number, None, *date), json);
+        return detail(connection.as_ref(), &chart, shared, (number, None, *date), json);
     }
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
-    let sheets_of = |day: Day| -> Result<Vec<Sheet>, Failure> {
-        let figures = match &rates {
-            None => statements::balances(books.as_ref(), &chart, day)?,
-            Some(rates) => abroad::balances_in_own_currency(books.as_ref(), &chart, rates, day)?,
+    let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
+        let balances = match &rates {
+            None => statements::balances(connection.as_ref(), &chart, day)?,
+            Some(rates) => foreign_currency::balances_in_functional_currency(connection.as_ref(), &chart, rates, day)?,
         };
-        Ok(statements::sheets(&figures, &chart))
+        Ok(statements::sheets(&balances, &chart))
     };
     let sheets = sheets_of(*date)?;
     let before = year_before(*date);
     let previous = if shared.previous { sheets_of(before)? } else { Vec::new() };
-    let beside = |ledger: u32| previous.iter().find(|sheet| sheet.ledger == ledger);
+    let previous_sheet = |ledger: u32| previous.iter().find(|sheet| sheet.ledger == ledger);
     // Rounded to one currency, a sheet may differ by what no revaluation has posted yet.
-    let is_balanced = shared.rates.is_some() || sheets.iter().all(|sheet| sheet.whole().is_even());
-    let head = translate!("balance sheet of {}, {}\n", date, chart.name);
-    say(&if json {
-        let told = |sheets: &[Sheet]| -> Vec<Value> {
+    let is_balanced = shared.rates.is_some() || sheets.iter().all(|sheet| sheet.total().is_balanced());
+    let title = translate!("balance sheet of {}, {}\n", date, chart.name);
+    print_stdout(&if json {
+        let to_json = |sheets: &[BalanceSheetReport]| -> Vec<Value> {
             sheets.iter().map(|sheet| sheet_json(&chart, sheet)).collect()
         };
-        let mut all = json!({"date": date.to_string(), "chart": chart.name, "balanced": is_balanced, "sheets": told(&sheets)});
+        let mut all = json!({"date": date.to_string(), "chart": chart.name, "balanced": is_balanced, "sheets": to_json(&sheets)});
         if shared.previous {
-            all["previous"] = json!({"date": before.to_string(), "sheets": told(&previous)});
+            all["previous"] = json!({"date": before.to_string(), "sheets": to_json(&previous)});
         }
         all.to_string() + "\n"
     } else if sheets.is_empty() {
-        head + &translate!("\nNothing is booked.\n")
+        title + &translate!("\nNothing is booked.\n")
     } else {
-        let heads = (shared.previous).then(|| [date.to_string(), before.to_string()]);
-        let none = |ledger| Sheet { ledger, figures: Vec::new(), result: DebitsAndCredits::default() };
-        let words = |sheet: &Sheet| {
+        let headings = (shared.previous).then(|| [date.to_string(), before.to_string()]);
+        let none = |ledger| BalanceSheetReport { ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let format_one = |sheet: &BalanceSheetReport| {
             let previous =
-                heads.as_ref().map(|_| beside(sheet.ledger).cloned().unwrap_or(none(sheet.ledger)));
-            let all: Vec<&Sheet> = [sheet].into_iter().chain(previous.as_ref()).collect();
-            sheet_words(&chart, &all, heads.as_ref())
+                headings.as_ref().map(|_| previous_sheet(sheet.ledger).cloned().unwrap_or(none(sheet.ledger)));
+            let all: Vec<&BalanceSheetReport> = [sheet].into_iter().chain(previous.as_ref()).collect();
+            format_sheet(&chart, &all, headings.as_ref())
         };
-        let sheets: String = sheets.iter().map(words).collect();
+        let sheets: String = sheets.iter().map(format_one).collect();
         let help = translate!(
             "\nWhat is behind a figure: fen gl balance-sheet {} --detail ACCOUNT{}\n",
             date,
             shared.charted.arguments()
         );
-        head + &sheets + &help
+        title + &sheets + &help
     })?;
-    Ok(if is_balanced { Exit::Done } else { Exit::Refused })
+    Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
 }
 
 /// The same day a year before; of a month's last day that month's last.
@@ -139,25 +139,25 @@ fn year_before(day: Day) -> Day {
 }
 
 /// A table of numbers, names and an amount for each column; what it is of stands above it.
-fn listed(mut rows: Vec<Vec<String>>, heads: Option<&[String; 2]>) -> String {
-    let figures = heads.map_or(1, |heads| heads.len());
-    if let Some(heads) = heads {
-        rows.insert(0, total("", heads.iter().cloned()));
+fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> String {
+    let amount_columns = headings.map_or(1, |headings| headings.len());
+    if let Some(headings) = headings {
+        rows.insert(0, total("", headings.iter().cloned()));
     }
-    let columns = [Column::Text(""); 2].into_iter().chain(vec![Column::Figure(""); figures]);
+    let columns = [Column::Text(""); 2].into_iter().chain(vec![Column::Number(""); amount_columns]);
     print::table(&columns.collect::<Vec<_>>(), rows)
 }
 
-fn figure(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
+fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
     let (sign, amount) = signed(kind, sum);
     format!("{sign}{}", money(ledger, amount))
 }
 
 /// The figures of one column, by place in the chart.
-type Listed<'a> = &'a [(usize, DebitsAndCredits)];
+type ColumnAmounts<'a> = &'a [(usize, DebitsAndCredits)];
 
-fn of_place(figures: Listed<'_>, place: usize) -> DebitsAndCredits {
-    figures.iter().find(|(known, _)| *known == place).map(|(_, sum)| *sum).unwrap_or_default()
+fn amount_at(balances: ColumnAmounts<'_>, index: usize) -> DebitsAndCredits {
+    balances.iter().find(|(candidate, _)| *candidate == index).map(|(_, sum)| *sum).unwrap_or_default()
 }
 
 /// The rows of one kind of account, a figure for each column, with their totals, which are added to `whole`.
@@ -165,22 +165,22 @@ fn rows(
     chart: &Chart,
     ledger: u32,
     kind: AccountKind,
-    all: &[Listed<'_>],
-    whole: &mut [DebitsAndCredits],
+    all: &[ColumnAmounts<'_>],
+    totals: &mut [DebitsAndCredits],
 ) -> Vec<Vec<String>> {
-    let places: BTreeSet<usize> =
-        all.iter().flat_map(|figures| figures.iter().map(|(place, _)| *place)).collect();
-    let of_kind = places.into_iter().filter(|place| chart.accounts[*place].kind == kind);
+    let indexes: BTreeSet<usize> =
+        all.iter().flat_map(|balances| balances.iter().map(|(index, _)| *index)).collect();
+    let of_kind = indexes.into_iter().filter(|index| chart.accounts[*index].kind == kind);
     of_kind
-        .map(|place| {
-            let account = &chart.accounts[place];
+        .map(|index| {
+            let account = &chart.accounts[index];
             let branch =
                 if account.branch.is_empty() { String::new() } else { format!(" ({})", account.branch) };
             let mut row = vec![account.number.clone(), account.name.clone() + &branch];
-            for (figures, whole) in all.iter().zip(whole.iter_mut()) {
-                let sum = of_place(figures, place);
-                whole.include(&sum);
-                row.push(figure(ledger, kind, &sum));
+            for (balances, totals) in all.iter().zip(totals.iter_mut()) {
+                let sum = amount_at(balances, index);
+                totals.include(&sum);
+                row.push(format_amount(ledger, kind, &sum));
             }
             row
         })
@@ -192,55 +192,55 @@ fn total(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<String> {
 }
 
 /// A sheet, and the one of a year before beside it.
-fn sheet_words(chart: &Chart, sheets: &[&Sheet], heads: Option<&[String; 2]>) -> String {
+fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<&[String; 2]>) -> String {
     let ledger = sheets[0].ledger;
-    let all: Vec<Listed<'_>> = sheets.iter().map(|sheet| &sheet.figures[..]).collect();
+    let all: Vec<ColumnAmounts<'_>> = sheets.iter().map(|sheet| &sheet.totals[..]).collect();
     let none = vec![DebitsAndCredits::default(); sheets.len()];
     let blank = || vec![String::new(); sheets.len() + 2];
     let amounts = |kind: AccountKind, sums: &[DebitsAndCredits]| -> Vec<String> {
-        sums.iter().map(|sum| figure(ledger, kind, sum)).collect()
+        sums.iter().map(|sum| format_amount(ledger, kind, sum)).collect()
     };
-    let (mut owned, mut owed, mut equity) = (none.clone(), none.clone(), none);
-    let mut table = rows(chart, ledger, AccountKind::Asset, &all, &mut owned);
-    table.push(total("ASSETS", amounts(AccountKind::Asset, &owned)));
+    let (mut assets, mut liabilities, mut equity) = (none.clone(), none.clone(), none);
+    let mut table = rows(chart, ledger, AccountKind::Asset, &all, &mut assets);
+    table.push(total("ASSETS", amounts(AccountKind::Asset, &assets)));
     table.push(blank());
-    table.extend(rows(chart, ledger, AccountKind::Liability, &all, &mut owed));
-    table.push(total("LIABILITIES", amounts(AccountKind::Liability, &owed)));
+    table.extend(rows(chart, ledger, AccountKind::Liability, &all, &mut liabilities));
+    table.push(total("LIABILITIES", amounts(AccountKind::Liability, &liabilities)));
     table.push(blank());
     table.extend(rows(chart, ledger, AccountKind::Equity, &all, &mut equity));
-    if sheets.iter().any(|sheet| !sheet.result.is_even()) {
+    if sheets.iter().any(|sheet| !sheet.result.is_balanced()) {
         let results: Vec<DebitsAndCredits> = sheets.iter().map(|sheet| sheet.result).collect();
         equity.iter_mut().zip(&results).for_each(|(equity, result)| equity.include(result));
         table.push(total("result not closed yet", amounts(AccountKind::Equity, &results)));
     }
     table.push(total("EQUITY", amounts(AccountKind::Equity, &equity)));
     table.push(blank());
-    owed.iter_mut().zip(&equity).for_each(|(owed, equity)| owed.include(equity));
-    table.push(total("LIABILITIES AND EQUITY", amounts(AccountKind::Equity, &owed)));
-    let whole = sheets[0].whole();
-    let verdict = if whole.is_even() {
+    liabilities.iter_mut().zip(&equity).for_each(|(liabilities, equity)| liabilities.include(equity));
+    table.push(total("LIABILITIES AND EQUITY", amounts(AccountKind::Equity, &liabilities)));
+    let net_total = sheets[0].total();
+    let summary = if net_total.is_balanced() {
         translate!("Assets equal liabilities and equity.")
     } else {
         translate!(
             "They differ by {}: what no revaluation has posted yet, and roundings.",
-            money(ledger, whole.net().1)
+            money(ledger, net_total.net().1)
         )
     };
-    format!("\n{}\n\n{}\n{verdict}\n", print::currency(ledger), listed(table, heads))
+    format!("\n{}\n\n{}\n{summary}\n", print::currency(ledger), format_table(table, headings))
 }
 
-fn figure_json(chart: &Chart, place: usize, sum: &DebitsAndCredits) -> Value {
-    let account = &chart.accounts[place];
+fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
+    let account = &chart.accounts[index];
     let (sign, amount) = signed(account.kind, sum);
     json!({"account": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
         "balance": format!("{sign}{amount}"), "debits": sum.debits.to_string(), "credits": sum.credits.to_string()})
 }
 
-fn sheet_json(chart: &Chart, sheet: &Sheet) -> Value {
-    let figures: Vec<Value> =
-        sheet.figures.iter().map(|(place, sum)| figure_json(chart, *place, sum)).collect();
+fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
+    let balances: Vec<Value> =
+        sheet.totals.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
     let (sign, result) = signed(AccountKind::Equity, &sheet.result);
-    json!({"currency": print::currency(sheet.ledger), "ledger": sheet.ledger, "figures": figures,
+    json!({"currency": print::currency(sheet.ledger), "ledger": sheet.ledger, "figures": balances,
         "result_not_closed": format!("{sign}{result}")})
 }
 
@@ -253,45 +253,45 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
         );
     }
     let chart = shared.charted.read()?;
-    let books = shared.charted.books.open()?;
+    let connection = shared.charted.books.open()?;
     if let Some(number) = &shared.detail {
-        return detail(books.as_ref(), &chart, shared, (number, Some(*from), *to), json);
+        return detail(connection.as_ref(), &chart, shared, (number, Some(*from), *to), json);
     }
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
-    let figures_of = |days: (Day, Day)| -> Result<Figures, Failure> {
+    let balances_for = |days: (Day, Day)| -> Result<ChartTotals, Failure> {
         Ok(match &rates {
-            None => statements::income(books.as_ref(), &chart, days.0, days.1)?,
-            Some(rates) => abroad::income_in_own_currency(books.as_ref(), &chart, rates, days)?,
+            None => statements::income(connection.as_ref(), &chart, days.0, days.1)?,
+            Some(rates) => foreign_currency::income_in_functional_currency(connection.as_ref(), &chart, rates, days)?,
         })
     };
     let days = (*from, *to);
     let before = (year_before(*from), year_before(*to));
-    let figures = figures_of(days)?;
-    let previous = if shared.previous { figures_of(before)? } else { Figures::new() };
-    let ledgers: BTreeSet<u32> = figures.keys().chain(previous.keys()).map(|(ledger, _)| *ledger).collect();
-    let of = |figures: &Figures, ledger: u32| -> Vec<(usize, DebitsAndCredits)> {
-        figures.range((ledger, 0)..=(ledger, usize::MAX)).map(|((_, place), sum)| (*place, *sum)).collect()
+    let balances = balances_for(days)?;
+    let previous = if shared.previous { balances_for(before)? } else { ChartTotals::new() };
+    let ledgers: BTreeSet<u32> = balances.keys().chain(previous.keys()).map(|(ledger, _)| *ledger).collect();
+    let for_ledger = |balances: &ChartTotals, ledger: u32| -> Vec<(usize, DebitsAndCredits)> {
+        balances.range((ledger, 0)..=(ledger, usize::MAX)).map(|((_, index), sum)| (*index, *sum)).collect()
     };
     if json {
-        let told = |figures: &Figures| -> Vec<Value> {
-            ledgers.iter().map(|ledger| income_json(&chart, *ledger, &of(figures, *ledger))).collect()
+        let to_json = |balances: &ChartTotals| -> Vec<Value> {
+            ledgers.iter().map(|ledger| income_json(&chart, *ledger, &for_ledger(balances, *ledger))).collect()
         };
-        let mut all = json!({"from": from.to_string(), "to": to.to_string(), "chart": chart.name, "statements": told(&figures)});
+        let mut all = json!({"from": from.to_string(), "to": to.to_string(), "chart": chart.name, "statements": to_json(&balances)});
         if shared.previous {
-            all["previous"] = json!({"from": before.0.to_string(), "to": before.1.to_string(), "statements": told(&previous)});
+            all["previous"] = json!({"from": before.0.to_string(), "to": before.1.to_string(), "statements": to_json(&previous)});
         }
-        say(&(all.to_string() + "\n"))?;
+        print_stdout(&(all.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
     let mut out = translate!("income statement from {} to {}, {}\n", from, to, chart.name);
-    let heads =
+    let headings =
         shared.previous.then(|| [days, before].map(|(first, last)| translate!("{} to {}", first, last)));
     for ledger in &ledgers {
-        let (now, then) = (of(&figures, *ledger), of(&previous, *ledger));
-        let all: &[Listed<'_>] = if shared.previous { &[&now, &then] } else { &[&now] };
-        out += &income_words(&chart, *ledger, all, heads.as_ref());
+        let (current, prior) = (for_ledger(&balances, *ledger), for_ledger(&previous, *ledger));
+        let all: &[ColumnAmounts<'_>] = if shared.previous { &[&current, &prior] } else { &[&current] };
+        out += &format_income(&chart, *ledger, all, headings.as_ref());
     }
-    let end = if ledgers.is_empty() {
+    let footer = if ledgers.is_empty() {
         translate!("\nThere was no income and no expense.\n")
     } else {
         translate!(
@@ -301,88 +301,88 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
             shared.charted.arguments()
         )
     };
-    say(&(out + &end))?;
+    print_stdout(&(out + &footer))?;
     Ok(Exit::Done)
 }
 
 /// What the figures of a ledger come to, and whether that is a profit.
-fn result(figures: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
-    let mut whole = DebitsAndCredits::default();
-    for (_, sum) in figures {
-        whole.include(sum);
+fn result(balances: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
+    let mut net_total = DebitsAndCredits::default();
+    for (_, sum) in balances {
+        net_total.include(sum);
     }
-    let (side, amount) = whole.net();
+    let (side, amount) = net_total.net();
     (if side == PostingSide::Credit || amount == Total::default() { "PROFIT" } else { "LOSS" }, amount)
 }
 
 /// A statement, and the one of a year before beside it.
-fn income_words(chart: &Chart, ledger: u32, all: &[Listed<'_>], heads: Option<&[String; 2]>) -> String {
+fn format_income(chart: &Chart, ledger: u32, all: &[ColumnAmounts<'_>], headings: Option<&[String; 2]>) -> String {
     let mut table = Vec::new();
     for (kind, name) in [(AccountKind::Income, "INCOME"), (AccountKind::Expense, "EXPENSE")] {
-        let mut whole = vec![DebitsAndCredits::default(); all.len()];
-        table.extend(rows(chart, ledger, kind, all, &mut whole));
-        table.push(total(name, whole.iter().map(|sum| figure(ledger, kind, sum))));
+        let mut totals = vec![DebitsAndCredits::default(); all.len()];
+        table.extend(rows(chart, ledger, kind, all, &mut totals));
+        table.push(total(name, totals.iter().map(|sum| format_amount(ledger, kind, sum))));
         table.push(vec![String::new(); all.len() + 2]);
     }
-    let results: Vec<(&str, Total)> = all.iter().map(|figures| result(figures)).collect();
+    let results: Vec<(&str, Total)> = all.iter().map(|balances| result(balances)).collect();
     let name = results[0].0;
     // A loss beside a profit, or the other way round, has a minus.
-    let amount = |(of, amount): &(&str, Total)| {
-        let is_other = *of != name && *amount != Total::default();
+    let amount = |(label, amount): &(&str, Total)| {
+        let is_other = *label != name && *amount != Total::default();
         format!("{}{}", if is_other { "-" } else { "" }, money(ledger, *amount))
     };
     table.push(total(name, results.iter().map(amount)));
-    format!("\n{}\n\n{}", print::currency(ledger), listed(table, heads))
+    format!("\n{}\n\n{}", print::currency(ledger), format_table(table, headings))
 }
 
-fn income_json(chart: &Chart, ledger: u32, figures: &[(usize, DebitsAndCredits)]) -> Value {
-    let lines: Vec<Value> = figures.iter().map(|(place, sum)| figure_json(chart, *place, sum)).collect();
-    let (name, amount) = result(figures);
+fn income_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)]) -> Value {
+    let lines: Vec<Value> = balances.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
+    let (name, amount) = result(balances);
     let sign = if name == "LOSS" { "-" } else { "" };
     json!({"currency": print::currency(ledger), "ledger": ledger, "figures": lines, "result": format!("{sign}{amount}")})
 }
 
 /// The accounts in the books behind an account of the chart.
 fn detail(
-    books: &dyn Connection,
+    connection: &dyn Connection,
     chart: &Chart,
     shared: &Shared,
     (number, first, last): (&str, Option<Day>, Day),
     json: bool,
 ) -> Result<Exit, Failure> {
-    let (found, has_more) = statements::behind(books, chart, number, (first, last), shared.limit)?;
+    let (found, has_more) = statements::drill_down(connection, chart, number, (first, last), shared.limit)?;
     let from = first.map_or_else(String::new, |first| format!(" --from {first}"));
-    let at = shared.charted.books.arguments();
-    let command = |behind: &Behind| {
-        let by_value = if behind.has_late { " --by value" } else { "" };
-        format!("fen statement {}{from} --to {last}{by_value}{at}", print::id(behind.account.id.get()))
+    let location_arguments = shared.charted.books.arguments();
+    let command = |source_account: &DrillDownAccount| {
+        let by_value = if source_account.has_late_entries { " --by value" } else { "" };
+        format!("fen statement {}{from} --to {last}{by_value}{location_arguments}", print::id(source_account.account.id.get()))
     };
-    let place = chart.numbered(number).next().map(|(place, _)| place).unwrap_or_default();
-    let kind = chart.accounts[place].kind;
+    let index = chart.with_number(number).next().map(|(index, _)| index).unwrap_or_default();
+    let kind = chart.accounts[index].kind;
     if json {
-        let line = |behind: &Behind| {
-            let (sign, amount) = signed(kind, &behind.sum);
-            json!({"account_id": behind.account.id.get().to_string(), "ledger": behind.account.ledger.get(),
-                "code": behind.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(behind)})
+        let line = |source_account: &DrillDownAccount| {
+            let (sign, amount) = signed(kind, &source_account.sum);
+            json!({"account_id": source_account.account.id.get().to_string(), "ledger": source_account.account.ledger.get(),
+                "code": source_account.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(source_account)})
         };
         let lines: Vec<Value> = found.iter().map(line).collect();
-        say(&(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"))?;
+        print_stdout(&(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [
         Column::Text("account"),
         Column::Text("currency"),
-        Column::Figure("balance"),
+        Column::Number("balance"),
         Column::Text("its transfers"),
     ];
-    let row = |behind: &Behind| {
-        let ledger = behind.account.ledger.get();
-        let name = print::account_name(behind.account.id).replace('_', " ");
-        vec![name, print::currency(ledger), figure(ledger, kind, &behind.sum), command(behind)]
+    let row = |source_account: &DrillDownAccount| {
+        let ledger = source_account.account.ledger.get();
+        let name = print::account_name(source_account.account.id).replace('_', " ");
+        vec![name, print::currency(ledger), format_amount(ledger, kind, &source_account.sum), command(source_account)]
     };
     let mut out = format!(
         "{}, {}\n\n",
-        chart.accounts[place].title(),
+        chart.accounts[index].title(),
         first.map_or_else(
             || translate!("at the end of {}", last),
             |first| translate!("from {} to {}", first, last)
@@ -393,7 +393,7 @@ fn detail(
     } else {
         print::table(&columns, found.iter().map(row))
     };
-    if found.iter().any(|behind| behind.was_closed) {
+    if found.iter().any(|source_account| source_account.was_closed) {
         out += &translate!(
             "A year was closed in these days: statements show that transfer, the balances here leave it out.\n"
         );
@@ -402,6 +402,6 @@ fn detail(
         out +=
             &translate!("There are more accounts: --limit tells more of them, `fen search accounts` all.\n");
     }
-    say(&out)?;
+    print_stdout(&out)?;
     Ok(Exit::Done)
 }

@@ -1,9 +1,9 @@
 //! The customers' accounts that a file names.
 
-use super::books::ImportBooks;
+use super::target::ImportTarget;
 use crate::exit::Failure;
 use fen_book::{AccountId, EVENTS_MAX};
-use fen_tabular::{is_called_total, padded, plain_number, without_zeros};
+use fen_tabular::{is_total_label, padded, plain_number, strip_leading_zeros};
 use std::collections::{HashMap, HashSet};
 
 /// Ids that one account may be looked up by, at most.
@@ -23,7 +23,7 @@ pub(crate) struct NamedAccount {
     /// In the ledger.
     pub(crate) id: u128,
     /// What an earlier release may have opened it under.
-    pub(crate) former: Vec<u128>,
+    pub(crate) former_ids: Vec<u128>,
     /// Its currency.
     pub(crate) ledger: u32,
 }
@@ -56,17 +56,17 @@ impl ImportedAccounts {
     }
 
     /// Takes out an account that is no account but the name of a total, which was met last.
-    pub(crate) fn forget_total(&mut self, index: u32) {
+    pub(crate) fn remove_total_label(&mut self, index: u32) {
         let is_last = index as usize + 1 == self.list.len();
-        if is_last && self.list.last().is_some_and(|account| is_called_total(&account.name)) {
+        if is_last && self.list.last().is_some_and(|account| is_total_label(&account.name)) {
             self.list.pop();
-            self.by_name.retain(|_, known| *known != index);
-            self.by_id.retain(|_, known| *known != index);
+            self.by_name.retain(|_, existing_index| *existing_index != index);
+            self.by_id.retain(|_, existing_index| *existing_index != index);
         }
     }
 
     /// What is to be said of a name that may be a number with thousands signs, which is another name without them.
-    pub(crate) fn doubtful(&self) -> Option<String> {
+    pub(crate) fn ambiguous_name_warning(&self) -> Option<String> {
         let (name, digits) = self.list.iter().find_map(|account| {
             let (digits, _) = plain_number(&account.name)?;
             Some((&account.name, digits))
@@ -77,17 +77,17 @@ impl ImportedAccounts {
     }
 
     /// Takes the accounts that are in the books under a former id alone by that id.
-    pub(crate) fn settle(&mut self, books: &ImportBooks) -> Result<(), Failure> {
+    pub(crate) fn resolve_former_ids(&mut self, books: &ImportTarget) -> Result<(), Failure> {
         let mut named: Vec<&mut NamedAccount> =
-            self.list.iter_mut().filter(|account| !account.former.is_empty()).collect();
+            self.list.iter_mut().filter(|account| !account.former_ids.is_empty()).collect();
         for accounts in named.chunks_mut(EVENTS_MAX / FORMER_MAX) {
-            let ids = accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former));
+            let ids = accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former_ids));
             let ids: Vec<u128> = ids.copied().collect();
-            let found = known(books, &ids)?;
+            let found = existing_accounts(books, &ids)?;
             for account in accounts {
-                let is_there = |id: &u128| found.get(id) == Some(&account.ledger);
-                if !is_there(&account.id)
-                    && let Some(former) = account.former.iter().copied().find(is_there)
+                let exists = |id: &u128| found.get(id) == Some(&account.ledger);
+                if !exists(&account.id)
+                    && let Some(former) = account.former_ids.iter().copied().find(exists)
                 {
                     account.id = former;
                 }
@@ -98,45 +98,45 @@ impl ImportedAccounts {
 
     /// Takes accounts whose numbers a spreadsheet has robbed of the zeros in front of them by the ids that they have in the books; `id` makes
     /// an id of a name.
-    pub(crate) fn settle_numbers(
+    pub(crate) fn resolve_leading_zeros(
         &mut self,
-        books: &ImportBooks,
+        books: &ImportTarget,
         id: &dyn Fn(&str) -> u128,
     ) -> Result<(), Failure> {
         let is_number = |account: &NamedAccount| {
-            padded(&account.name, DIGITS_MAX).is_some() && without_zeros(&account.name).is_none()
+            padded(&account.name, DIGITS_MAX).is_some() && strip_leading_zeros(&account.name).is_none()
         };
-        let mut open: Vec<&mut NamedAccount> =
+        let mut unresolved: Vec<&mut NamedAccount> =
             self.list.iter_mut().filter(|account| is_number(account)).collect();
-        let ids: Vec<u128> = open.iter().map(|account| account.id).collect();
-        let known = known(books, &ids)?;
-        open.retain(|account| known.get(&account.id) != Some(&account.ledger));
+        let ids: Vec<u128> = unresolved.iter().map(|account| account.id).collect();
+        let found = existing_accounts(books, &ids)?;
+        unresolved.retain(|account| found.get(&account.id) != Some(&account.ledger));
         // All numbers of a bank are equally long.
         let mut lengths = HashSet::new();
-        for account in open.iter().take(PROBED_MAX) {
+        for account in unresolved.iter().take(PROBED_MAX) {
             let names =
                 (account.name.len() + 1..=DIGITS_MAX).map(|digits| (digits, padded(&account.name, digits)));
-            let asked: Vec<(usize, u128)> =
+            let candidates: Vec<(usize, u128)> =
                 names.filter_map(|(digits, name)| Some((digits, id(&name?)))).collect();
-            let ids: Vec<u128> = asked.iter().map(|(_, id)| *id).collect();
-            let known = self::known(books, &ids)?;
+            let ids: Vec<u128> = candidates.iter().map(|(_, id)| *id).collect();
+            let found = self::existing_accounts(books, &ids)?;
             lengths.extend(
-                asked
+                candidates
                     .iter()
-                    .filter(|(_, id)| known.get(id) == Some(&account.ledger))
+                    .filter(|(_, id)| found.get(id) == Some(&account.ledger))
                     .map(|(digits, _)| *digits),
             );
         }
         for digits in lengths {
-            let ids: Vec<u128> = open
+            let ids: Vec<u128> = unresolved
                 .iter()
                 .filter_map(|account| padded(&account.name, digits))
                 .map(|name| id(&name))
                 .collect();
-            let known = self::known(books, &ids)?;
-            for account in &mut open {
+            let found = self::existing_accounts(books, &ids)?;
+            for account in &mut unresolved {
                 let id = padded(&account.name, digits).map(|name| id(&name));
-                if let Some(id) = id.filter(|id| known.get(id) == Some(&account.ledger)) {
+                if let Some(id) = id.filter(|id| found.get(id) == Some(&account.ledger)) {
                     account.id = id;
                 }
             }
@@ -151,22 +151,22 @@ impl ImportedAccounts {
         ledger: u32,
         ids: impl FnOnce() -> Result<(u128, Vec<u128>), String>,
     ) -> Result<u32, String> {
-        let in_its_ledger = |index: u32| {
-            let known = self.get(index).ledger;
+        let check_ledger = |index: u32| {
+            let existing_ledger = self.get(index).ledger;
             let other =
-                || format!("account '{name}' is in ledger {known} in an earlier row, here in {ledger}");
-            if known == ledger { Ok(index) } else { Err(other()) }
+                || format!("account '{name}' is in ledger {existing_ledger} in an earlier row, here in {ledger}");
+            if existing_ledger == ledger { Ok(index) } else { Err(other()) }
         };
         if let Some(index) = self.by_name.get(name) {
-            return in_its_ledger(*index);
+            return check_ledger(*index);
         }
         let (id, former) = ids()?;
         if let Some(index) = self.by_id.get(&id).copied() {
-            in_its_ledger(index)?;
+            check_ledger(index)?;
             self.by_name.insert(name.into(), index);
             return Ok(index);
         }
-        let digits = without_zeros(name).unwrap_or(name);
+        let digits = strip_leading_zeros(name).unwrap_or(name);
         let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
         if let Some(other) = self.numbers.get(digits).filter(|_| is_number).map(|other| self.get(*other)) {
             return Err(format!(
@@ -174,7 +174,7 @@ impl ImportedAccounts {
                 other.name
             ));
         }
-        let account = NamedAccount { name: name.into(), id, former, ledger };
+        let account = NamedAccount { name: name.into(), id, former_ids: former, ledger };
         let index = u32::try_from(self.list.len()).map_err(|_| "too many accounts in one file".to_owned())?;
         self.list.push(account);
         self.by_name.insert(name.into(), index);
@@ -187,11 +187,11 @@ impl ImportedAccounts {
 }
 
 /// Which of these accounts are in the books, with their ledgers.
-fn known(books: &ImportBooks, ids: &[u128]) -> Result<HashMap<u128, u32>, Failure> {
-    let mut known = HashMap::new();
+fn existing_accounts(books: &ImportTarget, ids: &[u128]) -> Result<HashMap<u128, u32>, Failure> {
+    let mut existing_accounts = HashMap::new();
     for ids in ids.chunks(EVENTS_MAX) {
         let found = books.accounts(ids.iter().copied().map(AccountId::new).collect())?.into_iter().flatten();
-        known.extend(found.map(|account| (account.id.get(), account.ledger.get())));
+        existing_accounts.extend(found.map(|account| (account.id.get(), account.ledger.get())));
     }
-    Ok(known)
+    Ok(existing_accounts)
 }

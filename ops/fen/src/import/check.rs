@@ -3,17 +3,17 @@
 
 use super::accounts::ImportedAccounts;
 use super::mapping::Mapping;
-use super::report::PassedOver;
-use super::row::{Convention, Directions, ImportRow, KEY_SEPARATOR, Side};
-use super::source::{BadRow, ReadRow, Source, stated_decimal};
+use super::report::SkippedLine;
+use super::row::{Convention, MinusInference, ImportRow, KEY_SEPARATOR, Side};
+use super::source::{BadRow, ParsedRow, Source, specified_decimal};
 use super::spool::Spool;
-use super::sums::SumsAside;
-use super::trend::Trend;
+use super::summary_rows::SummaryDetector;
+use super::row_order::OrderDetector;
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::progress;
 use data_encoding::HEXLOWER;
-use fen_tabular::{Signs, SignsSeen};
+use fen_tabular::{Separators, SeparatorDetector};
 use sha2::{Digest as _, Sha256};
 use std::cell::RefCell;
 use std::fs;
@@ -21,16 +21,16 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 /// Bad rows named before the rest is only counted.
-const BAD_ROWS_NAMED_MAX: usize = 20;
+const BAD_ROWS_LISTED_MAX: usize = 20;
 
 /// Lines under each other that may be titles, totals and notes; more of them are rows that the mapping does not fit.
-const BESIDE_MAX: usize = 20;
+const NON_DATA_LINES_MAX: usize = 20;
 
 /// Digits that a spreadsheet keeps of a number; it writes zeros for the others.
-const DIGITS_KEPT: usize = 15;
+const SPREADSHEET_DIGITS: usize = 15;
 
 /// So many zeros there are by chance in one file of a thousand.
-const ZEROS_DOUBTED: usize = 3;
+const SUSPICIOUS_ZEROS: usize = 3;
 
 /// Long numbers, as far as they show whether a spreadsheet has rounded them.
 #[derive(Default)]
@@ -44,14 +44,14 @@ struct LongNumbers {
 }
 
 impl LongNumbers {
-    fn look(&mut self, line: u64, cell: &str) {
-        let is_long = cell.len() > DIGITS_KEPT && cell.bytes().all(|byte| byte.is_ascii_digit());
+    fn observe(&mut self, line: u64, cell: &str) {
+        let is_long = cell.len() > SPREADSHEET_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
         if !is_long {
             return;
         }
-        if cell[DIGITS_KEPT..].bytes().all(|byte| byte == b'0') {
+        if cell[SPREADSHEET_DIGITS..].bytes().all(|byte| byte == b'0') {
             self.rounded += 1;
-            self.zeros += cell.len() - DIGITS_KEPT;
+            self.zeros += cell.len() - SPREADSHEET_DIGITS;
             self.first.get_or_insert_with(|| (line, cell.to_owned()));
         } else {
             self.has_exact = true;
@@ -59,18 +59,18 @@ impl LongNumbers {
     }
 
     /// What to say of a key where several of its numbers end so; numbers that are times of the day may do that rightly.
-    fn doubt_of_keys(self) -> Option<String> {
+    fn key_warning(self) -> Option<String> {
         let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
         Some(format!(
-            "line {line}: {number} and all other long numbers of the key end in zeros behind their {DIGITS_KEPT}th digit: if a spreadsheet has rounded them, rows that are in the books are not known again; import the bank's own file"
+            "line {line}: {number} and all other long numbers of the key end in zeros behind their {SPREADSHEET_DIGITS}th digit: if a spreadsheet has rounded them, rows that are in the books are not known again; import the bank's own file"
         ))
     }
 
     /// What to say of accounts, each of which was looked at once.
-    fn doubt_of_accounts(self) -> Option<String> {
-        let (_, number) = self.first.filter(|_| self.zeros >= ZEROS_DOUBTED && !self.has_exact)?;
+    fn account_warning(self) -> Option<String> {
+        let (_, number) = self.first.filter(|_| self.zeros >= SUSPICIOUS_ZEROS && !self.has_exact)?;
         Some(format!(
-            "account {number} ends in zeros behind its {DIGITS_KEPT}th digit: if a spreadsheet has rounded it, the money of several customers goes to an account that none of them has; import the bank's own file"
+            "account {number} ends in zeros behind its {SPREADSHEET_DIGITS}th digit: if a spreadsheet has rounded it, the money of several customers goes to an account that none of them has; import the bank's own file"
         ))
     }
 }
@@ -90,9 +90,9 @@ pub(crate) struct Checked {
     /// How many the mapping's `[[skip]]` rules took.
     pub(crate) skipped: u64,
     /// Lines that are no rows.
-    pub(crate) passed_over: Vec<PassedOver>,
+    pub(crate) ignored_lines: Vec<SkippedLine>,
     /// What a person should look at.
-    pub(crate) doubts: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Reads all files through; `place` is where rows may be kept while they are sorted.
@@ -100,42 +100,42 @@ pub(crate) fn check(
     files: &[PathBuf],
     mapping: &Mapping,
     mapping_text: &str,
-    place: Option<&Path>,
+    spool_directory: Option<&Path>,
 ) -> Result<Checked, Failure> {
     let size = files.iter().filter_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.len()).sum();
     let signs = signs(files, mapping)?;
     let bar = progress::bytes("checking", size);
     let hash = Rc::new(RefCell::new(Sha256::new()));
-    let mut reading = Reading::new(mapping, place);
+    let mut pass = FirstPass::new(mapping, spool_directory);
     for path in files {
-        let watch = {
+        let wrap_reader = {
             let (hash, bar) = (Rc::clone(&hash), bar.clone());
             move |file| -> Box<dyn std::io::Read> {
-                Box::new(progress::Watched::new(file, bar, move |piece: &[u8]| {
-                    hash.borrow_mut().update(piece);
+                Box::new(progress::ProgressReader::new(file, bar, move |chunk: &[u8]| {
+                    hash.borrow_mut().update(chunk);
                 }))
             }
         };
-        reading.file(path, Source::open(path, mapping, signs, reading.rows, watch)?)?;
+        pass.read_file(path, Source::open(path, mapping, signs, pass.rows, wrap_reader)?)?;
     }
     bar.finish_and_clear();
     let mut fingerprint = Sha256::new();
     fingerprint.update(hash.borrow_mut().finalize_reset());
     fingerprint.update(mapping_text.as_bytes());
-    reading.finish(mapping, HEXLOWER.encode(&fingerprint.finalize()[..8]))
+    pass.finish(mapping, HEXLOWER.encode(&fingerprint.finalize()[..8]))
 }
 
 /// The decimal sign that the files show, where the mapping does not state it.
-fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Signs>, Failure> {
-    if mapping.amount.is_none() || stated_decimal(mapping).is_some() {
+fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, Failure> {
+    if mapping.amount.is_none() || specified_decimal(mapping).is_some() {
         return Ok(None);
     }
-    let mut seen = SignsSeen::default();
+    let mut seen = SeparatorDetector::default();
     for path in files {
-        Source::open(path, mapping, None, 0, |file| Box::new(file))?.look_at_signs(&mut seen);
+        Source::open(path, mapping, None, 0, |file| Box::new(file))?.scan_separators(&mut seen);
     }
-    seen.signs().map_err(|[point, comma]| {
-        Failure::refused(format!(
+    seen.separators().map_err(|[point, comma]| {
+        Failure::rejected(format!(
             "some amounts have a decimal point ('{point}') and others a decimal comma ('{comma}')"
         ))
         .help("say amount.decimal in the mapping, or correct the file")
@@ -143,133 +143,133 @@ fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Signs>, Failure>
 }
 
 /// What is gathered while files are read.
-struct Reading {
+struct FirstPass {
     spool: Spool,
     accounts: ImportedAccounts,
-    trend: Trend,
-    debits: Directions,
-    fees: Directions,
+    trend: OrderDetector,
+    debits: MinusInference,
+    fees: MinusInference,
     rows: u64,
     sections: u32,
     skipped: u64,
     bad: Vec<String>,
     bad_count: u64,
-    passed_over: Vec<PassedOver>,
+    ignored_lines: Vec<SkippedLine>,
     numbers: LongNumbers,
-    doubts: Vec<String>,
+    warnings: Vec<String>,
 }
 
-impl Reading {
-    fn new(mapping: &Mapping, place: Option<&Path>) -> Self {
+impl FirstPass {
+    fn new(mapping: &Mapping, spool_directory: Option<&Path>) -> Self {
         let minus = mapping.amount.as_ref().and_then(|amount| amount.minus);
         Self {
-            spool: Spool::new(place),
+            spool: Spool::new(spool_directory),
             accounts: ImportedAccounts::default(),
-            trend: Trend::default(),
-            debits: Directions::new(minus),
-            fees: Directions::new(minus),
+            trend: OrderDetector::default(),
+            debits: MinusInference::new(minus),
+            fees: MinusInference::new(minus),
             rows: 0,
             sections: 0,
             skipped: 0,
             bad: Vec::new(),
             bad_count: 0,
-            passed_over: Vec::new(),
+            ignored_lines: Vec::new(),
             numbers: LongNumbers::default(),
-            doubts: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
-    fn file(&mut self, path: &Path, mut source: Source<'_>) -> Result<(), Failure> {
+    fn read_file(&mut self, path: &Path, mut source: Source<'_>) -> Result<(), Failure> {
         // Lines that may be titles, totals or notes: they are, unless rows stand above and below.
-        let mut beside: Vec<BadRow> = Vec::new();
-        let mut sums = SumsAside::default();
+        let mut non_data_lines: Vec<BadRow> = Vec::new();
+        let mut sums = SummaryDetector::default();
         let (mut good, bad_before, sections_before) = (0_u64, self.bad_count, self.sections);
         while let Some(row) = source.next(&mut self.accounts) {
             match row {
-                Ok(ReadRow { mut entry, sum }) => {
+                Ok(ParsedRow { mut entry, summary: sum }) => {
                     entry.section += sections_before;
                     self.sections = entry.section + 1;
                     let entry = match sum {
-                        Some((kind, text)) => sums.keep(kind, entry, text),
+                        Some((kind, text)) => sums.hold_back(kind, entry, text),
                         None => Some(entry),
                     };
                     let Some(entry) = entry else { continue };
                     if good == 0 {
-                        self.pass_over(&mut beside);
+                        self.ignore_lines(&mut non_data_lines);
                     }
-                    beside.drain(..).for_each(|row| self.name(&row));
+                    non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
                     good += 1;
-                    sums.look(&entry);
-                    self.take(entry)?;
+                    sums.observe(&entry);
+                    self.add_row(entry)?;
                 }
-                Err(row) if row.beside.is_some() && beside.len() < BESIDE_MAX => beside.push(row),
+                Err(row) if row.non_transaction_text.is_some() && non_data_lines.len() < NON_DATA_LINES_MAX => non_data_lines.push(row),
                 Err(row) => {
-                    beside.drain(..).for_each(|row| self.name(&row));
-                    self.name(&row);
+                    non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
+                    self.record_bad_row(&row);
                 }
             }
         }
-        let (rows, told) = sums.settle();
+        let (rows, total_rows) = sums.finish();
         good += rows.len() as u64;
-        rows.into_iter().try_for_each(|entry| self.take(entry))?;
-        for (account, row) in told {
-            self.accounts.forget_total(account);
-            self.passed_over.push(row);
+        rows.into_iter().try_for_each(|entry| self.add_row(entry))?;
+        for (account, row) in total_rows {
+            self.accounts.remove_total_label(account);
+            self.ignored_lines.push(row);
         }
-        self.doubts.extend(source.doubts());
+        self.warnings.extend(source.warnings());
         if good > 0 {
-            self.pass_over(&mut beside);
+            self.ignore_lines(&mut non_data_lines);
         }
-        for row in &beside {
-            self.name(row);
+        for row in &non_data_lines {
+            self.record_bad_row(row);
         }
         self.skipped += source.skipped();
         let bad_count = self.bad_count - bad_before;
         if bad_count > 0 {
-            let what = print::plural(bad_count, "row cannot be read", "rows cannot be read");
-            let what = format!("{}: {} {what}, nothing was imported", path.display(), count(bad_count));
-            return Err(Failure::refused(format!("{what}\n{}", self.bad.join("\n")))
+            let message = print::plural(bad_count, "row cannot be read", "rows cannot be read");
+            let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
+            return Err(Failure::rejected(format!("{message}\n{}", self.bad.join("\n")))
                 .help("correct the file, or the mapping's rules for these columns"));
         }
         Ok(())
     }
 
     /// Takes in a row that moves money.
-    fn take(&mut self, entry: ImportRow) -> Result<(), Failure> {
+    fn add_row(&mut self, entry: ImportRow) -> Result<(), Failure> {
         if entry.side == Side::Debit {
-            self.debits.look(entry.line, entry.amount);
+            self.debits.observe(entry.line, entry.amount);
         }
-        self.fees.look(entry.line, entry.fee);
-        self.trend.look(&entry);
-        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.look(entry.line, cell));
+        self.fees.observe(entry.line, entry.fee);
+        self.trend.observe(&entry);
+        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.observe(entry.line, cell));
         self.rows = self.rows.max(entry.number);
         self.spool.push(entry)
     }
 
-    fn pass_over(&mut self, beside: &mut Vec<BadRow>) {
-        let lines = beside.drain(..);
-        self.passed_over
-            .extend(lines.map(|row| PassedOver { line: row.line, text: row.beside.unwrap_or_default() }));
+    fn ignore_lines(&mut self, non_data_lines: &mut Vec<BadRow>) {
+        let lines = non_data_lines.drain(..);
+        self.ignored_lines
+            .extend(lines.map(|row| SkippedLine { line: row.line, text: row.non_transaction_text.unwrap_or_default() }));
     }
 
-    fn name(&mut self, row: &BadRow) {
+    fn record_bad_row(&mut self, row: &BadRow) {
         self.bad_count += 1;
-        if self.bad.len() < BAD_ROWS_NAMED_MAX {
-            self.bad.push(format!("  line {}: {}", row.line, row.what));
+        if self.bad.len() < BAD_ROWS_LISTED_MAX {
+            self.bad.push(format!("  line {}: {}", row.line, row.message));
         }
     }
 
     fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<Checked, Failure> {
-        let minus = |directions: &Directions, what: &str| {
-            directions.minus().map_err(|doubt| {
-                Failure::refused(format!("{what}{doubt}; nothing was imported")).help(
+        let minus = |directions: &MinusInference, prefix: &str| {
+            directions.minus().map_err(|ambiguity| {
+                Failure::rejected(format!("{prefix}{ambiguity}; nothing was imported")).help(
                     "say amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
                 )
             })
         };
         let fee_contra = mapping.fee.as_ref().and_then(|fee| fee.contra.as_ref());
         let fee_contra =
-            fee_contra.and_then(|name| mapping.contra.iter().position(|rule| rule.name == *name));
+            fee_contra.and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
         let convention = Convention {
             minus: minus(&self.debits, "")?,
             fee_minus: minus(&self.fees, "fees: ")?,
@@ -279,9 +279,9 @@ impl Reading {
         };
         self.spool.finish()?;
         let mut accounts = LongNumbers::default();
-        self.accounts.iter().for_each(|account| accounts.look(0, &account.name));
-        self.doubts.extend(accounts.doubt_of_accounts());
-        self.doubts.extend(self.numbers.doubt_of_keys());
+        self.accounts.iter().for_each(|account| accounts.observe(0, &account.name));
+        self.warnings.extend(accounts.account_warning());
+        self.warnings.extend(self.numbers.key_warning());
         Ok(Checked {
             spool: self.spool,
             convention,
@@ -289,8 +289,8 @@ impl Reading {
             fingerprint,
             rows: self.rows,
             skipped: self.skipped,
-            passed_over: self.passed_over,
-            doubts: self.doubts,
+            ignored_lines: self.ignored_lines,
+            warnings: self.warnings,
         })
     }
 }

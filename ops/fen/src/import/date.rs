@@ -1,6 +1,6 @@
 //! Dates as a mapping's form has them, and as spreadsheets change it without changing the day.
 
-use fen_payments::rows::spreadsheet_day;
+use fen_payments::rows::parse_serial_date;
 use jiff::civil::Date;
 
 /// The number of a day since 1970-01-01.
@@ -8,13 +8,13 @@ use jiff::civil::Date;
 /// A time behind the date is passed over. Where the form begins with the year, as `%Y-%m-%d` does, `2025/03/04` and
 /// `2025年3月4日` can be no other day; where it does not, another sign between the parts may mean another order.
 pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
-    let wrong = || match spreadsheet_day(text) {
+    let invalid = || match parse_serial_date(text) {
         Some(day) => {
             format!("'{text}' is a spreadsheet's number for {day}: format the column as a date there")
         }
         None => format!("invalid date '{text}': the mapping's date.format is {format}"),
     };
-    let date = parse(text, format).ok_or_else(wrong)?;
+    let date = parse(text, format).ok_or_else(invalid)?;
     if (0..100).contains(&date.year()) {
         return Err(format!("'{text}' has a year of two digits: say %y instead of %Y in date.format"));
     }
@@ -24,7 +24,7 @@ pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
 }
 
 /// The day as the form writes it; `None` where a time of the day stands beside it, which may tell two rows apart.
-pub(super) fn written_date(text: &str, format: &str) -> Option<String> {
+pub(super) fn canonical_date(text: &str, format: &str) -> Option<String> {
     if format.contains([' ', 'T']) {
         return None;
     }
@@ -38,21 +38,21 @@ fn parse(text: &str, format: &str) -> Option<Date> {
     if let Ok(date) = Date::strptime(format, text) {
         return Some(date);
     }
-    let (text, format) = (uniform(text, format), uniform(format, format));
+    let (text, format) = (normalise(text, format), normalise(format, format));
     let date = text.split([' ', 'T']).next().filter(|_| !format.contains([' ', 'T'])).unwrap_or(&text);
     Date::strptime(&format, date).ok()
 }
 
 /// Full-width digits as plain ones and, where the year comes first, one sign between the parts.
-fn uniform(text: &str, format: &str) -> String {
-    let narrow = text.chars().map(|letter| match letter {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
-        _ => letter,
+fn normalise(text: &str, format: &str) -> String {
+    let narrow = text.chars().map(|character| match character {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
+        _ => character,
     });
     if !format.starts_with("%Y") {
         return narrow.collect();
     }
-    let narrow: String = narrow.filter(|letter| *letter != '日').collect();
+    let narrow: String = narrow.filter(|character| *character != '日').collect();
     let (date, time) = narrow.split_once([' ', 'T']).unwrap_or((&narrow, ""));
     format!("{} {time}", date.replace(['/', '.', '年', '月'], "-")).trim().to_owned()
 }
@@ -62,8 +62,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_is_written_in_one_way() {
-        for (text, format, written) in [
+    fn dates_have_one_canonical_form() {
+        for (text, format, expected) in [
             ("2025/3/4", "%Y-%m-%d", Some("2025-03-04")),
             ("4.3.2025 00:00:00", "%d.%m.%Y", Some("04.03.2025")),
             ("250304", "%y%m%d", Some("250304")),
@@ -71,18 +71,18 @@ mod tests {
             ("2025-03-04 10:15:00", "%Y-%m-%d %H:%M:%S", None),
             ("soon", "%d.%m.%Y", None),
         ] {
-            assert_eq!(written_date(text, format).as_deref(), written, "{text}");
+            assert_eq!(canonical_date(text, format).as_deref(), expected, "{text}");
         }
     }
 
     #[test]
-    fn a_year_of_two_digits_is_named() {
-        let told = read_date("02.03.26", "%d.%m.%Y").unwrap_err();
-        assert!(told.contains("%y instead of %Y"), "{told}");
+    fn two_digit_year_is_reported() {
+        let error = read_date("02.03.26", "%d.%m.%Y").unwrap_err();
+        assert!(error.contains("%y instead of %Y"), "{error}");
     }
 
     #[test]
-    fn a_day_is_read_as_the_form_says_and_no_other() {
+    fn dates_are_parsed_only_in_the_mapping_format() {
         for (text, format) in [
             ("2025-03-04", "%Y-%m-%d"),
             ("2025/3/4", "%Y-%m-%d"),

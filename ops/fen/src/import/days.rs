@@ -53,11 +53,11 @@ fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
     // For each kind of row: how many were kept, and how many the export at hand has had.
     let mut seen = HashMap::new();
     // A spreadsheet may have saved one of the exports. Where a row has no seconds, those of other rows tell nothing.
-    let of_minute = |entry: &ImportRow| (entry.key.saved(false), entry.account, entry.amount);
-    let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(of_minute).collect();
+    let minute_key = |entry: &ImportRow| (entry.key.as_resaved(false), entry.account, entry.amount);
+    let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(minute_key).collect();
     let is_new = |entry: &ImportRow| {
-        let row = Some(of_minute(entry)).filter(|row| minutes.contains(row));
-        let row = row.unwrap_or_else(|| (entry.key.saved(true), entry.account, entry.amount));
+        let row = Some(minute_key(entry)).filter(|row| minutes.contains(row));
+        let row = row.unwrap_or_else(|| (entry.key.as_resaved(true), entry.account, entry.amount));
         let (kept, section, count) = seen.entry(row).or_insert((0_u32, entry.section, 0_u32));
         if *section != entry.section {
             (*section, *count) = (entry.section, 0);
@@ -76,7 +76,7 @@ mod tests {
     use crate::import::row::Side;
 
     #[test]
-    fn exports_that_overlap_count_once() {
+    fn overlapping_exports_count_once() {
         let entry = |number: u64, section, key: &str| ImportRow {
             number,
             line: number,
@@ -108,7 +108,7 @@ mod tests {
         };
         assert_eq!(timed(&[(0, "x 14:05:33"), (0, "x 14:05:47"), (1, "x 14:05"), (1, "x 14:05")]), 2);
         assert_eq!(timed(&[(0, "x 14:05:33"), (1, "x 14:05:47")]), 2, "two payments of one minute");
-        let alone = vec![entry(1, 3, "coffee"), entry(2, 3, "coffee")];
-        assert_eq!(without_overlap(alone).len(), 2);
+        let single_export = vec![entry(1, 3, "coffee"), entry(2, 3, "coffee")];
+        assert_eq!(without_overlap(single_export).len(), 2);
     }
 }

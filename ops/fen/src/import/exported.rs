@@ -12,12 +12,12 @@ mod commands;
 mod replay;
 mod rows;
 
-use super::books::ImportBooks;
+use super::target::ImportTarget;
 use crate::exit::{Exit, Failure};
 use crate::print::{count, plural};
-use commands::is_of_loans;
+use commands::is_loans_export;
 use fen_export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS};
-use fen_ledger::{Clock, Ledger, Options, Stamp};
+use fen_ledger::{Clock, Ledger, Options, Timestamp};
 use fen_store::disk::{Disk, RealDisk};
 use replay::Replay;
 use rows::ExportedRows;
@@ -26,11 +26,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Records that were refused, named before the rest is only counted.
-const NAMED_MAX: usize = 20;
+const LISTED_MAX: usize = 20;
 
 /// What a file has.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum What {
+pub(super) enum ExportKind {
     /// Accounts.
     Accounts,
     /// Records of the journal.
@@ -40,103 +40,103 @@ pub(super) enum What {
 }
 
 /// What `fen export` wrote into a file; `None` where the file is another's.
-pub(super) fn what(path: &Path) -> Result<Option<What>, Failure> {
-    if is_of_loans(path)? {
-        return Ok(Some(What::Loans));
+pub(super) fn detect_kind(path: &Path) -> Result<Option<ExportKind>, Failure> {
+    if is_loans_export(path)? {
+        return Ok(Some(ExportKind::Loans));
     }
     let rows = ExportedRows::open(path)?;
     let has_all = |names: &[&str]| names.iter().all(|name| rows.has(name));
     Ok(match () {
-        () if has_all(&TRANSFER_COLUMNS) => Some(What::Transfers),
-        () if has_all(&ACCOUNT_COLUMNS) => Some(What::Accounts),
+        () if has_all(&TRANSFER_COLUMNS) => Some(ExportKind::Transfers),
+        () if has_all(&ACCOUNT_COLUMNS) => Some(ExportKind::Accounts),
         () => None,
     })
 }
 
 /// What became of the records.
 #[derive(Default)]
-struct Done {
+struct ImportSummary {
     accounts: u64,
     transfers: u64,
     loans: u64,
     present: u64,
-    refused: u64,
-    named: Vec<String>,
+    rejected: u64,
+    rejections: Vec<String>,
 }
 
-impl Done {
-    fn refuse(&mut self, line: u64, what: &str) {
-        self.refused += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push(format!("line {line}: {what}"));
+impl ImportSummary {
+    fn reject(&mut self, line: u64, reason: &str) {
+        self.rejected += 1;
+        if self.rejections.len() < LISTED_MAX {
+            self.rejections.push(format!("line {line}: {reason}"));
         }
     }
 
-    fn words(&self) -> String {
-        let each = [
+    fn to_text(&self) -> String {
+        let totals = [
             (self.accounts, "account", "accounts"),
             (self.transfers, "record", "records"),
             (self.loans, "loan event", "loan events"),
         ];
-        let told = each.map(|(number, one, many)| format!("{} {}", count(number), plural(number, one, many)));
-        let counts = told.join(", ");
-        let (present, refused) = (count(self.present), count(self.refused));
-        let head = format!("{counts} imported, {present} there before, {refused} refused");
-        std::iter::once(head).chain(self.named.iter().cloned()).collect::<Vec<_>>().join("\n") + "\n"
+        let parts = totals.map(|(number, singular, plural_form)| format!("{} {}", count(number), plural(number, singular, plural_form)));
+        let counts = parts.join(", ");
+        let (present, rejected) = (count(self.present), count(self.rejected));
+        let headline = format!("{counts} imported, {present} there before, {rejected} refused");
+        std::iter::once(headline).chain(self.rejections.iter().cloned()).collect::<Vec<_>>().join("\n") + "\n"
     }
 }
 
 /// The time at which things are done again.
 #[derive(Default, Debug)]
-struct PastTime(AtomicU64);
+struct ReplayClock(AtomicU64);
 
-impl PastTime {
-    fn set(&self, stamp: u64) {
-        self.0.store(stamp, Ordering::SeqCst);
+impl ReplayClock {
+    fn set(&self, timestamp: u64) {
+        self.0.store(timestamp, Ordering::SeqCst);
     }
 }
 
-impl Clock for PastTime {
-    fn now(&self) -> Stamp {
-        Stamp::new(self.0.load(Ordering::SeqCst))
+impl Clock for ReplayClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::new(self.0.load(Ordering::SeqCst))
     }
 }
 
 /// Imports exports into a directory, or without one into books that are gone afterwards.
-pub(super) fn run(files: &[(What, PathBuf)], data: Option<&Path>, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let scratch = tempfile::tempdir()
         .map_err(|error| Failure::unreachable(format!("no place for a rehearsal: {error}")))?;
-    let place = data.unwrap_or(scratch.path());
-    let unopened = |fault: &dyn std::fmt::Display| {
-        Failure::unreachable(format!("{}: {fault}", place.display()))
+    let directory = data.unwrap_or(scratch.path());
+    let open_failure = |error: &dyn std::fmt::Display| {
+        Failure::unreachable(format!("{}: {error}", directory.display()))
             .help("check the directory, and whether another process uses it")
     };
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(place).map_err(|fault| unopened(&fault))?);
-    let time = Arc::new(PastTime::default());
-    let ledger = Ledger::open_on(&disk, Arc::<PastTime>::clone(&time), &Options::default());
-    let books = ImportBooks(Arc::new(ledger.map_err(|fault| unopened(&fault))?));
-    tell(&Replay::new(&books, Some(&time)).run(files)?, json)
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).map_err(|error| open_failure(&error))?);
+    let clock = Arc::new(ReplayClock::default());
+    let ledger = Ledger::open_on(&disk, Arc::<ReplayClock>::clone(&clock), &Options::default());
+    let books = ImportTarget(Arc::new(ledger.map_err(|error| open_failure(&error))?));
+    print_summary(&Replay::new(&books, Some(&clock)).run(files)?, json)
 }
 
 /// Imports exports into a cluster.
-pub(super) fn run_into(files: &[(What, PathBuf)], books: &ImportBooks, json: bool) -> Result<Exit, Failure> {
-    if files.iter().any(|(what, _)| *what == What::Loans) {
+pub(super) fn run_into(files: &[(ExportKind, PathBuf)], books: &ImportTarget, json: bool) -> Result<Exit, Failure> {
+    if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
         return Err(Failure::usage("loans can be imported into a directory only").help(
             "import into --data DIR, then move the books into the cluster, or leave the file of loans out",
         ));
     }
-    tell(&Replay::new(books, None).run(files)?, json)
+    print_summary(&Replay::new(books, None).run(files)?, json)
 }
 
-fn tell(done: &Done, json: bool) -> Result<Exit, Failure> {
-    let Done { accounts, transfers, loans, present, refused, named } = done;
-    let words = if json {
+fn print_summary(summary: &ImportSummary, json: bool) -> Result<Exit, Failure> {
+    let ImportSummary { accounts, transfers, loans, present, rejected, rejections } = summary;
+    let output = if json {
         let object = serde_json::json!({ "accounts": accounts, "transfers": transfers, "loan_events": loans,
-            "present": present, "refused": refused, "not_posted": named });
+            "present": present, "refused": rejected, "not_posted": rejections });
         format!("{object}\n")
     } else {
-        done.words()
+        summary.to_text()
     };
-    crate::exit::say(&words)?;
-    Ok(if *refused == 0 { Exit::Done } else { Exit::Refused })
+    crate::exit::print_stdout(&output)?;
+    Ok(if *rejected == 0 { Exit::Done } else { Exit::Rejected })
 }

@@ -9,12 +9,12 @@
 
 mod spelling;
 
-use super::date::written_date;
+use super::date::canonical_date;
 use super::row::KEY_SEPARATOR;
-use fen_tabular::{AmountForm, TableRow, padded, plain_number, tidy, without_zeros};
+use fen_tabular::{AmountFormat, TableRow, padded, plain_number, tidy, strip_leading_zeros};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
-use spelling::{other_decimals, plain_cell, plain_time};
+use spelling::{other_decimals, normalize_cell, normalize_time};
 use std::borrow::Cow;
 
 /// Between the texts of [`Key::others`]; no bank prints it.
@@ -26,59 +26,59 @@ pub(crate) struct Key {
     /// The cells of the key columns, with [`KEY_SEPARATOR`] between them.
     pub(crate) text: Box<str>,
     /// The same as they stand in the file, where that differs.
-    pub(crate) written: Option<Box<str>>,
+    pub(crate) raw: Option<Box<str>>,
     /// Further texts that may have named it, with a sign between them: that of release 0.2.0, and others for zeros behind a point.
-    pub(crate) others: Box<str>,
+    pub(crate) alternatives: Box<str>,
 }
 
 impl From<&str> for Key {
     fn from(text: &str) -> Self {
-        Self { text: text.into(), written: None, others: "".into() }
+        Self { text: text.into(), raw: None, alternatives: "".into() }
     }
 }
 
 impl From<String> for Key {
     fn from(text: String) -> Self {
-        Self { text: text.into(), written: None, others: "".into() }
+        Self { text: text.into(), raw: None, alternatives: "".into() }
     }
 }
 
 impl Key {
     /// As it stands in the file.
-    pub(crate) fn as_written(&self) -> &str {
-        self.written.as_deref().unwrap_or(&self.text)
+    pub(crate) fn raw_text(&self) -> &str {
+        self.raw.as_deref().unwrap_or(&self.text)
     }
 
     /// What earlier releases may have named the row by.
-    pub(crate) fn former(&self) -> Vec<String> {
-        let mut former = former(self.as_written());
-        former.retain(|text| **text != *self.text);
-        former
+    pub(crate) fn legacy_keys(&self) -> Vec<String> {
+        let mut legacy = legacy(self.raw_text());
+        legacy.retain(|text| **text != *self.text);
+        legacy
     }
 
     /// What names it where its file was saved in between, without zeros or with others.
-    pub(crate) fn spellings(&self) -> Vec<String> {
-        let mut texts = self.texts();
-        texts.retain(|text| **text != *self.text);
-        texts
+    pub(crate) fn resaved_variants(&self) -> Vec<String> {
+        let mut variants = self.variants();
+        variants.retain(|text| **text != *self.text);
+        variants
     }
 
     /// Its text, others in its place, and each of these without the zeros in front of its numbers.
-    fn texts(&self) -> Vec<String> {
-        let others = self.others.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
-        let mut texts: Vec<String> = std::iter::once(&*self.text).chain(others).map(str::to_owned).collect();
-        let bare: Vec<String> = texts.iter().filter_map(|text| bare(text)).collect();
-        texts.extend(bare);
-        texts.dedup();
-        texts
+    fn variants(&self) -> Vec<String> {
+        let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
+        let mut variants: Vec<String> = std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
+        let stripped: Vec<String> = variants.iter().filter_map(|text| bare(text)).collect();
+        variants.extend(stripped);
+        variants.dedup();
+        variants
     }
 
     /// The texts that name it where one of its times has lost its seconds, or had some: spreadsheets show none behind a day.
-    pub(crate) fn at_other_seconds(&self) -> Vec<String> {
+    pub(crate) fn seconds_variants(&self) -> Vec<String> {
         if timed_cell(&self.text).is_none() {
             return Vec::new();
         }
-        self.texts().iter().flat_map(|text| at_other_seconds(text)).collect()
+        self.variants().iter().flat_map(|text| seconds_variants(text)).collect()
     }
 
     /// Whether one of its times has seconds.
@@ -92,67 +92,67 @@ impl Key {
     }
 
     /// What is left of it when a spreadsheet has saved it, with seconds or without.
-    pub(crate) fn saved(&self, with_seconds: bool) -> Box<str> {
+    pub(crate) fn as_resaved(&self, with_seconds: bool) -> Box<str> {
         let text = bare(&self.text).unwrap_or_else(|| self.text.to_string());
         let cells = text.split(KEY_SEPARATOR).map(|cell| {
             other_decimals(cell).filter(|other| other.len() < cell.len()).unwrap_or_else(|| cell.to_owned())
         });
         let text = cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string());
-        let is_cut = !with_seconds && timed_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
-        if is_cut { at_other_seconds(&text).concat().into() } else { text.into() }
+        let drops_seconds = !with_seconds && timed_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
+        if drops_seconds { seconds_variants(&text).concat().into() } else { text.into() }
     }
 }
 
 /// A key without the zeros in front of its numbers; `None` where there are none.
 fn bare(text: &str) -> Option<String> {
-    if !text.split(KEY_SEPARATOR).any(|cell| without_zeros(cell).is_some()) {
+    if !text.split(KEY_SEPARATOR).any(|cell| strip_leading_zeros(cell).is_some()) {
         return None;
     }
-    let cells = text.split(KEY_SEPARATOR).map(|cell| without_zeros(cell).unwrap_or(cell));
+    let cells = text.split(KEY_SEPARATOR).map(|cell| strip_leading_zeros(cell).unwrap_or(cell));
     Some(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()))
 }
 
 /// The first cell of a key that ends with a time, and whether that has seconds.
 fn timed_cell(text: &str) -> Option<(usize, bool)> {
-    text.split(KEY_SEPARATOR).enumerate().find_map(|(place, cell)| {
+    text.split(KEY_SEPARATOR).enumerate().find_map(|(index, cell)| {
         let time = cell.rsplit(' ').next().unwrap_or_default();
-        let is_time = matches!(time.len(), 5 | 8) && plain_time(time).is_some_and(|plain| plain == time);
-        is_time.then_some((place, time.len() == 8))
+        let is_time = matches!(time.len(), 5 | 8) && normalize_time(time).is_some_and(|normalized| normalized == time);
+        is_time.then_some((index, time.len() == 8))
     })
 }
 
 /// A key whose time has seconds without them; one whose time has none with any.
-fn at_other_seconds(text: &str) -> Vec<String> {
-    let Some((place, has_seconds)) = timed_cell(text) else { return Vec::new() };
+fn seconds_variants(text: &str) -> Vec<String> {
+    let Some((index, has_seconds)) = timed_cell(text) else { return Vec::new() };
     let cells: Vec<&str> = text.split(KEY_SEPARATOR).collect();
-    let with = |cell: &str| {
+    let with_cell = |cell: &str| {
         let mut cells = cells.clone();
-        cells[place] = cell;
+        cells[index] = cell;
         cells.join(&KEY_SEPARATOR.to_string())
     };
-    let cell = cells[place];
+    let cell = cells[index];
     if has_seconds {
-        return vec![with(&cell[..cell.len() - 3])];
+        return vec![with_cell(&cell[..cell.len() - 3])];
     }
-    (1..60).map(|second| with(&format!("{cell}:{second:02}"))).collect()
+    (1..60).map(|second| with_cell(&format!("{cell}:{second:02}"))).collect()
 }
 
 impl Key {
     /// Whether it has numbers without zeros in front, which they may have had.
-    pub(crate) fn has_bare_numbers(&self) -> bool {
-        let is_bare = |cell: &str| padded(cell, DIGITS_MAX).is_some() && without_zeros(cell).is_none();
-        self.text.split(KEY_SEPARATOR).any(is_bare)
+    pub(crate) fn has_unpadded_numbers(&self) -> bool {
+        let is_unpadded = |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
+        self.text.split(KEY_SEPARATOR).any(is_unpadded)
     }
 
     /// With zeros in front of some of its numbers; nothing where a number has as many digits already.
     pub(crate) fn padded(&self, padding: &Padding) -> Vec<String> {
-        let others = self.others.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
-        let texts = std::iter::once(&*self.text).chain(others).filter_map(|text| padded_key(text, padding));
+        let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
+        let variants = std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
         let with_seconds = |text: String| {
-            let others = at_other_seconds(&text);
-            std::iter::once(text).chain(others)
+            let alternatives = seconds_variants(&text);
+            std::iter::once(text).chain(alternatives)
         };
-        texts.flat_map(with_seconds).collect()
+        variants.flat_map(with_seconds).collect()
     }
 
     /// Every way in which zeros may have stood in front of its numbers: of one of them, and where `pairs` are asked for of two.
@@ -161,17 +161,17 @@ impl Key {
             .text
             .split(KEY_SEPARATOR)
             .enumerate()
-            .filter(|(_, cell)| padded(cell, DIGITS_MAX).is_some() && without_zeros(cell).is_none())
-            .map(|(place, cell)| (place, cell.len()))
+            .filter(|(_, cell)| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none())
+            .map(|(index, cell)| (index, cell.len()))
             .collect();
-        let of =
-            |(place, length): (usize, usize)| (length + 1..=DIGITS_MAX).map(move |digits| (place, digits));
+        let widths =
+            |(index, length): (usize, usize)| (length + 1..=DIGITS_MAX).map(move |digits| (index, digits));
         let mut paddings: Vec<Padding> =
-            lengths.iter().flat_map(|number| of(*number)).map(|one| Padding(vec![one])).collect();
+            lengths.iter().flat_map(|number| widths(*number)).map(|one| Padding(vec![one])).collect();
         for (index, first) in lengths.iter().enumerate().filter(|_| pairs) {
             for second in &lengths[index + 1..] {
                 paddings.extend(
-                    of(*first).flat_map(|one| of(*second).map(move |other| Padding(vec![one, other]))),
+                    widths(*first).flat_map(|one| widths(*second).map(move |other| Padding(vec![one, other]))),
                 );
             }
         }
@@ -181,8 +181,8 @@ impl Key {
 
 fn padded_key(text: &str, padding: &Padding) -> Option<String> {
     let mut cells: Vec<Cow<'_, str>> = text.split(KEY_SEPARATOR).map(Cow::Borrowed).collect();
-    for (place, digits) in &padding.0 {
-        let cell = cells.get_mut(*place)?;
+    for (index, digits) in &padding.0 {
+        let cell = cells.get_mut(*index)?;
         *cell = Cow::Owned(padded(cell, *digits)?);
     }
     Some(cells.join(&KEY_SEPARATOR.to_string()))
@@ -196,16 +196,16 @@ const DIGITS_MAX: usize = 24;
 pub(crate) struct Padding(Vec<(usize, usize)>);
 
 /// The texts that earlier releases made of one that stands in a file; the text itself is the first.
-pub(crate) fn former(written: &str) -> Vec<String> {
-    let mut texts = vec![written.to_owned()];
-    if !written.is_ascii() {
-        let cells = written.split(KEY_SEPARATOR).map(|cell| {
-            let letters: String = cell.bytes().map(char::from).collect();
-            letters.trim().to_owned()
+pub(crate) fn legacy(raw: &str) -> Vec<String> {
+    let mut texts = vec![raw.to_owned()];
+    if !raw.is_ascii() {
+        let cells = raw.split(KEY_SEPARATOR).map(|cell| {
+            let decoded: String = cell.bytes().map(char::from).collect();
+            decoded.trim().to_owned()
         });
         texts.push(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()));
-        let by_number: String = written.chars().map(|letter| latin_1(letter).unwrap_or(letter)).collect();
-        if by_number != written {
+        let by_number: String = raw.chars().map(|character| latin_1(character).unwrap_or(character)).collect();
+        if by_number != raw {
             texts.push(by_number);
         }
     }
@@ -213,17 +213,17 @@ pub(crate) fn former(written: &str) -> Vec<String> {
 }
 
 /// The letter that ISO 8859-1 has in the place of one of Windows-1252.
-fn latin_1(letter: char) -> Option<char> {
+fn latin_1(character: char) -> Option<char> {
     const WINDOWS: [char; 32] = [
         '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
         '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
     ];
-    let place = WINDOWS.iter().position(|windows| *windows == letter)?;
-    char::from_u32(0x80 + u32::try_from(place).ok()?)
+    let index = WINDOWS.iter().position(|windows| *windows == character)?;
+    char::from_u32(0x80 + u32::try_from(index).ok()?)
 }
 
 /// Where the key stands in a row, and what its cells are.
-pub(super) struct KeyForm {
+pub(super) struct KeyFormat {
     /// The columns of the key.
     pub(super) columns: Vec<usize>,
     /// Where the day stands, and its form.
@@ -231,57 +231,57 @@ pub(super) struct KeyForm {
     /// Columns with amounts.
     pub(super) amounts: Vec<usize>,
     /// How the file writes them.
-    pub(super) read: AmountForm,
+    pub(super) input_format: AmountFormat,
     /// How the mapping writes them, whatever the file does.
-    pub(super) write: AmountForm,
+    pub(super) output_format: AmountFormat,
 }
 
-impl KeyForm {
+impl KeyFormat {
     /// The key of a row of this day, counted from 1970-01-01.
     pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> Key {
-        let own = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
+        let row_date = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
         let cells: Vec<KeyCell<'_>> =
-            self.columns.iter().map(|column| self.cell(*column, row.cell(*column), own)).collect();
-        let plain: Vec<&str> = cells.iter().map(|cell| &*cell.plain).collect();
-        let others = [joined(&cells, KeyCell::before), joined(&cells, KeyCell::with_other_zeros)];
+            self.columns.iter().map(|column| self.cell(*column, row.cell(*column), row_date)).collect();
+        let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
+        let others = [join_variant(&cells, KeyCell::legacy), join_variant(&cells, KeyCell::with_other_zeros)];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
         Key {
-            text: plain.join(&KEY_SEPARATOR.to_string()).into(),
-            written: joined(&cells, KeyCell::differing),
-            others: others.join(&TEXT_SEPARATOR.to_string()).into(),
+            text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
+            raw: join_variant(&cells, KeyCell::differing),
+            alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
         }
     }
 
-    fn cell<'r>(&self, column: usize, written: &'r str, own: Date) -> KeyCell<'r> {
+    fn cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
         if self.amounts.contains(&column) {
-            let amount = self.read.read(written);
-            let plain =
-                amount.map_or_else(|_| tidy(written), |minor| Cow::Owned(self.write.write_grouped(minor)));
-            return KeyCell { written, plain, before: None, zeros: None };
+            let amount = self.input_format.read(raw);
+            let normalized =
+                amount.map_or_else(|_| tidy(raw), |minor| Cow::Owned(self.output_format.write_grouped(minor)));
+            return KeyCell { raw, normalized, legacy: None, zeros: None };
         }
         if column == self.date.0 {
-            let (plain, before) = self.day(written);
-            return KeyCell { written, plain, before, zeros: None };
+            let (normalized, legacy) = self.day(raw);
+            return KeyCell { raw, normalized, legacy, zeros: None };
         }
-        let plain = plain_cell(written, &self.date.1, own);
-        let before = plain_number(written).map_or_else(|| tidy(written), |(digits, _)| digits);
-        let before = (before != plain).then(|| before.into_owned());
-        KeyCell { written, zeros: other_decimals(&plain), plain, before }
+        let normalized = normalize_cell(raw, &self.date.1, row_date);
+        let legacy = plain_number(raw).map_or_else(|| tidy(raw), |(digits, _)| digits);
+        let legacy = (legacy != normalized).then(|| legacy.into_owned());
+        KeyCell { raw, zeros: other_decimals(&normalized), normalized, legacy }
     }
 
     /// The row's day with the time behind it, and how release 0.2.0 wrote them, where that is otherwise.
     fn day<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
-        if let Some(day) = written_date(cell, &self.date.1) {
+        if let Some(day) = canonical_date(cell, &self.date.1) {
             return (Cow::Owned(day), None);
         }
         let with_time = || {
             let (date, time) = cell.split_once([' ', 'T'])?;
-            Some(written_date(date, &self.date.1)? + " " + &plain_time(time)?)
+            Some(canonical_date(date, &self.date.1)? + " " + &normalize_time(time)?)
         };
-        let before = tidy(cell);
-        match with_time().filter(|plain| **plain != *before) {
-            Some(plain) => (Cow::Owned(plain), Some(before.into_owned())),
-            None => (before, None),
+        let legacy = tidy(cell);
+        match with_time().filter(|normalized| **normalized != *legacy) {
+            Some(normalized) => (Cow::Owned(normalized), Some(legacy.into_owned())),
+            None => (legacy, None),
         }
     }
 }
@@ -289,22 +289,22 @@ impl KeyForm {
 /// A cell of a key.
 struct KeyCell<'r> {
     /// As it stands in the file.
-    written: &'r str,
+    raw: &'r str,
     /// In the form that all its spellings share.
-    plain: Cow<'r, str>,
+    normalized: Cow<'r, str>,
     /// In that of release 0.2.0, where it was another.
-    before: Option<String>,
+    legacy: Option<String>,
     /// With other zeros behind its point.
     zeros: Option<String>,
 }
 
 impl KeyCell<'_> {
     fn differing(&self) -> Option<&str> {
-        (self.written != self.plain).then_some(self.written)
+        (self.raw != self.normalized).then_some(self.raw)
     }
 
-    fn before(&self) -> Option<&str> {
-        self.before.as_deref()
+    fn legacy(&self) -> Option<&str> {
+        self.legacy.as_deref()
     }
 
     fn with_other_zeros(&self) -> Option<&str> {
@@ -313,31 +313,31 @@ impl KeyCell<'_> {
 }
 
 /// A key whose cells have another form, where any has one.
-fn joined<'r>(
+fn join_variant<'r>(
     cells: &[KeyCell<'r>],
     form: for<'c> fn(&'c KeyCell<'r>) -> Option<&'c str>,
 ) -> Option<Box<str>> {
     cells.iter().find_map(form)?;
-    let texts: Vec<&str> = cells.iter().map(|cell| form(cell).unwrap_or(&cell.plain)).collect();
+    let texts: Vec<&str> = cells.iter().map(|cell| form(cell).unwrap_or(&cell.normalized)).collect();
     Some(texts.join(&KEY_SEPARATOR.to_string()).into())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_tabular::{Table, TableForm};
+    use fen_tabular::{Table, TableConfig};
 
     fn keys(file: &str) -> Vec<Key> {
-        let comma = AmountForm { decimal: Some(','), thousands: Some('.'), ..AmountForm::of(2) };
+        let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::of(2) };
         let is_comma = file.contains(",5");
-        let form = KeyForm {
+        let form = KeyFormat {
             columns: vec![0, 1, 2, 3],
             date: (0, "%d.%m.%Y".to_owned()),
             amounts: vec![2],
-            read: if is_comma { comma } else { AmountForm { decimal: Some('.'), ..AmountForm::of(2) } },
-            write: comma,
+            input_format: if is_comma { comma } else { AmountFormat { decimal: Some('.'), ..AmountFormat::of(2) } },
+            output_format: comma,
         };
-        let mut table = Table::open(file.as_bytes(), &TableForm::default()).unwrap();
+        let mut table = Table::open(file.as_bytes(), &TableConfig::default()).unwrap();
         let mut keys = Vec::new();
         while let Some(row) = table.next_row().unwrap() {
             keys.push(form.key(row, 20_148));
@@ -346,57 +346,57 @@ mod tests {
     }
 
     #[test]
-    fn a_row_has_one_name_however_it_was_saved() {
+    fn key_is_independent_of_how_the_file_was_saved() {
         let clean = keys("Datum;Text;Betrag;Nr\n01.03.2025;Bäcker;-1.234,50;100001\n");
         assert_eq!(&*clean[0].text, "01.03.2025\u{1f}Bäcker\u{1f}-1.234,50\u{1f}100001");
-        assert_eq!(clean[0].written, None);
-        for again in [
+        assert_eq!(clean[0].raw, None);
+        for resaved in [
             "Datum;Text;Betrag;Nr\n1.3.2025;Ba\u{308}cker;-1234,5;100001,0\n",
             "Datum\tText\tBetrag\tNr\n01.03.2025 00:00:00\tB\u{e4}cker\t-1,234.50\t100,001\n",
         ] {
-            assert_eq!(keys(again)[0].text, clean[0].text, "{again}");
+            assert_eq!(keys(resaved)[0].text, clean[0].text, "{resaved}");
         }
         let timed = keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
         assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time tells rows apart");
     }
 
     #[test]
-    fn zeros_in_front_of_numbers_come_and_go() {
+    fn leading_zeros_are_added_and_stripped() {
         let clean = Key::from("DE\u{1f}0017\u{1f}5");
-        assert_eq!(clean.spellings(), ["DE\u{1f}17\u{1f}5"]);
+        assert_eq!(clean.resaved_variants(), ["DE\u{1f}17\u{1f}5"]);
         let saved = Key::from("DE\u{1f}17\u{1f}5");
         let paddings = saved.paddings(false);
-        let is = |padding: &Padding, text: &str| saved.padded(padding) == [text];
-        assert!(paddings.iter().any(|padding| is(padding, &clean.text)));
+        let pads_to = |padding: &Padding, text: &str| saved.padded(padding) == [text];
+        assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
         assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "it has as many digits");
         let both = saved.paddings(true);
-        assert!(both.iter().any(|padding| is(padding, "DE\u{1f}0017\u{1f}05")));
+        assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
         assert!(Key::from("rent\u{1f}5.00").paddings(true).is_empty());
     }
 
     #[test]
-    fn earlier_names_are_known() {
+    fn legacy_keys_are_generated() {
         let key = Key::from("Bäcker\u{1f}5 €");
-        assert_eq!(key.former(), ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]);
-        assert!(Key::from("rent\u{1f}5.00").former().is_empty());
-        let saved = Key { text: "5,00".into(), written: Some("5".into()), others: "".into() };
-        assert_eq!(saved.former(), ["5"]);
+        assert_eq!(key.legacy_keys(), ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]);
+        assert!(Key::from("rent\u{1f}5.00").legacy_keys().is_empty());
+        let saved = Key { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
+        assert_eq!(saved.legacy_keys(), ["5"]);
         let spelt = &keys("Datum;Text;Betrag;Nr\n01.03.2025;OCT1;-1,50;12.50\n")[0];
         assert_eq!(&*spelt.text, "01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.50");
-        let former = spelt.former();
-        assert!(former.contains(&"01.03.2025\u{1f}OCT1\u{1f}-1,50\u{1f}12.50".to_owned()), "{former:?}");
-        assert!(spelt.spellings().contains(&"01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.5".to_owned()));
+        let legacy = spelt.legacy_keys();
+        assert!(legacy.contains(&"01.03.2025\u{1f}OCT1\u{1f}-1,50\u{1f}12.50".to_owned()), "{legacy:?}");
+        assert!(spelt.resaved_variants().contains(&"01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.5".to_owned()));
     }
 
     #[test]
-    fn seconds_come_and_go() {
+    fn seconds_are_added_and_stripped() {
         let (clean, saved) = (Key::from("2026-03-02 14:05:33\u{1f}x"), Key::from("2026-03-02 14:05\u{1f}x"));
-        assert_eq!(clean.at_other_seconds(), [&*saved.text]);
-        assert!(saved.at_other_seconds().iter().any(|text| **text == *clean.text));
+        assert_eq!(clean.seconds_variants(), [&*saved.text]);
+        assert!(saved.seconds_variants().iter().any(|text| **text == *clean.text));
         assert!(clean.has_seconds() && !saved.has_seconds());
-        assert!(Key::from("5.00\u{1f}DE 14").at_other_seconds().is_empty());
+        assert!(Key::from("5.00\u{1f}DE 14").seconds_variants().is_empty());
         let bank = Key::from("2026-03-02 14:05:33\u{1f}0017\u{1f}12.50");
-        assert_eq!(&*bank.saved(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
-        assert_eq!(&*bank.saved(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
+        assert_eq!(&*bank.as_resaved(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
+        assert_eq!(&*bank.as_resaved(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
     }
 }

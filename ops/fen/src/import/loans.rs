@@ -11,15 +11,15 @@
 
 mod mapping;
 
-use super::books::ImportBooks;
+use super::target::ImportTarget;
 use super::date::read_date;
 use super::report::date_text;
 use crate::exit::{Exit, Failure};
 use crate::print::{count, plural};
-use fen_tabular::{AmountForm, Spelling, Table, TableForm, TableRow, plain_number};
+use fen_tabular::{AmountFormat, IntegerFormat, Table, TableConfig, TableRow, plain_number};
 use fen_terms::Currency;
-use mapping::Places;
-pub(super) use mapping::{LoanMapping, is_of_loans};
+use mapping::ColumnIndexes;
+pub(super) use mapping::{LoanMapping, is_loan_mapping};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::fs::File;
@@ -30,7 +30,7 @@ use uuid::Uuid;
 const LOANS_MAX: usize = 500;
 
 /// Loans that were refused, named before the rest is only counted.
-const NAMED_MAX: usize = 20;
+const LISTED_MAX: usize = 20;
 
 /// A loan as its row has it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -39,7 +39,7 @@ struct Loan {
     key: String,
     id: u128,
     account: u128,
-    paid_out_on: String,
+    disbursed_on: String,
     principal: i128,
     paid: i128,
     terms: Vec<(&'static str, String)>,
@@ -47,28 +47,28 @@ struct Loan {
 
 /// What became of the loans.
 #[derive(Default)]
-struct Done {
+struct LoanImportSummary {
     loans: u64,
     present: u64,
-    refused: Vec<RefusedLoan>,
-    refused_count: u64,
+    rejected: Vec<RejectedLoan>,
+    rejected_count: u64,
 }
 
 /// A loan that was refused, and why.
-struct RefusedLoan {
+struct RejectedLoan {
     /// Its line, its number, and at which step.
     loan: String,
     status: String,
 }
 
-impl RefusedLoan {
+impl RejectedLoan {
     /// As programs read it.
-    fn told(&self) -> String {
+    fn to_code(&self) -> String {
         format!("{}{}", self.loan, self.status)
     }
 
-    fn words(&self) -> String {
-        let why = match &self.status[..] {
+    fn describe(&self) -> String {
+        let reason = match &self.status[..] {
             "rate_outside_product" => {
                 "the product does not allow its rate; `fen product show` lists which it does".to_owned()
             }
@@ -84,16 +84,16 @@ impl RefusedLoan {
             "product_not_found" => "its product is not in the books: `fen product` puts it there".to_owned(),
             other => other.replace('_', " "),
         };
-        format!("{}{why}", self.loan)
+        format!("{}{reason}", self.loan)
     }
 }
 
-impl Done {
+impl LoanImportSummary {
     fn refuse(&mut self, loan: &Loan, step: &str, status: String) {
-        self.refused_count += 1;
-        if self.refused.len() < NAMED_MAX {
+        self.rejected_count += 1;
+        if self.rejected.len() < LISTED_MAX {
             let loan = format!("line {}: loan {}: {step}", loan.line, loan.key);
-            self.refused.push(RefusedLoan { loan, status });
+            self.rejected.push(RejectedLoan { loan, status });
         }
     }
 }
@@ -102,91 +102,91 @@ impl Done {
 pub(super) fn run(
     files: &[PathBuf],
     mapping: &LoanMapping,
-    books: impl FnOnce() -> Result<ImportBooks, Failure>,
+    books: impl FnOnce() -> Result<ImportTarget, Failure>,
     json: bool,
 ) -> Result<Exit, Failure> {
     let mut loans = Vec::new();
     for path in files {
         loans.extend(read(path, mapping)?);
     }
-    let mut transition = Transition { books: &books()?, mapping, done: Done::default() };
-    transition.begin()?;
+    let mut migration = LoanMigration { books: &books()?, mapping, summary: LoanImportSummary::default() };
+    migration.ensure_business_date()?;
     for loans in loans.chunks(LOANS_MAX) {
-        transition.take_over(loans)?;
+        migration.import_batch(loans)?;
     }
-    let Done { loans, present, refused, refused_count } = &transition.done;
-    let words = if json {
-        let refused: Vec<String> = refused.iter().map(RefusedLoan::told).collect();
+    let LoanImportSummary { loans, present, rejected, rejected_count } = &migration.summary;
+    let output = if json {
+        let rejected: Vec<String> = rejected.iter().map(RejectedLoan::to_code).collect();
         let object =
-            json!({ "loans": loans, "present": present, "refused": refused_count, "not_posted": refused });
+            json!({ "loans": loans, "present": present, "refused": rejected_count, "not_posted": rejected });
         format!("{object}\n")
     } else {
-        let head = format!(
+        let headline = format!(
             "{} {} taken over, {} there before, {} refused",
             count(*loans),
             plural(*loans, "loan", "loans"),
             count(*present),
-            count(*refused_count)
+            count(*rejected_count)
         );
         let lines: Vec<String> =
-            std::iter::once(head).chain(refused.iter().map(RefusedLoan::words)).collect();
+            std::iter::once(headline).chain(rejected.iter().map(RejectedLoan::describe)).collect();
         lines.join("\n") + "\n"
     };
-    crate::exit::say(&words)?;
-    Ok(if *refused_count == 0 { Exit::Done } else { Exit::Refused })
+    crate::exit::print_stdout(&output)?;
+    Ok(if *rejected_count == 0 { Exit::Done } else { Exit::Rejected })
 }
 
 /// All loans of a file; any that cannot be read refuses it.
 fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, Failure> {
-    let refused = |what: String| Failure::refused(format!("{}: {what}", path.display()));
+    let rejected_file = |message: String| Failure::rejected(format!("{}: {message}", path.display()));
     let file = File::open(path)
         .map_err(|error| Failure::unreachable(format!("{}: cannot be opened: {error}", path.display())))?;
-    let form = TableForm {
+    let form = TableConfig {
         encoding: mapping.file.encoding(),
         delimiter: mapping.file.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok()),
         columns: mapping.column_names(),
-        may_be_short: true,
-        ..TableForm::default()
+        allow_short_rows: true,
+        ..TableConfig::default()
     };
-    let mut table = Table::open(file, &form).map_err(|fault| refused(fault.to_string()))?;
-    let places = Places::find(mapping, &table).map_err(|what| {
-        Failure::usage(format!("{}: {what}", path.display()))
+    let mut table = Table::open(file, &form).map_err(|error| rejected_file(error.to_string()))?;
+    let columns = ColumnIndexes::find(mapping, &table).map_err(|message| {
+        Failure::usage(format!("{}: {message}", path.display()))
             .help(format!("the file's columns are {}", table.header().join(", ")))
     })?;
     let mut loans = Vec::new();
-    while let Some(row) = table.next_row().map_err(|fault| refused(fault.to_string()))? {
-        let loan = loan(row, mapping, &places);
+    while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
+        let loan = loan(row, mapping, &columns);
         loans.push(
-            loan.map_err(|what| refused(format!("line {}: {what}; nothing was imported", row.line())))?,
+            loan.map_err(|message| rejected_file(format!("line {}: {message}; nothing was imported", row.line())))?,
         );
     }
     Ok(loans)
 }
 
-fn loan(row: TableRow<'_>, mapping: &LoanMapping, places: &Places) -> Result<Loan, String> {
+fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Result<Loan, String> {
     let currency = Currency::from_number(mapping.ledger);
-    let form = AmountForm {
+    let form = AmountFormat {
         decimal: mapping.decimal,
         thousands: mapping.thousands,
         currency: currency.map(Currency::code),
-        ..AmountForm::of(currency.map_or(0, Currency::decimals))
+        ..AmountFormat::of(currency.map_or(0, Currency::decimals))
     };
     let amount = |column: usize| {
-        let read = form.read(row.cell(column)).map_err(|fault| format!("{fault}; {}", fault.help()))?;
-        if read < 0 { Err(format!("'{}' is negative", row.cell(column))) } else { Ok(read) }
+        let parsed = form.read(row.cell(column)).map_err(|error| format!("{error}; {}", error.help()))?;
+        if parsed < 0 { Err(format!("'{}' is negative", row.cell(column))) } else { Ok(parsed) }
     };
     let day = |column: usize| read_date(row.cell(column), &mapping.date_format).map(date_text);
     let number = |column: usize| {
         let cell = row.cell(column);
         let digits = match plain_number(cell) {
-            Some((digits, Spelling::WithDecimals)) => digits,
-            Some((_, Spelling::Grouped(_))) | None => Cow::Borrowed(cell),
+            Some((digits, IntegerFormat::WithDecimals)) => digits,
+            Some((_, IntegerFormat::Grouped(_))) | None => Cow::Borrowed(cell),
         };
-        let wrong = |_| format!("'{cell}' is not a whole number that fits: write it in digits alone");
-        digits.parse::<u64>().map(u128::from).map_err(wrong)
+        let invalid = |_| format!("'{cell}' is not a whole number that fits: write it in digits alone");
+        digits.parse::<u64>().map(u128::from).map_err(invalid)
     };
     let mut terms = Vec::new();
-    if let Some(column) = places.annual_rate {
+    if let Some(column) = columns.annual_rate {
         let cell = row.cell(column);
         let rate = cell.trim_end_matches('%').trim().replace(',', ".");
         if rate.parse::<f64>().is_err() {
@@ -194,35 +194,35 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, places: &Places) -> Result<Loa
         }
         terms.push(("annual_rate", rate));
     }
-    if let Some(column) = places.periods {
+    if let Some(column) = columns.periods {
         terms.push(("periods", number(column)?.to_string()));
     }
-    if let Some(column) = places.first_due_on {
+    if let Some(column) = columns.first_due_on {
         terms.push(("first_due_on", day(column)?));
     }
     Ok(Loan {
         line: row.line(),
-        key: row.cell(places.id).to_owned(),
-        id: number(places.id)?,
-        account: number(places.account)?,
-        paid_out_on: day(places.date)?,
-        principal: amount(places.amount)?,
-        paid: places.paid.map_or(Ok(0), amount)?,
+        key: row.cell(columns.id).to_owned(),
+        id: number(columns.id)?,
+        account: number(columns.account)?,
+        disbursed_on: day(columns.date)?,
+        principal: amount(columns.amount)?,
+        paid: columns.paid.map_or(Ok(0), amount)?,
         terms,
     })
 }
 
 /// Loans on their way into the books.
-struct Transition<'a> {
-    books: &'a ImportBooks,
+struct LoanMigration<'a> {
+    books: &'a ImportTarget,
     mapping: &'a LoanMapping,
-    done: Done,
+    summary: LoanImportSummary,
 }
 
-impl Transition<'_> {
+impl LoanMigration<'_> {
     /// The id of an event of a loan.
-    fn event(&self, loan: &Loan, what: &str) -> String {
-        let name = format!("{what}\u{1f}{}", loan.id);
+    fn event_id(&self, loan: &Loan, event_name: &str) -> String {
+        let name = format!("{event_name}\u{1f}{}", loan.id);
         Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128().to_string()
     }
 
@@ -231,11 +231,11 @@ impl Transition<'_> {
     }
 
     /// Books without a business date begin on the day behind the one that the file is of.
-    fn begin(&self) -> Result<(), Failure> {
+    fn ensure_business_date(&self) -> Result<(), Failure> {
         let as_of = &self.mapping.as_of;
         match self.books.business_date()? {
             Some(today) if today <= *as_of => {
-                Err(Failure::refused(format!("the books are on {today}, and the loans are as of {as_of}"))
+                Err(Failure::rejected(format!("the books are on {today}, and the loans are as of {as_of}"))
                     .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}")))
             }
             Some(_) => Ok(()),
@@ -243,52 +243,52 @@ impl Transition<'_> {
         }
     }
 
-    fn take_over(&mut self, loans: &[Loan]) -> Result<(), Failure> {
+    fn import_batch(&mut self, loans: &[Loan]) -> Result<(), Failure> {
         let (mapping, contra) = (self.mapping, self.contra());
-        let opened = |id: String, code: u16| json!({"id": id, "ledger": mapping.ledger, "code": code});
+        let account_event = |id: String, code: u16| json!({"id": id, "ledger": mapping.ledger, "code": code});
         let mut accounts: Vec<Value> =
-            loans.iter().map(|loan| opened(loan.account.to_string(), mapping.account_code)).collect();
-        accounts.push(opened(contra.clone(), mapping.contra.code));
+            loans.iter().map(|loan| account_event(loan.account.to_string(), mapping.account_code)).collect();
+        accounts.push(account_event(contra.clone(), mapping.contra.code));
         self.books.execute(&json!({"op": "create_accounts", "events": accounts}))?;
 
-        let paid_out = loans.iter().map(|loan| {
-            let mut event = json!({"id": self.event(loan, "paid out"), "loan_id": loan.id.to_string(),
+        let disbursements = loans.iter().map(|loan| {
+            let mut event_id = json!({"id": self.event_id(loan, "paid out"), "loan_id": loan.id.to_string(),
                 "product_id": mapping.product.to_string(), "account_id": loan.account.to_string(),
-                "amount": loan.principal.to_string(), "effective_on": loan.paid_out_on});
+                "amount": loan.principal.to_string(), "effective_on": loan.disbursed_on});
             for (name, value) in &loan.terms {
-                event[*name] =
+                event_id[*name] =
                     if *name == "periods" { json!(value.parse::<u64>().ok()) } else { json!(value) };
             }
-            event
+            event_id
         });
-        let paid_out: Vec<Value> = paid_out.collect();
-        let statuses = statuses(&self.books.execute(&json!({"op": "disburse", "events": paid_out}))?);
-        let mut taken = Vec::with_capacity(loans.len());
+        let disbursements: Vec<Value> = disbursements.collect();
+        let statuses = statuses(&self.books.execute(&json!({"op": "disburse", "events": disbursements}))?);
+        let mut accepted = Vec::with_capacity(loans.len());
         for (loan, status) in loans.iter().zip(statuses) {
             match status.as_str() {
-                "created" => self.done.loans += 1,
-                "exists" => self.done.present += 1,
+                "created" => self.summary.loans += 1,
+                "exists" => self.summary.present += 1,
                 _ => {
-                    self.done.refuse(loan, "", status);
+                    self.summary.refuse(loan, "", status);
                     continue;
                 }
             }
-            taken.push(loan);
+            accepted.push(loan);
         }
-        self.take_principal_back(&taken, &contra)?;
-        self.repay(&taken, &contra)
+        self.absorb_principal(&accepted, &contra)?;
+        self.repay(&accepted, &contra)
     }
 
     /// The customer had the money long ago.
-    fn take_principal_back(&mut self, loans: &[&Loan], contra: &str) -> Result<(), Failure> {
+    fn absorb_principal(&mut self, loans: &[&Loan], contra: &str) -> Result<(), Failure> {
         let events = loans.iter().map(|loan| {
-            json!({"id": self.event(loan, "principal"), "debit_account_id": loan.account.to_string(),
+            json!({"id": self.event_id(loan, "principal"), "debit_account_id": loan.account.to_string(),
                 "credit_account_id": contra, "amount": loan.principal.to_string(), "ledger": self.mapping.ledger,
                 "code": self.mapping.contra.code, "user_data_128": loan.id.to_string()})
         });
         let events: Vec<Value> = events.collect();
         let statuses = statuses(&self.books.execute(&json!({"op": "create_transfers", "events": events}))?);
-        self.note(loans.iter().copied().zip(statuses), "its principal could not be taken over");
+        self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be taken over");
         Ok(())
     }
 
@@ -299,12 +299,12 @@ impl Transition<'_> {
         let mut events = Vec::new();
         let mut payers = Vec::new();
         for (loan, found) in loans.iter().zip(found["results"].as_array().into_iter().flatten()) {
-            let before = paid_before(found);
+            let already_paid = paid_before(found);
             for (number, (on, amount)) in
                 payments(found, loan.paid, &self.mapping.as_of).into_iter().enumerate()
             {
                 events.push(
-                    json!({"id": self.event(loan, &format!("paid {before} {number}")), "loan_id": loan.id.to_string(),
+                    json!({"id": self.event_id(loan, &format!("paid {already_paid} {number}")), "loan_id": loan.id.to_string(),
                     "account_id": contra, "amount": amount.to_string(), "effective_on": on}),
                 );
                 payers.push(*loan);
@@ -312,15 +312,15 @@ impl Transition<'_> {
         }
         for (events, payers) in events.chunks(LOANS_MAX).zip(payers.chunks(LOANS_MAX)) {
             let statuses = statuses(&self.books.execute(&json!({"op": "repay", "events": events}))?);
-            self.note(payers.iter().copied().zip(statuses), "a repayment could not be taken over");
+            self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be taken over");
         }
         Ok(())
     }
 
-    fn note<'l>(&mut self, statuses: impl Iterator<Item = (&'l Loan, String)>, what: &str) {
+    fn record_failures<'l>(&mut self, statuses: impl Iterator<Item = (&'l Loan, String)>, step: &str) {
         for (loan, status) in statuses.filter(|(_, status)| !matches!(status.as_str(), "created" | "exists"))
         {
-            self.done.refuse(loan, &format!("{what}: "), status);
+            self.summary.refuse(loan, &format!("{step}: "), status);
         }
     }
 }
@@ -328,8 +328,8 @@ impl Transition<'_> {
 /// The sum of an object's parts in minor units: principal, interest and fees, and penalties where they count.
 fn sum(parts: &Value, with_penalties: bool) -> i128 {
     let parts = parts.as_object().into_iter().flatten();
-    let counted = parts.filter(|(name, _)| with_penalties || name.as_str() != "penalties");
-    counted.filter_map(|(_, part)| part.as_str()?.parse::<i128>().ok()).sum()
+    let included = parts.filter(|(name, _)| with_penalties || name.as_str() != "penalties");
+    included.filter_map(|(_, part)| part.as_str()?.parse::<i128>().ok()).sum()
 }
 
 /// What the books have as paid on a loan.
@@ -341,21 +341,21 @@ fn paid_before(loan: &Value) -> i128 {
 /// What is still to be paid in of what was paid, on the due days that it was for; what is more than was due by then is of
 /// the day of the file. Penalties do not count: what is paid in here was paid in time.
 fn payments(loan: &Value, paid: i128, as_of: &str) -> Vec<(String, i128)> {
-    let mut left = paid - paid_before(loan);
+    let mut remaining = paid - paid_before(loan);
     let mut payments: Vec<(String, i128)> = Vec::new();
     for row in loan["instalments"].as_array().into_iter().flatten() {
         let due_on = row["due_on"].as_str().unwrap_or_default();
-        if left <= 0 || due_on > as_of {
+        if remaining <= 0 || due_on > as_of {
             break;
         }
-        let part = (sum(&row["due"], false) - sum(&row["paid"], false)).min(left);
+        let part = (sum(&row["due"], false) - sum(&row["paid"], false)).min(remaining);
         if part > 0 {
             payments.push((due_on.to_owned(), part));
-            left -= part;
+            remaining -= part;
         }
     }
-    if left > 0 {
-        payments.push((as_of.to_owned(), left));
+    if remaining > 0 {
+        payments.push((as_of.to_owned(), remaining));
     }
     payments
 }
@@ -370,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_paid_covers_the_oldest_instalments() {
+    fn payments_cover_the_oldest_instalments_first() {
         let row = |due_on: &str| json!({"due_on": due_on, "due": {"principal": "100", "interest": "5", "fees": "0"}});
         let loan = json!({"instalments": [row("2026-01-01"), row("2026-02-01"), row("2026-03-01")]});
         let paid = |amount| payments(&loan, amount, "2026-02-10");
@@ -378,14 +378,14 @@ mod tests {
         assert_eq!(paid(0), []);
         assert_eq!(paid(150), [on("2026-01-01", 105), on("2026-02-01", 45)]);
         assert_eq!(paid(215), [on("2026-01-01", 105), on("2026-02-01", 105), on("2026-02-10", 5)]);
-        let mut known = loan.clone();
-        known["paid"] = json!({"principal": "100", "interest": "5", "penalties": "0"});
-        known["instalments"][0]["paid"] = known["paid"].clone();
+        let mut partly_imported = loan.clone();
+        partly_imported["paid"] = json!({"principal": "100", "interest": "5", "penalties": "0"});
+        partly_imported["instalments"][0]["paid"] = partly_imported["paid"].clone();
         assert_eq!(
-            payments(&known, 150, "2026-02-10"),
+            payments(&partly_imported, 150, "2026-02-10"),
             [on("2026-02-01", 45)],
             "the rest of an import that was stopped"
         );
-        assert_eq!(payments(&known, 105, "2026-02-10"), [], "nothing is paid twice");
+        assert_eq!(payments(&partly_imported, 105, "2026-02-10"), [], "nothing is paid twice");
     }
 }

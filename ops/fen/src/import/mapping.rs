@@ -26,7 +26,7 @@ pub(crate) struct Mapping {
     pub(crate) order: RowOrder,
     /// The file's outer form.
     #[serde(default)]
-    pub(crate) file: FileForm,
+    pub(crate) file: FileFormat,
     /// Currency.
     pub(crate) ledger: LedgerRule,
     /// The day of a row.
@@ -72,7 +72,7 @@ pub(crate) struct FeeRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SkipRule {
     /// Column values that such a row has.
-    pub(crate) when: When,
+    pub(crate) when: Condition,
 }
 
 /// Whether rows with the same key are several payments.
@@ -88,7 +88,7 @@ pub(crate) enum EqualRows {
 
 /// What a minus means beside a word or a column that tells the direction.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Minus {
+pub(crate) enum MinusMeaning {
     /// The same again: a withdrawal is printed as -400.00 in the column of debits.
     #[serde(rename = "repeats the direction")]
     Repeats,
@@ -142,7 +142,7 @@ pub(crate) enum RowOrder {
 /// The file's outer form; what is not stated is told from the file.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct FileForm {
+pub(crate) struct FileFormat {
     /// Between columns; one character.
     pub(crate) delimiter: Option<char>,
     /// Around texts; one character.
@@ -153,13 +153,13 @@ pub(crate) struct FileForm {
     pub(crate) header: bool,
 }
 
-impl Default for FileForm {
+impl Default for FileFormat {
     fn default() -> Self {
         Self { delimiter: None, quote: '"', encoding: None, header: true }
     }
 }
 
-impl FileForm {
+impl FileFormat {
     /// The encoding that is stated.
     pub(crate) fn encoding(&self) -> Option<TextEncoding> {
         self.encoding.as_deref().and_then(TextEncoding::from_label)
@@ -209,7 +209,7 @@ pub(crate) struct AmountRule {
     #[serde(default)]
     pub(crate) marks: bool,
     /// What a minus means where a word or a column tells the direction; told from the file where it is not stated.
-    pub(crate) minus: Option<Minus>,
+    pub(crate) minus: Option<MinusMeaning>,
     /// Which way, where the amount does not say it by its own sign.
     pub(crate) sign: Option<SignRule>,
 }
@@ -265,7 +265,7 @@ pub(crate) struct ContraRule {
     pub(crate) code: u16,
     /// Column values that it takes; empty takes every row.
     #[serde(default)]
-    pub(crate) when: When,
+    pub(crate) when: Condition,
 }
 
 /// A reason, and the rows that have it.
@@ -276,11 +276,11 @@ pub(crate) struct CodeRule {
     pub(crate) number: u16,
     /// Column values that it takes; empty takes every row.
     #[serde(default)]
-    pub(crate) when: When,
+    pub(crate) when: Condition,
 }
 
 /// For each column named, the values of which one must stand there.
-pub(crate) type When = BTreeMap<String, Vec<String>>;
+pub(crate) type Condition = BTreeMap<String, Vec<String>>;
 
 /// What is kept beside the transfer for look-ups.
 #[derive(Deserialize, Default, Debug)]
@@ -354,7 +354,7 @@ impl Mapping {
             Failure::usage(format!("{}: {error}", path.display()))
                 .help("ops/examples/berka.toml explains every key of a mapping")
         })?;
-        mapping.check().map_err(|what| Failure::usage(format!("{}: {what}", path.display())))?;
+        mapping.check().map_err(|message| Failure::usage(format!("{}: {message}", path.display())))?;
         Ok(mapping)
     }
 
@@ -422,8 +422,8 @@ impl Mapping {
     }
 
     fn check_contra(&self) -> Result<(), String> {
-        let is_sound = |rule: &ContraRule| rule.code > 0 && rule.number > 0;
-        if self.contra.iter().all(is_sound) {
+        let is_valid = |rule: &ContraRule| rule.code > 0 && rule.number > 0;
+        if self.contra.iter().all(is_valid) {
             Ok(())
         } else {
             Err("contra: number and code must not be 0".into())
@@ -432,13 +432,13 @@ impl Mapping {
 
     /// Whether rows with one key are told apart: where it has an amount in it, nothing in the row is a number of the
     /// bank's own, and two equal payments are real.
-    pub(crate) fn tells_equal_rows_apart(&self) -> bool {
+    pub(crate) fn distinguishes_equal_rows(&self) -> bool {
         let Some(amount) = &self.amount else { return false };
         let balance = self.balance.as_ref().map(|rule| &rule.column);
-        let figures =
+        let amount_columns =
             [amount.column.as_ref(), amount.credit_column.as_ref(), amount.debit_column.as_ref(), balance];
-        let has_figure = || self.key.iter().any(|column| figures.contains(&Some(column)));
-        self.equal_rows.map_or_else(has_figure, |stated| stated == EqualRows::Several)
+        let key_has_amount = || self.key.iter().any(|column| amount_columns.contains(&Some(column)));
+        self.equal_rows.map_or_else(key_has_amount, |specified| specified == EqualRows::Several)
     }
 
     /// The columns of all keys but the rules'.
@@ -461,18 +461,18 @@ impl Mapping {
     }
 
     /// The columns that rules go by, as they are written.
-    fn ruled(&self) -> impl Iterator<Item = &String> {
-        let whens = self.contra.iter().map(|rule| &rule.when).chain(self.code.iter().map(|rule| &rule.when));
-        whens.chain(self.skip.iter().map(|rule| &rule.when)).flat_map(BTreeMap::keys)
+    fn condition_columns(&self) -> impl Iterator<Item = &String> {
+        let conditions = self.contra.iter().map(|rule| &rule.when).chain(self.code.iter().map(|rule| &rule.when));
+        conditions.chain(self.skip.iter().map(|rule| &rule.when)).flat_map(BTreeMap::keys)
     }
 
     /// The last column that is given by its number; 0 where none is.
-    pub(crate) fn last_number(&self) -> usize {
+    pub(crate) fn max_column_number(&self) -> usize {
         let numbers = self.columns().into_iter().map(|column| match column {
             Column::Number(number) => *number,
             Column::Name(_) => 0,
         });
-        numbers.chain(self.ruled().filter_map(|name| name.parse().ok())).max().unwrap_or(0)
+        numbers.chain(self.condition_columns().filter_map(|name| name.parse().ok())).max().unwrap_or(0)
     }
 
     /// All columns that are named, by which the header is found.
@@ -481,8 +481,8 @@ impl Mapping {
             Column::Name(name) => Some(name.clone()),
             Column::Number(_) => None,
         });
-        let ruled = self.ruled().filter(|name| name.parse::<usize>().is_err()).cloned();
-        let mut names: Vec<String> = named.chain(ruled).collect();
+        let condition_columns = self.condition_columns().filter(|name| name.parse::<usize>().is_err()).cloned();
+        let mut names: Vec<String> = named.chain(condition_columns).collect();
         names.sort_unstable();
         names.dedup();
         names
@@ -506,13 +506,13 @@ mod tests {
     const EXAMPLE: &str = include_str!("../../../examples/berka.toml");
 
     #[test]
-    fn the_example_is_a_mapping() {
+    fn bundled_example_is_valid() {
         let mapping = read(EXAMPLE).unwrap();
         assert_eq!(mapping.order, RowOrder::ByRunningBalance);
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_invalid_key() {
         let without = |line: &str| EXAMPLE.replace(line, "");
         assert!(read(&without("namespace = \"pkdd99-berka\"")).unwrap_err().contains("namespace"));
         assert!(read(&format!("colour = 1\n{EXAMPLE}")).unwrap_err().contains("colour"));

@@ -2,13 +2,13 @@
 //! totals to the screen.
 
 use super::accounts::ImportedAccounts;
-use super::judge::{Figures, Judged};
+use super::balance_check::{CheckCounts, CheckedRow};
 use super::mapping::ImportedKind;
-use super::posting::{NamedRow, Posted};
-use super::running::Agreement;
+use super::posting::{UnpostedRow, PostingCounts};
+use super::running_balance::Agreement;
 use crate::exit::Failure;
 use crate::print::{self, Column};
-use fen_tabular::{AmountForm, as_text_cell};
+use fen_tabular::{AmountFormat, as_text_cell};
 use serde::Serialize;
 use std::fmt::Write as _;
 use std::fs::File;
@@ -47,14 +47,14 @@ pub(crate) struct Difference {
 
 /// Writes differences as they are found.
 pub(crate) struct Report {
-    form: AmountForm,
+    form: AmountFormat,
     file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
     breaks: Vec<Difference>,
 }
 
 impl Report {
     /// Begins a report; without a path nothing is written, but breaks are kept.
-    pub(crate) fn new(path: Option<PathBuf>, form: AmountForm) -> Result<Self, Failure> {
+    pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, Failure> {
         let file = match path {
             None => None,
             Some(path) => {
@@ -69,26 +69,26 @@ impl Report {
     }
 
     /// Takes a row; only differing ones leave a trace.
-    pub(crate) fn take(&mut self, judged: &Judged, accounts: &ImportedAccounts) -> Result<(), Failure> {
-        let kind = match judged.agreement {
+    pub(crate) fn record_row(&mut self, checked: &CheckedRow, accounts: &ImportedAccounts) -> Result<(), Failure> {
+        let kind = match checked.agreement {
             Some(Agreement::Rounded) => "rounding",
             Some(Agreement::Breaks) => "break",
             Some(Agreement::Agrees) | None => return Ok(()),
         };
-        let row = &judged.row;
+        let row = &checked.row;
         let printed = row.balance.unwrap_or_default();
         let difference = Difference {
             row: row.number,
             line: row.line,
-            key: row.key_words(),
+            key: row.display_key(),
             account: accounts.get(row.account).name.clone(),
             date: date_text(row.day),
             amount: self.form.write(row.amount),
-            expected: self.form.write(judged.expected),
+            expected: self.form.write(checked.expected),
             printed: self.form.write(printed),
-            differs_by: self.form.write(printed - judged.expected),
+            differs_by: self.form.write(printed - checked.expected),
             kind,
-            ledger_balance: self.form.write(judged.sum),
+            ledger_balance: self.form.write(checked.sum),
         };
         if let Some((path, writer)) = &mut self.file {
             let text = |text: &str| as_text_cell(text).into();
@@ -97,7 +97,7 @@ impl Report {
                 account: text(&difference.account),
                 ..difference.clone()
             };
-            writer.serialize(&cells).map_err(|error| unwritable(path, &error))?;
+            writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
         }
         if kind == "break" && self.breaks.len() < BREAKS_NAMED_MAX {
             self.breaks.push(difference);
@@ -108,12 +108,12 @@ impl Report {
     /// Ends the file; gives the breaks and where the rest is.
     pub(crate) fn close(self) -> Result<(Vec<Difference>, Option<PathBuf>), Failure> {
         let Some((path, mut writer)) = self.file else { return Ok((self.breaks, None)) };
-        writer.flush().map_err(|error| unwritable(&path, &error.into()))?;
+        writer.flush().map_err(|error| write_error(&path, &error.into()))?;
         Ok((self.breaks, Some(path)))
     }
 }
 
-fn unwritable(path: &Path, error: &csv::Error) -> Failure {
+fn write_error(path: &Path, error: &csv::Error) -> Failure {
     Failure::unreachable(format!("{}: the report cannot be written: {error}", path.display()))
 }
 
@@ -159,7 +159,7 @@ fn as_text<S: serde::Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S
 
 /// A line that is no row: a title, a total, a note.
 #[derive(Serialize, Clone, PartialEq, Eq, Debug)]
-pub(crate) struct PassedOver {
+pub(crate) struct SkippedLine {
     /// Where it stands in its file.
     pub(crate) line: u64,
     /// What stands there.
@@ -173,13 +173,13 @@ pub(crate) struct Summary<'a> {
     /// The file, or all of them.
     pub(crate) file: &'a str,
     /// Where the books are; `None` for a rehearsal in memory.
-    pub(crate) place: Option<&'a str>,
+    pub(crate) location: Option<&'a str>,
     /// How the printed balances compare.
-    pub(crate) figures: Figures,
+    pub(crate) balance_counts: CheckCounts,
     /// What became of the rows.
-    pub(crate) posted: &'a Posted,
+    pub(crate) posted: &'a PostingCounts,
     /// Lines that are no rows.
-    pub(crate) passed_over: &'a [PassedOver],
+    pub(crate) skipped_lines: &'a [SkippedLine],
     /// Rows that the mapping's `[[skip]]` rules took.
     pub(crate) skipped: u64,
     /// Rows that stand in several of the files, and were taken once.
@@ -212,13 +212,13 @@ struct SummaryJson<'a> {
     refused: u64,
     skipped: u64,
     overlapping: u64,
-    passed_over: &'a [PassedOver],
+    passed_over: &'a [SkippedLine],
     accounts_opened: u64,
     balances: BalancesJson,
     accounts_agree: u64,
     ledgers: &'a [LedgerTotals],
     breaks: &'a [Difference],
-    not_posted: &'a [NamedRow],
+    not_posted: &'a [UnpostedRow],
     report: Option<String>,
     digest: Option<&'a str>,
     seconds: f64,
@@ -236,67 +236,67 @@ struct BalancesJson {
 impl Summary<'_> {
     /// One object on one line.
     pub(crate) fn json(&self) -> Result<String, Failure> {
-        let figures = self.figures;
+        let balance_counts = self.balance_counts;
         let json = SummaryJson {
             file: self.file.to_owned(),
-            rows: figures.rows,
+            rows: balance_counts.rows,
             accounts: self.accounts,
             posted: self.posted.created,
             present: self.posted.present,
             late: self.posted.late,
-            repeated: self.posted.repeated,
-            refused: self.posted.refused,
+            repeated: self.posted.duplicates,
+            refused: self.posted.rejected,
             skipped: self.skipped,
             overlapping: self.overlapping,
-            passed_over: self.passed_over,
+            passed_over: self.skipped_lines,
             accounts_opened: self.posted.accounts_opened,
             balances: BalancesJson {
-                agree: figures.agree,
-                rounding: figures.rounded,
-                breaks: figures.breaks,
-                unprinted: figures.unprinted,
-                below_zero: figures.below_zero,
+                agree: balance_counts.agree,
+                rounding: balance_counts.rounded,
+                breaks: balance_counts.breaks,
+                unprinted: balance_counts.unprinted,
+                below_zero: balance_counts.below_zero,
             },
             accounts_agree: self.accounts_agree,
             ledgers: self.totals,
             breaks: self.breaks,
-            not_posted: &self.posted.named,
+            not_posted: &self.posted.not_posted,
             report: self.report.map(|path| path.display().to_string()),
             digest: self.digest.as_deref(),
             seconds: self.seconds,
         };
         serde_json::to_string(&json)
-            .map_err(|error| Failure::refused(format!("the summary is not JSON: {error}")))
+            .map_err(|error| Failure::rejected(format!("the summary is not JSON: {error}")))
     }
 
     /// For people.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let mut out = String::new();
-        self.write_words(&mut out).expect("writing to a string cannot fail");
+        self.write_text(&mut out).expect("writing to a string cannot fail");
         out
     }
 
-    fn write_words(&self, out: &mut String) -> std::fmt::Result {
-        let figures = self.figures;
+    fn write_text(&self, out: &mut String) -> std::fmt::Result {
+        let balance_counts = self.balance_counts;
         let posted = self.posted;
-        match self.place {
-            Some(place) => writeln!(out, "{} -> {place}", self.file)?,
+        match self.location {
+            Some(location) => writeln!(out, "{} -> {location}", self.file)?,
             None => writeln!(out, "{} rehearsed in memory; --data DIR keeps the books", self.file)?,
         }
-        let now = match self.records {
+        let created_label = match self.records {
             ImportedKind::Transfers => "posted now",
             ImportedKind::Accounts => "opened now",
         };
         let line =
-            |name: &str, value: u64, what: &str| vec![name.to_owned(), print::count(value), what.to_owned()];
+            |name: &str, value: u64, note: &str| vec![name.to_owned(), print::count(value), note.to_owned()];
         let mut rows = vec![
-            line("rows", figures.rows, &format!("of {} accounts", print::count(self.accounts))),
-            line(now, posted.created, ""),
+            line("rows", balance_counts.rows, &format!("of {} accounts", print::count(self.accounts))),
+            line(created_label, posted.created, ""),
             line("there before", posted.present, "nothing was doubled"),
         ];
         if posted.late > 0 {
-            let what = "booked after their own day, as the books had younger entries; files imported together keep their days";
-            rows.push(line("late", posted.late, what));
+            let note = "booked after their own day, as the books had younger entries; files imported together keep their days";
+            rows.push(line("late", posted.late, note));
         }
         if self.skipped > 0 {
             rows.push(line("skipped", self.skipped, "by the mapping's `[[skip]]` rules"));
@@ -304,28 +304,28 @@ impl Summary<'_> {
         if self.overlapping > 0 {
             rows.push(line("overlapping", self.overlapping, "stand in several exports, and were taken once"));
         }
-        if posted.repeated > 0 {
-            rows.push(line("same key", posted.repeated, "not posted: another row has this key"));
+        if posted.duplicates > 0 {
+            rows.push(line("same key", posted.duplicates, "not posted: another row has this key"));
         }
-        if posted.refused > 0 {
-            rows.push(line("refused", posted.refused, "not posted: the ledger said no"));
+        if posted.rejected > 0 {
+            rows.push(line("refused", posted.rejected, "not posted: the ledger said no"));
         }
-        if figures.unprinted < figures.rows {
+        if balance_counts.unprinted < balance_counts.rows {
             rows.push(line(
                 "balances agree",
-                figures.agree,
+                balance_counts.agree,
                 "balance before, plus or minus amount = balance printed",
             ));
-            rows.push(line("rounded", figures.rounded, "differ within the source's own rounding"));
+            rows.push(line("rounded", balance_counts.rounded, "differ within the source's own rounding"));
             rows.push(line(
                 "break",
-                figures.breaks,
+                balance_counts.breaks,
                 "differ by more: a row is missing, or the order is ambiguous",
             ));
         }
-        let columns = [Column::Text(""), Column::Figure(""), Column::Text("")];
+        let columns = [Column::Text(""), Column::Number(""), Column::Text("")];
         out.push_str(&print::table(&columns, rows));
-        for PassedOver { line, text } in self.passed_over {
+        for SkippedLine { line, text } in self.skipped_lines {
             writeln!(out, "line {line} is not a row and was passed over: {text}")?;
         }
         self.write_breaks(out)?;
@@ -339,14 +339,14 @@ impl Summary<'_> {
         }
         writeln!(out, "\nRows that break the running balance (named, neither hidden nor repaired):")?;
         let columns = [
-            Column::Figure("row"),
+            Column::Number("row"),
             Column::Text("key"),
             Column::Text("account"),
             Column::Text("date"),
-            Column::Figure("amount"),
-            Column::Figure("expected"),
-            Column::Figure("printed"),
-            Column::Figure("differs by"),
+            Column::Number("amount"),
+            Column::Number("expected"),
+            Column::Number("printed"),
+            Column::Number("differs by"),
         ];
         let rows = self.breaks.iter().map(|row| {
             let texts = [
@@ -361,7 +361,7 @@ impl Summary<'_> {
             std::iter::once(row.row.to_string()).chain(texts.map(str::to_owned)).collect()
         });
         out.push_str(&print::table(&columns, rows));
-        let more = self.figures.breaks.saturating_sub(self.breaks.len() as u64);
+        let more = self.balance_counts.breaks.saturating_sub(self.breaks.len() as u64);
         if more > 0 {
             writeln!(out, "  and {} more in the report", print::count(more))?;
         }
@@ -369,18 +369,18 @@ impl Summary<'_> {
     }
 
     fn write_not_posted(&self, out: &mut String) -> std::fmt::Result {
-        if self.posted.named.is_empty() {
+        if self.posted.not_posted.is_empty() {
             return Ok(());
         }
         writeln!(out, "\nRows that were not posted:")?;
         let columns =
-            [Column::Figure("row"), Column::Figure("line"), Column::Text("key"), Column::Text("status")];
-        let rows = self.posted.named.iter();
+            [Column::Number("row"), Column::Number("line"), Column::Text("key"), Column::Text("status")];
+        let rows = self.posted.not_posted.iter();
         let rows = rows.map(|row| {
             vec![row.row.to_string(), row.line.to_string(), row.key.to_string(), row.status.to_owned()]
         });
         out.push_str(&print::table(&columns, rows));
-        if self.posted.refused > 0 {
+        if self.posted.rejected > 0 {
             writeln!(
                 out,
                 "Once the cause is gone, the same command posts the refused rows; nothing is doubled."

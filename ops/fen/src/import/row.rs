@@ -1,7 +1,7 @@
 //! A row as numbers: as it stands in the file, and as it goes into the books.
 
 use super::key::Key;
-use super::mapping::Minus;
+use super::mapping::MinusMeaning;
 
 /// What tells the direction of an amount beside its own sign.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -77,8 +77,8 @@ pub(crate) struct Row {
 
 impl Row {
     /// The key for people.
-    pub(crate) fn key_words(&self) -> Box<str> {
-        let key = self.key.as_written().replace(KEY_SEPARATOR, " ");
+    pub(crate) fn display_key(&self) -> Box<str> {
+        let key = self.key.raw_text().replace(KEY_SEPARATOR, " ");
         if self.is_fee { format!("{key} (fee)").into() } else { key.into() }
     }
 }
@@ -88,45 +88,45 @@ impl Row {
 /// A minus there either says the same again, or takes the row back. What all rows together show decides; where they
 /// show both, nobody can tell, and the file is refused.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Directions {
-    stated: Option<Minus>,
+pub(crate) struct MinusInference {
+    specified: Option<MinusMeaning>,
     /// Lines of the first debit with and without a minus.
     minus: Option<u64>,
-    plain: Option<u64>,
+    unsigned_line: Option<u64>,
 }
 
-impl Directions {
+impl MinusInference {
     /// With what the mapping states.
-    pub(crate) fn new(stated: Option<Minus>) -> Self {
-        Self { stated, ..Self::default() }
+    pub(crate) fn new(specified: Option<MinusMeaning>) -> Self {
+        Self { specified, ..Self::default() }
     }
 
     /// Takes an amount in that is said to be a debit. One that is said to be a credit needs no rule: with a minus it
     /// debits the account, whatever the minus means.
-    pub(crate) fn look(&mut self, line: u64, amount: i128) {
+    pub(crate) fn observe(&mut self, line: u64, amount: i128) {
         if amount != 0 {
-            let seen = if amount < 0 { &mut self.minus } else { &mut self.plain };
+            let seen = if amount < 0 { &mut self.minus } else { &mut self.unsigned_line };
             seen.get_or_insert(line);
         }
     }
 
     /// What a minus means in this file.
-    pub(crate) fn minus(&self) -> Result<Minus, String> {
-        match (self.stated, self.minus, self.plain) {
-            (Some(stated), _, _) => Ok(stated),
-            (None, Some(minus), Some(plain)) => Err(format!(
-                "the debit on line {minus} has a minus and the one on line {plain} has none: whether a minus takes a debit back is not stated"
+    pub(crate) fn minus(&self) -> Result<MinusMeaning, String> {
+        match (self.specified, self.minus, self.unsigned_line) {
+            (Some(specified), _, _) => Ok(specified),
+            (None, Some(minus), Some(unsigned_line)) => Err(format!(
+                "the debit on line {minus} has a minus and the one on line {unsigned_line} has none: whether a minus takes a debit back is not stated"
             )),
-            (None, _, _) => Ok(Minus::Repeats),
+            (None, _, _) => Ok(MinusMeaning::Repeats),
         }
     }
 }
 
 /// What a debit takes from the account, as a negative amount unless it gives money back.
-fn debited(amount: i128, minus: Minus) -> i128 {
+fn debit_effect(amount: i128, minus: MinusMeaning) -> i128 {
     match minus {
-        Minus::Reverses => -amount,
-        Minus::Repeats => -amount.abs(),
+        MinusMeaning::Reverses => -amount,
+        MinusMeaning::Repeats => -amount.abs(),
     }
 }
 
@@ -134,9 +134,9 @@ fn debited(amount: i128, minus: Minus) -> i128 {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Convention {
     /// What a minus means beside a word or a column for debits.
-    pub(crate) minus: Minus,
+    pub(crate) minus: MinusMeaning,
     /// What it means in the column of fees.
-    pub(crate) fee_minus: Minus,
+    pub(crate) fee_minus: MinusMeaning,
     /// Where fees go; the row's own rule where none is stated.
     pub(crate) fee_contra: Option<u32>,
     /// Their code; the row's own where none is stated.
@@ -147,17 +147,17 @@ pub(crate) struct Convention {
 
 impl ImportRow {
     /// What the row moves; credits to the account are positive.
-    fn moved(&self, minus: Minus) -> i128 {
+    fn signed_amount(&self, minus: MinusMeaning) -> i128 {
         match self.side {
             Side::Signed | Side::Credit => self.amount,
-            Side::Debit => debited(self.amount, minus),
+            Side::Debit => debit_effect(self.amount, minus),
         }
     }
 
     /// The rows that it becomes: itself, and its fee, which the printed balance has in it.
     pub(crate) fn rows(self, convention: &Convention) -> impl Iterator<Item = Row> {
-        let amount = self.moved(convention.minus);
-        let fee_amount = debited(self.fee, convention.fee_minus);
+        let amount = self.signed_amount(convention.minus);
+        let fee_amount = debit_effect(self.fee, convention.fee_minus);
         let row = Row {
             number: self.number,
             line: self.line,
@@ -205,34 +205,34 @@ mod tests {
         }
     }
 
-    fn told(stated: Option<Minus>, entries: &[ImportRow]) -> Result<Vec<i128>, String> {
-        let mut directions = Directions::new(stated);
+    fn signed_amounts(specified: Option<MinusMeaning>, entries: &[ImportRow]) -> Result<Vec<i128>, String> {
+        let mut inference = MinusInference::new(specified);
         let debits = entries.iter().filter(|entry| entry.side == Side::Debit);
-        debits.for_each(|entry| directions.look(entry.line, entry.amount));
-        let minus = directions.minus()?;
-        Ok(entries.iter().map(|entry| entry.moved(minus)).collect())
+        debits.for_each(|entry| inference.observe(entry.line, entry.amount));
+        let minus = inference.minus()?;
+        Ok(entries.iter().map(|entry| entry.signed_amount(minus)).collect())
     }
 
     #[test]
-    fn a_minus_never_turns_withdrawals_into_deposits() {
+    fn minus_never_turns_withdrawals_into_deposits() {
         let credit = |amount| entry(2, Side::Credit, amount);
         let debit = |amount| entry(3, Side::Debit, amount);
-        assert_eq!(told(None, &[credit(900), debit(-400), debit(-35)]), Ok(vec![900, -400, -35]));
-        assert_eq!(told(None, &[credit(900), debit(400), debit(0)]), Ok(vec![900, -400, 0]));
-        assert_eq!(told(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
-        let doubtful = told(None, &[debit(400), debit(-35)]).unwrap_err();
-        assert!(doubtful.contains("whether a minus takes a debit back"), "{doubtful}");
-        assert_eq!(told(Some(Minus::Reverses), &[debit(400), debit(-35)]), Ok(vec![-400, 35]));
-        assert_eq!(told(Some(Minus::Repeats), &[debit(400), debit(-35)]), Ok(vec![-400, -35]));
-        assert_eq!(told(None, &[entry(1, Side::Signed, -5)]), Ok(vec![-5]));
+        assert_eq!(signed_amounts(None, &[credit(900), debit(-400), debit(-35)]), Ok(vec![900, -400, -35]));
+        assert_eq!(signed_amounts(None, &[credit(900), debit(400), debit(0)]), Ok(vec![900, -400, 0]));
+        assert_eq!(signed_amounts(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
+        let ambiguous = signed_amounts(None, &[debit(400), debit(-35)]).unwrap_err();
+        assert!(ambiguous.contains("whether a minus takes a debit back"), "{ambiguous}");
+        assert_eq!(signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]), Ok(vec![-400, 35]));
+        assert_eq!(signed_amounts(Some(MinusMeaning::Repeats), &[debit(400), debit(-35)]), Ok(vec![-400, -35]));
+        assert_eq!(signed_amounts(None, &[entry(1, Side::Signed, -5)]), Ok(vec![-5]));
     }
 
     #[test]
-    fn a_fee_is_a_row_of_its_own_and_keeps_the_balance_running() {
+    fn fee_becomes_its_own_row_with_a_consistent_balance() {
         let entry = ImportRow { fee: 50, balance: Some(950), ..entry(2, Side::Signed, -1_000) };
         let convention = Convention {
-            minus: Minus::Repeats,
-            fee_minus: Minus::Repeats,
+            minus: MinusMeaning::Repeats,
+            fee_minus: MinusMeaning::Repeats,
             fee_contra: Some(3),
             fee_code: Some(9),
             is_newest_first: false,
@@ -240,6 +240,6 @@ mod tests {
         let rows: Vec<Row> = entry.rows(&convention).collect();
         assert_eq!((rows[0].amount, rows[0].balance, rows[0].contra), (-1_000, Some(1_000), 0));
         assert_eq!((rows[1].amount, rows[1].balance), (-50, Some(950)));
-        assert_eq!((rows[1].contra, rows[1].code, &*rows[1].key_words()), (3, 9, "k (fee)"));
+        assert_eq!((rows[1].contra, rows[1].code, &*rows[1].display_key()), (3, 9, "k (fee)"));
     }
 }

@@ -5,18 +5,18 @@
 
 use super::accounts::ImportedAccounts;
 use super::date::read_date;
-use super::key::{KeyForm, former};
+use super::key::{KeyFormat, legacy};
 use super::mapping::{AccountNaming, ImportedKind, Mapping};
-use super::places::{AmountPlace, Places, Value, Values};
+use super::columns::{AmountColumns, ColumnIndexes, Value, Values};
 use super::report::date_text;
 use super::row::{ImportRow, KEY_SEPARATOR, Side};
-use super::sums::{SumKind, kind_of};
-use super::words::{currency_column, is_pending};
+use super::summary_rows::{SummaryKind, summary_kind};
+use super::column_names::{currency_column, is_pending};
 use crate::exit::Failure;
-use fen_payments::figure::typed_iban;
+use fen_payments::values::lenient_iban;
 use fen_tabular::{
-    AmountForm, HeaderRow, Signs, SignsSeen, Spelling, Table, TableFault, TableForm, TableRow, folded,
-    is_called_total, is_shortened, plain_number, tidy, without_zeros,
+    AmountFormat, HeaderRow, Separators, SeparatorDetector, IntegerFormat, Table, TableError, TableConfig, TableRow, folded,
+    is_total_label, is_scientific_notation, plain_number, tidy, strip_leading_zeros,
 };
 use fen_terms::Currency;
 use std::borrow::Cow;
@@ -35,36 +35,36 @@ pub(crate) struct BadRow {
     /// Where it begins in the file, counted from 1.
     pub(crate) line: u64,
     /// The column, and what is wrong there.
-    pub(crate) what: String,
+    pub(crate) message: String,
     /// What stands there, where it may be a title, a total or a note: nothing in it says that money moved on a day.
-    pub(crate) beside: Option<String>,
+    pub(crate) non_transaction_text: Option<String>,
 }
 
 /// A row that can be read.
-pub(crate) struct ReadRow {
+pub(crate) struct ParsedRow {
     pub(crate) entry: ImportRow,
     /// What it calls itself, and all that stands in it, where it may be no payment.
-    pub(crate) sum: Option<(SumKind, String)>,
+    pub(crate) summary: Option<(SummaryKind, String)>,
 }
 
 /// The rows of one file.
 pub(crate) struct Source<'m> {
     table: Table<Box<dyn Read>>,
-    reading: Reading<'m>,
+    parser: RowParser<'m>,
     rows: u64,
     skipped: u64,
     /// What the first row in another currency says, and the first that the bank has not booked yet.
-    foreign: Option<String>,
+    foreign_currency_row: Option<String>,
     pending: Option<String>,
 }
 
 /// How cells become numbers.
-struct Reading<'m> {
+struct RowParser<'m> {
     mapping: &'m Mapping,
-    form: AmountForm,
-    key: KeyForm,
+    form: AmountFormat,
+    key: KeyFormat,
     namespace: Uuid,
-    places: Places,
+    column_indices: ColumnIndexes,
     columns: Vec<String>,
     credit: Values,
     debit: Values,
@@ -81,35 +81,35 @@ impl<'m> Source<'m> {
     pub(crate) fn open(
         path: &Path,
         mapping: &'m Mapping,
-        signs: Option<Signs>,
+        signs: Option<Separators>,
         rows: u64,
-        watch: impl FnOnce(File) -> Box<dyn Read>,
+        wrap_reader: impl FnOnce(File) -> Box<dyn Read>,
     ) -> Result<Self, Failure> {
         let file = File::open(path).map_err(|error| {
             Failure::unreachable(format!("{}: cannot be opened: {error}", path.display()))
                 .help("check the path and the file's permissions")
         })?;
-        let table = Table::open(watch(file), &table_form(mapping))
-            .map_err(|fault| Failure::refused(format!("{}: {}", path.display(), in_words(&fault))))?;
+        let table = Table::open(wrap_reader(file), &table_form(mapping))
+            .map_err(|error| Failure::rejected(format!("{}: {}", path.display(), error_message(&error))))?;
         if mapping.file.header && table.header().is_empty() {
-            return Err(Failure::refused(format!("{}: the file is empty", path.display()))
+            return Err(Failure::rejected(format!("{}: the file is empty", path.display()))
                 .help("save it, or fetch it from the bank, again"));
         }
-        let places = Places::find(mapping, &table).map_err(|what| {
-            Failure::usage(format!("{}: {what}", path.display()))
+        let column_indices = ColumnIndexes::find(mapping, &table).map_err(|message| {
+            Failure::usage(format!("{}: {message}", path.display()))
                 .help(format!("the file's columns are {}", table.header().join(", ")))
         })?;
         let none = Vec::new();
         let sign = mapping.amount.as_ref().and_then(|amount| amount.sign.as_ref());
         let ledgers = mapping.ledger.values.iter();
-        let stated = mapping.ledger.number.and_then(Currency::from_number);
+        let specified = mapping.ledger.number.and_then(Currency::from_number);
         let today = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() / 86_400);
-        let reading = Reading {
+        let parser = RowParser {
             mapping,
             form: amount_form(mapping, signs),
-            key: key_form(mapping, signs, &places),
+            key: key_form(mapping, signs, &column_indices),
             namespace: mapping.namespace(),
-            places,
+            column_indices,
             columns: table.header().to_vec(),
             credit: Values::new(sign.map_or(&none, |sign| &sign.credit)),
             debit: Values::new(sign.map_or(&none, |sign| &sign.debit)),
@@ -117,56 +117,56 @@ impl<'m> Source<'m> {
                 .map(|(name, number)| (Values::new(std::slice::from_ref(name)), *number))
                 .collect(),
             last_day: u32::try_from(today + DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
-            currency: currency_column(table.header()).zip(stated),
+            currency: currency_column(table.header()).zip(specified),
         };
-        Ok(Self { table, reading, rows, skipped: 0, foreign: None, pending: None })
+        Ok(Self { table, parser, rows, skipped: 0, foreign_currency_row: None, pending: None })
     }
 
     /// The next row, or what is wrong with it; `None` at the end.
-    pub(crate) fn next(&mut self, accounts: &mut ImportedAccounts) -> Option<Result<ReadRow, BadRow>> {
+    pub(crate) fn next(&mut self, accounts: &mut ImportedAccounts) -> Option<Result<ParsedRow, BadRow>> {
         loop {
             let row = match self.table.next_row() {
                 Ok(None) => return None,
                 Ok(Some(row)) => row,
-                Err(fault) => {
+                Err(error) => {
                     self.rows += 1;
-                    return Some(Err(BadRow { line: fault.line(), what: in_words(&fault), beside: None }));
+                    return Some(Err(BadRow { line: error.line(), message: error_message(&error), non_transaction_text: None }));
                 }
             };
-            if self.reading.places.skip.first_fitting(row).is_some() {
+            if self.parser.column_indices.skip.first_match(row).is_some() {
                 self.skipped += 1;
                 continue;
             }
             self.rows += 1;
-            let read = self.reading.entry(row, self.rows, accounts);
+            let parsed = self.parser.parse_row(row, self.rows, accounts);
             let cells = || row.cells().filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
-            let kind = row.cells().find_map(kind_of);
-            if read.is_ok() && kind.is_none() {
-                let told = |cell: &str| format!("line {}: '{cell}'", row.line());
-                self.foreign = self.foreign.take().or_else(|| self.reading.foreign(row).map(told));
+            let kind = row.cells().find_map(summary_kind);
+            if parsed.is_ok() && kind.is_none() {
+                let describe = |cell: &str| format!("line {}: '{cell}'", row.line());
+                self.foreign_currency_row = self.foreign_currency_row.take().or_else(|| self.parser.foreign_currency(row).map(describe));
                 self.pending =
-                    self.pending.take().or_else(|| row.cells().find(|cell| is_pending(cell)).map(told));
+                    self.pending.take().or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
             }
-            return Some(match read {
-                Ok(entry) => Ok(ReadRow { entry, sum: kind.map(|kind| (kind, cells())) }),
-                Err(what) => {
-                    let beside = (kind.is_some() || self.reading.is_beside(row)).then(cells);
-                    Err(BadRow { line: row.line(), what, beside })
+            return Some(match parsed {
+                Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
+                Err(message) => {
+                    let non_transaction_text = (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
+                    Err(BadRow { line: row.line(), message, non_transaction_text })
                 }
             });
         }
     }
 
     /// What a person should look at before the rows are posted.
-    pub(crate) fn doubts(&self) -> impl Iterator<Item = String> {
-        let stated = self.reading.currency.map_or("", |(_, currency)| currency.code());
-        let foreign = self.foreign.as_ref().map(|row| {
-            format!("{row} is another currency than {stated}, in which the mapping takes all amounts: say ledger.column and .values, or leave such rows out by [[skip]]")
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
+        let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
+            format!("{row} is another currency than {specified}, in which the mapping takes all amounts: say ledger.column and .values, or leave such rows out by [[skip]]")
         });
         let pending = self.pending.as_ref().map(|row| {
             format!("{row}: the bank has not booked this row yet, and may tell it again with another day or text: leave such rows out by [[skip]]")
         });
-        foreign.into_iter().chain(pending)
+        foreign_currency_row.into_iter().chain(pending)
     }
 
     /// How many rows the mapping's `[[skip]]` rules took.
@@ -175,53 +175,53 @@ impl<'m> Source<'m> {
     }
 
     /// Shows every amount of the file to `seen`.
-    pub(crate) fn look_at_signs(mut self, seen: &mut SignsSeen) {
-        let places = &self.reading.places;
-        let columns = places.amount.iter().flat_map(AmountPlace::columns);
-        let columns: Vec<usize> = columns.chain(places.balance).chain(places.fee).collect();
+    pub(crate) fn scan_separators(mut self, seen: &mut SeparatorDetector) {
+        let column_indices = &self.parser.column_indices;
+        let columns = column_indices.amount.iter().flat_map(AmountColumns::columns);
+        let columns: Vec<usize> = columns.chain(column_indices.balance).chain(column_indices.fee).collect();
         loop {
             match self.table.next_row() {
                 Ok(Some(row)) => {
                     for column in &columns {
-                        seen.look(row.cell(*column));
+                        seen.observe(row.cell(*column));
                     }
                 }
                 // The row's fault is named when it is read in earnest.
-                Err(TableFault::Columns { .. }) => {}
+                Err(TableError::Columns { .. }) => {}
                 Ok(None) | Err(_) => return,
             }
         }
     }
 }
 
-impl Reading<'_> {
-    fn entry(
+impl RowParser<'_> {
+    fn parse_row(
         &self,
         row: TableRow<'_>,
         number: u64,
         accounts: &mut ImportedAccounts,
     ) -> Result<ImportRow, String> {
-        let day = read_date(row.cell(self.places.date), &self.mapping.date.format)
-            .map_err(|what| self.at(self.places.date, &what))?;
+        let day = read_date(row.cell(self.column_indices.date), &self.mapping.date.format)
+            .map_err(|message| self.column_error(self.column_indices.date, &message))?;
         if day > self.last_day {
-            let what = format!("{} has not come yet: is its year right?", date_text(day));
-            return Err(self.at(self.places.date, &what));
+            let message = format!("{} has not come yet: is its year right?", date_text(day));
+            return Err(self.column_error(self.column_indices.date, &message));
         }
         let ledger = self.ledger(row)?;
         let name = self.account_name(row);
         if name.is_empty() {
-            return Err(self.at_account("names no account"));
+            return Err(self.account_error("names no account"));
         }
         let contra = match self.mapping.records {
             ImportedKind::Transfers => {
-                self.places.contra.first_fitting(row).ok_or("no contra rule fits this row")?
+                self.column_indices.contra.first_match(row).ok_or("no contra rule fits this row")?
             }
             ImportedKind::Accounts => 0,
         };
-        let form = AmountForm { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
+        let form = AmountFormat { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
         let (amount, side) = self.amount(row, &form)?;
         self.check_key(row)?;
-        let entry = ImportRow {
+        let parse_row = ImportRow {
             number,
             line: row.line(),
             section: row.section(),
@@ -229,50 +229,50 @@ impl Reading<'_> {
             account: 0,
             amount,
             side,
-            fee: self.figure_if_any(row, self.places.fee, &form)?.unwrap_or_default(),
-            balance: self.figure_if_any(row, self.places.balance, &form)?,
+            fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
+            balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
             contra: u32::try_from(contra).map_err(|_| "too many contra rules")?,
             code: self.code(row)?,
-            user_data: (self.whole(row, 0)?, self.whole(row, 1)?, self.whole(row, 2)?),
+            user_data: (self.parse_user_data(row, 0)?, self.parse_user_data(row, 1)?, self.parse_user_data(row, 2)?),
             key: self.key.key(row, day),
         };
         // Last, so that a title above the rows names no account.
         let account = accounts.find_or_add(&tidy(name), ledger, || self.account_ids(name))?;
-        Ok(ImportRow { account, ..entry })
+        Ok(ImportRow { account, ..parse_row })
     }
 
     /// Refuses what a spreadsheet has cut off in the columns that tell a row from every other.
     fn check_key(&self, row: TableRow<'_>) -> Result<(), String> {
-        let is_own = |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
-        match self.key.columns.iter().filter(is_own).find(|column| is_shortened(row.cell(**column))) {
-            Some(column) => Err(self.at(*column, &format!("'{}' {SHORTENED}", row.cell(*column)))),
+        let is_text_column = |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
+        match self.key.columns.iter().filter(is_text_column).find(|column| is_scientific_notation(row.cell(**column))) {
+            Some(column) => Err(self.column_error(*column, &format!("'{}' {TRUNCATED_MESSAGE}", row.cell(*column)))),
             None => Ok(()),
         }
     }
 
     /// The currency of a row, where it is another than the mapping's only one.
-    fn foreign<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
-        let (column, stated) = self.currency?;
+    fn foreign_currency<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
+        let (column, specified) = self.currency?;
         let cell = row.cell(column);
-        let is_other = cell != stated.code()
-            && Currency::from_code(&cell.to_uppercase()).is_some_and(|own| own != stated);
+        let is_other = cell != specified.code()
+            && Currency::from_code(&cell.to_uppercase()).is_some_and(|currency| currency != specified);
         is_other.then_some(cell)
     }
 
     /// A sentence about a column.
-    fn at(&self, index: usize, what: &str) -> String {
+    fn column_error(&self, index: usize, message: &str) -> String {
         match self.columns.get(index) {
-            Some(name) => format!("column \"{name}\": {what}"),
-            None => format!("column {}: {what}", index + 1),
+            Some(name) => format!("column \"{name}\": {message}"),
+            None => format!("column {}: {message}", index + 1),
         }
     }
 
-    fn at_account(&self, what: &str) -> String {
-        self.places.account.map_or_else(|| format!("account.name: {what}"), |index| self.at(index, what))
+    fn account_error(&self, message: &str) -> String {
+        self.column_indices.account.map_or_else(|| format!("account.name: {message}"), |index| self.column_error(index, message))
     }
 
     fn account_name<'r>(&'r self, row: TableRow<'r>) -> &'r str {
-        match self.places.account {
+        match self.column_indices.account {
             Some(column) => row.cell(column),
             None => self.mapping.account.name.as_deref().unwrap_or_default().trim(),
         }
@@ -280,66 +280,66 @@ impl Reading<'_> {
 
     /// Whether the row may be a title, a total or a note: there is no digit where the date stands, and where nothing
     /// stands there, or what programs write for nothing, account or amount are missing too, or it calls itself a total.
-    fn is_beside(&self, row: TableRow<'_>) -> bool {
-        let date = row.cell(self.places.date);
-        let has_amount = match &self.places.amount {
-            Some(place) => place.columns().into_iter().any(|column| !row.cell(column).is_empty()),
+    fn is_non_transaction(&self, row: TableRow<'_>) -> bool {
+        let date = row.cell(self.column_indices.date);
+        let has_amount = match &self.column_indices.amount {
+            Some(amount_columns) => amount_columns.columns().into_iter().any(|column| !row.cell(column).is_empty()),
             None => true,
         };
         let is_complete = has_amount && !self.account_name(row).is_empty();
-        let is_total = || row.cells().find(|cell| !cell.is_empty()).is_some_and(is_called_total);
-        !(date.chars().any(char::is_numeric) || is_nothing(date) && is_complete && !is_total())
+        let is_total = || row.cells().find(|cell| !cell.is_empty()).is_some_and(is_total_label);
+        !(date.chars().any(char::is_numeric) || is_null_marker(date) && is_complete && !is_total())
     }
 
     fn ledger(&self, row: TableRow<'_>) -> Result<u32, String> {
-        let Some(index) = self.places.ledger else {
+        let Some(index) = self.column_indices.ledger else {
             return Ok(self.mapping.ledger.number.unwrap_or_default());
         };
         let cell = row.cell(index);
         let value = Value::of(cell, self.ledgers.iter().map(|(values, _)| values));
-        let found = self.ledgers.iter().find(|(values, _)| values.have(&value));
+        let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
         found
             .map(|(_, number)| *number)
-            .ok_or_else(|| self.at(index, &format!("'{cell}' is not among ledger.values")))
+            .ok_or_else(|| self.column_error(index, &format!("'{cell}' is not among ledger.values")))
     }
 
     /// The id of an account, and those that it may have been opened under by earlier releases.
     fn account_ids(&self, name: &str) -> Result<(u128, Vec<u128>), String> {
-        let wrong = |what: &str| Err(self.at_account(&format!("'{name}' {what}")));
-        if is_shortened(name) {
-            return wrong(SHORTENED);
+        let invalid = |message: &str| Err(self.account_error(&format!("'{name}' {message}")));
+        if is_scientific_notation(name) {
+            return invalid(TRUNCATED_MESSAGE);
         }
         match (self.mapping.account.id, plain_number(name)) {
             // Of an account that is a number, thousands signs and a zero behind the point are how a program wrote it.
-            (Some(AccountNaming::Number), spelt) => {
-                match spelt.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
+            (Some(AccountNaming::Number), numeric) => {
+                match numeric.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
                     Ok(number) if number > 0 => Ok((u128::from(number), Vec::new())),
-                    Ok(_) | Err(_) => wrong(
+                    Ok(_) | Err(_) => invalid(
                         "is not a number from 1 to 2^64 - 1; say account.id = \"derived\" for such names",
                     ),
                 }
             }
-            (None, Some((digits, Spelling::WithDecimals | Spelling::Grouped(',')))) => wrong(&format!(
+            (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => invalid(&format!(
                 "is {digits} as a spreadsheet or a program has written it; format the column as text there, or say account.id = \"derived\" if it is the account's name"
             )),
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derived_account(self.namespace, name);
                 // An IBAN is one account, in payment files and everywhere else.
-                let iban = typed_iban(name);
-                let plain = iban.unwrap_or_else(|| derived(&tidy(name)));
-                let spellings = former(name).into_iter().chain([tidy(name).into_owned()]);
-                let spellings = spellings.chain(without_zeros(name).map(str::to_owned));
+                let iban = lenient_iban(name);
+                let current_id = iban.unwrap_or_else(|| derived(&tidy(name)));
+                let spellings = legacy(name).into_iter().chain([tidy(name).into_owned()]);
+                let spellings = spellings.chain(strip_leading_zeros(name).map(str::to_owned));
                 let spellings = spellings.chain(iban.into_iter().flat_map(|_| iban_spellings(name)));
-                let mut former: Vec<u128> = spellings.map(|name| derived(&name)).collect();
-                former.retain(|former| *former != plain);
-                former.dedup();
-                Ok((plain, former))
+                let mut legacy_ids: Vec<u128> = spellings.map(|name| derived(&name)).collect();
+                legacy_ids.retain(|legacy_ids| *legacy_ids != current_id);
+                legacy_ids.dedup();
+                Ok((current_id, legacy_ids))
             }
         }
     }
 
     fn code(&self, row: TableRow<'_>) -> Result<u16, String> {
-        match (self.places.code.first_fitting(row), self.mapping.records) {
+        match (self.column_indices.code.first_match(row), self.mapping.records) {
             (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
                 Ok(self.mapping.code[rule].number)
             }
@@ -348,49 +348,49 @@ impl Reading<'_> {
         }
     }
 
-    fn figure(&self, row: TableRow<'_>, index: usize, form: &AmountForm) -> Result<i128, String> {
-        let read = form.read(row.cell(index));
-        read.map_err(|fault| self.at(index, &format!("{fault}; {}", fault.help())))
+    fn parse_amount(&self, row: TableRow<'_>, index: usize, form: &AmountFormat) -> Result<i128, String> {
+        let parsed = form.read(row.cell(index));
+        parsed.map_err(|error| self.column_error(index, &format!("{error}; {}", error.help())))
     }
 
-    fn figure_if_any(
+    fn parse_optional_amount(
         &self,
         row: TableRow<'_>,
         index: Option<usize>,
-        form: &AmountForm,
+        form: &AmountFormat,
     ) -> Result<Option<i128>, String> {
         let index = index.filter(|index| !row.cell(*index).is_empty());
-        index.map(|index| self.figure(row, index, form)).transpose()
+        index.map(|index| self.parse_amount(row, index, form)).transpose()
     }
 
-    fn amount(&self, row: TableRow<'_>, form: &AmountForm) -> Result<(i128, Side), String> {
-        match &self.places.amount {
+    fn amount(&self, row: TableRow<'_>, form: &AmountFormat) -> Result<(i128, Side), String> {
+        match &self.column_indices.amount {
             None => Ok((0, Side::Signed)),
-            Some(AmountPlace::Signed(column)) => Ok((self.figure(row, *column, form)?, Side::Signed)),
-            Some(AmountPlace::BySign(column, sign)) => {
-                let amount = self.figure(row, *column, form)?;
+            Some(AmountColumns::Signed(column)) => Ok((self.parse_amount(row, *column, form)?, Side::Signed)),
+            Some(AmountColumns::BySign(column, sign)) => {
+                let amount = self.parse_amount(row, *column, form)?;
                 let cell = row.cell(*sign);
                 let value = Value::of(cell, [&self.credit, &self.debit].into_iter());
-                match (self.credit.have(&value), self.debit.have(&value)) {
+                match (self.credit.contains(&value), self.debit.contains(&value)) {
                     (true, _) => Ok((amount, Side::Credit)),
                     (false, true) => Ok((amount, Side::Debit)),
                     (false, false) => {
                         Err(self
-                            .at(*sign, &format!("'{cell}' is neither in amount.sign.credit nor in .debit")))
+                            .column_error(*sign, &format!("'{cell}' is neither in amount.sign.credit nor in .debit")))
                     }
                 }
             }
-            Some(AmountPlace::TwoColumns { credit, debit }) => {
+            Some(AmountColumns::TwoColumns { credit, debit }) => {
                 let amounts = [
-                    self.figure_if_any(row, Some(*credit), form)?,
-                    self.figure_if_any(row, Some(*debit), form)?,
+                    self.parse_optional_amount(row, Some(*credit), form)?,
+                    self.parse_optional_amount(row, Some(*debit), form)?,
                 ];
                 // Many banks fill the column that does not apply with zero.
                 match amounts {
                     [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
                     [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
                     [Some(_), Some(_)] | [None, None] => {
-                        Err(self.at(*credit, "exactly one of it and the debit column must have an amount"))
+                        Err(self.column_error(*credit, "exactly one of it and the debit column must have an amount"))
                     }
                 }
             }
@@ -398,30 +398,30 @@ impl Reading<'_> {
     }
 
     /// The whole number for one of the three fields of user data; an empty cell is 0.
-    fn whole<T: std::str::FromStr + Default>(&self, row: TableRow<'_>, field: usize) -> Result<T, String> {
-        let Some(index) = self.places.user_data[field] else { return Ok(T::default()) };
+    fn parse_user_data<T: std::str::FromStr + Default>(&self, row: TableRow<'_>, field: usize) -> Result<T, String> {
+        let Some(index) = self.column_indices.user_data[field] else { return Ok(T::default()) };
         let text = row.cell(index);
         if text.is_empty() {
             return Ok(T::default());
         }
-        text.parse().map_err(|_| self.at(index, &format!("'{text}' is not a whole number that fits")))
+        text.parse().map_err(|_| self.column_error(index, &format!("'{text}' is not a whole number that fits")))
     }
 }
 
 /// What programs and spreadsheets leave where there is no value, or none that they can show.
-fn is_nothing(cell: &str) -> bool {
+fn is_null_marker(cell: &str) -> bool {
     cell.is_empty()
         || cell.starts_with('#')
         || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"].contains(&&*folded(cell))
 }
 
 /// What to say of a number that a spreadsheet has cut.
-const SHORTENED: &str = "was shortened by a spreadsheet; format the column as text there, and take the numbers from the bank's file again";
+const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and take the numbers from the bank's file again";
 
 /// An IBAN without spaces, and in groups of four as it is printed: earlier releases made an id of each.
 fn iban_spellings(name: &str) -> [String; 2] {
-    let letters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
-    let groups: Vec<String> = letters.chunks(4).map(|group| group.iter().collect()).collect();
+    let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
+    let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
     [groups.concat(), groups.join(" ")]
 }
 
@@ -430,46 +430,46 @@ pub(crate) fn derived_account(namespace: Uuid, name: &str) -> u128 {
     Uuid::new_v5(&namespace, format!("account{KEY_SEPARATOR}{name}").as_bytes()).as_u128()
 }
 
-fn table_form(mapping: &Mapping) -> TableForm {
+fn table_form(mapping: &Mapping) -> TableConfig {
     let byte = |character: char| u8::try_from(character).ok();
-    TableForm {
+    TableConfig {
         encoding: mapping.file.encoding(),
         delimiter: mapping.file.delimiter.and_then(byte),
         quote: byte(mapping.file.quote).unwrap_or(b'"'),
         header: if mapping.file.header { HeaderRow::Named } else { HeaderRow::None },
         columns: mapping.column_names(),
-        width: mapping.last_number(),
-        may_be_short: true,
-        ..TableForm::default()
+        width: mapping.max_column_number(),
+        allow_short_rows: true,
+        ..TableConfig::default()
     }
 }
 
-fn key_form(mapping: &Mapping, signs: Option<Signs>, places: &Places) -> KeyForm {
-    let amounts = places.amount.iter().flat_map(AmountPlace::columns);
-    KeyForm {
-        columns: places.key.clone(),
-        date: (places.date, mapping.date.format.clone()),
-        amounts: amounts.chain(places.balance).chain(places.fee).collect(),
-        read: amount_form(mapping, signs),
-        write: amount_form(mapping, None),
+fn key_form(mapping: &Mapping, signs: Option<Separators>, column_indices: &ColumnIndexes) -> KeyFormat {
+    let amounts = column_indices.amount.iter().flat_map(AmountColumns::columns);
+    KeyFormat {
+        columns: column_indices.key.clone(),
+        date: (column_indices.date, mapping.date.format.clone()),
+        amounts: amounts.chain(column_indices.balance).chain(column_indices.fee).collect(),
+        input_format: amount_form(mapping, signs),
+        output_format: amount_form(mapping, None),
     }
 }
 
 /// How the mapping's amounts are written; `signs` are those that the file has shown.
-pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Signs>) -> AmountForm {
-    let Some(amount) = &mapping.amount else { return AmountForm::of(0) };
-    let decimal = stated_decimal(mapping).or(signs.map(|signs| signs.decimal));
-    let told = signs.map(|signs| signs.thousands).filter(|_| stated_decimal(mapping).is_none());
-    AmountForm {
+pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
+    let Some(amount) = &mapping.amount else { return AmountFormat::of(0) };
+    let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
+    let detected = signs.map(|signs| signs.thousands).filter(|_| specified_decimal(mapping).is_none());
+    AmountFormat {
         decimal,
-        thousands: amount.thousands.or(told),
+        thousands: amount.thousands.or(detected),
         marks: amount.marks,
-        ..AmountForm::of(amount.decimals)
+        ..AmountFormat::of(amount.decimals)
     }
 }
 
 /// The decimal sign that the mapping states, or leaves over where it states the other for thousands.
-pub(crate) fn stated_decimal(mapping: &Mapping) -> Option<char> {
+pub(crate) fn specified_decimal(mapping: &Mapping) -> Option<char> {
     let amount = mapping.amount.as_ref()?;
     amount.decimal.or(match amount.thousands {
         Some('.') => Some(','),
@@ -478,18 +478,18 @@ pub(crate) fn stated_decimal(mapping: &Mapping) -> Option<char> {
     })
 }
 
-fn in_words(fault: &TableFault) -> String {
-    match fault {
-        TableFault::Encoding(encoding) => {
+fn error_message(error: &TableError) -> String {
+    match error {
+        TableError::Encoding(encoding) => {
             format!(
                 "{}; say file.encoding = \"{}\" if it is",
-                fault.what(),
+                error.message(),
                 encoding.likely.name().to_lowercase()
             )
         }
-        TableFault::Columns { .. }
-        | TableFault::CutOff { .. }
-        | TableFault::TooLong { .. }
-        | TableFault::Unreadable { .. } => fault.what(),
+        TableError::Columns { .. }
+        | TableError::Truncated { .. }
+        | TableError::TooLong { .. }
+        | TableError::Unreadable { .. } => error.message(),
     }
 }

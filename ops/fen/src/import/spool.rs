@@ -25,16 +25,16 @@ const HEAD_BYTES: usize = 16 * 7 + 12;
 pub(crate) struct Spool {
     run: Vec<ImportRow>,
     run_rows: usize,
-    place: PathBuf,
+    parent_dir: PathBuf,
     directory: Option<TempDir>,
     files: Vec<PathBuf>,
 }
 
 impl Spool {
     /// An empty one, whose files, should there be any, are in this directory.
-    pub(crate) fn new(place: Option<&Path>) -> Self {
-        let place = place.map_or_else(std::env::temp_dir, Path::to_path_buf);
-        Self { run: Vec::new(), run_rows: RUN_ROWS, place, directory: None, files: Vec::new() }
+    pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
+        let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
+        Self { run: Vec::new(), run_rows: RUN_ROWS, parent_dir, directory: None, files: Vec::new() }
     }
 
     /// Takes the next row.
@@ -48,7 +48,7 @@ impl Spool {
 
     /// No more rows come.
     pub(crate) fn finish(&mut self) -> Result<(), Failure> {
-        self.run.sort_by_key(order);
+        self.run.sort_by_key(sort_key);
         if self.files.is_empty() {
             return Ok(());
         }
@@ -56,18 +56,18 @@ impl Spool {
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
-        Failure::unreachable(format!("{}: rows cannot be sorted there: {error}", self.place.display()))
+        Failure::unreachable(format!("{}: rows cannot be sorted there: {error}", self.parent_dir.display()))
             .help("make room there; nothing was posted")
     }
 
     fn write_run(&mut self) -> io::Result<()> {
         if self.directory.is_none() {
-            self.directory = Some(TempDir::with_prefix_in("sorting-", &self.place)?);
+            self.directory = Some(TempDir::with_prefix_in("sorting-", &self.parent_dir)?);
         }
         let Some(directory) = &self.directory else { return Ok(()) };
         let path = directory.path().join(self.files.len().to_string());
         let mut file = BufWriter::with_capacity(1 << 18, File::create(&path)?);
-        self.run.sort_by_key(order);
+        self.run.sort_by_key(sort_key);
         for entry in self.run.drain(..) {
             write(&mut file, &entry)?;
         }
@@ -85,14 +85,14 @@ impl Spool {
             rows.runs.push(BufReader::with_capacity(1 << 16, file));
         }
         for run in 0..rows.runs.len() {
-            rows.take_in(run)?;
+            rows.refill(run)?;
         }
         Ok(rows)
     }
 }
 
 /// What a run is sorted by.
-fn order(entry: &ImportRow) -> (u32, u64) {
+fn sort_key(entry: &ImportRow) -> (u32, u64) {
     (entry.day, entry.number)
 }
 
@@ -100,33 +100,33 @@ fn order(entry: &ImportRow) -> (u32, u64) {
 pub(crate) struct SpooledRows<'s> {
     memory: std::slice::Iter<'s, ImportRow>,
     runs: Vec<BufReader<File>>,
-    next: BinaryHeap<Reverse<Next>>,
+    next: BinaryHeap<Reverse<RunHead>>,
     spool: &'s Spool,
 }
 
 /// The first row of a run that was not given yet.
-struct Next {
+struct RunHead {
     entry: ImportRow,
     run: usize,
 }
 
-impl PartialEq for Next {
+impl PartialEq for RunHead {
     fn eq(&self, other: &Self) -> bool {
-        order(&self.entry) == order(&other.entry)
+        sort_key(&self.entry) == sort_key(&other.entry)
     }
 }
 
-impl Eq for Next {}
+impl Eq for RunHead {}
 
-impl PartialOrd for Next {
+impl PartialOrd for RunHead {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Next {
+impl Ord for RunHead {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        order(&self.entry).cmp(&order(&other.entry))
+        sort_key(&self.entry).cmp(&sort_key(&other.entry))
     }
 }
 
@@ -137,13 +137,13 @@ impl SpooledRows<'_> {
             return Ok(self.memory.next().cloned());
         }
         let Some(Reverse(next)) = self.next.pop() else { return Ok(None) };
-        self.take_in(next.run)?;
+        self.refill(next.run)?;
         Ok(Some(next.entry))
     }
 
-    fn take_in(&mut self, run: usize) -> Result<(), Failure> {
+    fn refill(&mut self, run: usize) -> Result<(), Failure> {
         let entry = read(&mut self.runs[run]).map_err(|error| self.spool.failure(&error))?;
-        self.next.extend(entry.map(|entry| Reverse(Next { entry, run })));
+        self.next.extend(entry.map(|entry| Reverse(RunHead { entry, run })));
         Ok(())
     }
 }
@@ -155,7 +155,7 @@ fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
         Side::Debit => 2,
     };
     let size = |text: &str| u32::try_from(text.len()).map_err(io::Error::other);
-    let Key { text, written, others } = &entry.key;
+    let Key { text, raw: written, alternatives: others } = &entry.key;
     let written = written.as_deref().unwrap_or_default();
     let mut head = Vec::with_capacity(HEAD_BYTES);
     head.extend(entry.number.to_le_bytes());
@@ -223,7 +223,7 @@ fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
         _ => Side::Signed,
     };
     let balance = (has_balance == 1).then_some(balance);
-    Ok(Some(ImportRow { side, balance, amount, fee, user_data, key: Key { text, written, others }, ..entry }))
+    Ok(Some(ImportRow { side, balance, amount, fee, user_data, key: Key { text, raw: written, alternatives: others }, ..entry }))
 }
 
 fn read_text(file: &mut impl Read, length: u32) -> io::Result<Box<str>> {
@@ -258,14 +258,14 @@ mod tests {
             user_data: (u128::MAX, 5, 6),
             key: Key {
                 text: format!("Größe {number}").into(),
-                written: number.is_multiple_of(3).then(|| format!("{number}").into()),
-                others: "x".repeat(usize::try_from(number % 4).unwrap()).into(),
+                raw: number.is_multiple_of(3).then(|| format!("{number}").into()),
+                alternatives: "x".repeat(usize::try_from(number % 4).unwrap()).into(),
             },
         }
     }
 
     #[test]
-    fn rows_come_by_day_however_many_there_are() {
+    fn rows_are_sorted_by_day_for_any_run_size() {
         let directory = tempfile::tempdir().unwrap();
         let days = [3, 1, 2, 1, 3, 2, 2, 1, 5, 4, 1];
         let mut expected: Vec<ImportRow> =
@@ -277,7 +277,7 @@ mod tests {
                 spool.push(entry.clone()).unwrap();
             }
             spool.finish().unwrap();
-            expected.sort_by_key(order);
+            expected.sort_by_key(sort_key);
             for _ in 0..2 {
                 let mut rows = spool.rows().unwrap();
                 let read: Vec<ImportRow> = std::iter::from_fn(|| rows.next().unwrap()).collect();

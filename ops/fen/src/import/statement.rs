@@ -14,30 +14,30 @@ use std::path::Path;
 pub(crate) fn statements(file: &Path, map: &Path) -> Result<Vec<BankStatement>, Failure> {
     let text = read_mapping(map)?;
     let mapping = Mapping::read(map, &text)?;
-    let rule = BalanceRule::of(&mapping)?;
+    let rule = BalanceRule::from_mapping(&mapping)?;
     let checked = check(&[file.to_owned()], &mapping, &text, None)?;
     rule.check(&mapping, &checked)?;
-    let of_account = |account: &super::accounts::NamedAccount| BankStatement {
+    let empty_statement = |account: &super::accounts::NamedAccount| BankStatement {
         account: account.name.to_string(),
         currency: Currency::from_number(account.ledger),
         ..BankStatement::default()
     };
-    let mut statements: Vec<BankStatement> = checked.accounts.iter().map(of_account).collect();
-    let (mut days, mut judge) = (Days::new(&checked.spool, checked.convention)?, rule.judge(&mapping));
+    let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
+    let (mut days, mut balance_checker) = (Days::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
     loop {
         let day = days.next_day()?;
         if day.is_empty() {
             break;
         }
-        for judged in judge.day(day) {
-            let row = &judged.row;
+        for checked_row in balance_checker.check_day(day) {
+            let row = &checked_row.row;
             let Some(statement) = statements.get_mut(row.account as usize) else { continue };
             let booked_on = i32::try_from(row.day).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
             statement.entries.push(BankEntry {
                 booked_on,
                 amount: row.amount,
-                references: row.key.as_written().split(KEY_SEPARATOR).map(str::to_owned).collect(),
-                text: row.key_words().to_string(),
+                references: row.key.raw_text().split(KEY_SEPARATOR).map(str::to_owned).collect(),
+                text: row.display_key().to_string(),
                 parts: Vec::new(),
             });
             if let Some(balance) = row.balance {

@@ -1,10 +1,10 @@
 //! `fen loan prepay`, `charge`, `waive`, `reschedule` and `sell`: what changes a loan's schedule, or what is owed.
 
-use super::act::{LoanAmount, LoanEventOptions, event_of, paper};
+use super::operations::{LoanAmount, LoanEventOptions, send_event, fetch_loan};
 use crate::exit::{Exit, Failure};
 use crate::ids::{day, id};
 use crate::print;
-use crate::words::translate;
+use crate::i18n::translate;
 use clap::{Args, ValueEnum};
 use fen_terms::Day;
 use serde_json::json;
@@ -160,28 +160,28 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
 pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
     let kind = arguments.kind.name();
     let fields = json!({"op": "waive", "kind": kind});
-    let said = |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind), sum, loan);
-    arguments.sum.send(&arguments.event, fields, said, json)
+    let message = |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind), sum, loan);
+    arguments.sum.send(&arguments.event, fields, message, json)
 }
 
 /// Runs `fen loan reschedule`.
 pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.event.open()?;
-    paper(desk.as_ref(), arguments.loan)?;
+    let connection = arguments.event.open()?;
+    fetch_loan(connection.as_ref(), arguments.loan)?;
     let date = |day: Option<Day>| day.map(|day| day.to_string());
     let fields = json!({"op": "reschedule", "from": date(arguments.due), "to": date(arguments.to),
         "rate": arguments.rate, "periods": arguments.periods, "first_due_on": date(arguments.first_due_on),
         "reamortise": Some(arguments.spread_overdue).filter(|spreads| *spreads)});
     let name = print::id(arguments.loan);
-    let said = translate!("Rescheduled loan {}: `fen loan {}` lists its instalments", name, name);
-    event_of(desk.as_ref(), (arguments.loan, &arguments.event), fields, &said, json)
+    let message = translate!("Rescheduled loan {}: `fen loan {}` lists its instalments", name, name);
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
 }
 
 /// Runs `fen loan sell`.
 pub(crate) fn sell(arguments: &Sell, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.event.open()?;
-    paper(desk.as_ref(), arguments.loan)?;
+    let connection = arguments.event.open()?;
+    fetch_loan(connection.as_ref(), arguments.loan)?;
     let fields = json!({"op": "sell", "owner": arguments.buyer.to_string()});
-    let said = translate!("Sold loan {} to {}", print::id(arguments.loan), print::id(arguments.buyer));
-    event_of(desk.as_ref(), (arguments.loan, &arguments.event), fields, &said, json)
+    let message = translate!("Sold loan {} to {}", print::id(arguments.loan), print::id(arguments.buyer));
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
 }

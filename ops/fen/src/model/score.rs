@@ -1,10 +1,10 @@
 //! `fen model score`: a model's score for each row of a file.
 
-use super::features::{Beside, ErrorJson, Row, Source};
-use crate::exit::{Exit, Failure, say};
+use super::features::{ExtraColumns, ErrorJson, Row, Source};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_credit::{Contribution, Features, FileFault, Schema, Scorer, Scratch};
-use fen_workflows::credit::case::LineFaults;
+use fen_credit::{Contribution, Features, FileError, Schema, Scorer, Scratch};
+use fen_workflows::credit::case::LineErrors;
 use serde::Serialize;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -47,18 +47,18 @@ pub(crate) struct ReasonJson<'a> {
 }
 
 impl<'a> ReasonJson<'a> {
-    fn new(schema: &'a Schema, features: &Features, one: &Contribution) -> Self {
-        let feature = &schema.features()[one.feature].name;
+    fn new(schema: &'a Schema, features: &Features, contribution: &Contribution) -> Self {
+        let feature = &schema.features()[contribution.feature].name;
         Self {
             feature,
-            value: schema.show(features, one.feature),
-            points: one.points.to_string(),
+            value: schema.format_value(features, contribution.feature),
+            points: contribution.points.to_string(),
             words: None,
         }
     }
 
     /// As `income 1200 (-0.31)`.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let sign = if self.points.starts_with('-') { "" } else { "+" };
         // Three decimals are enough for people.
         let end = self.points.find('.').map_or(self.points.len(), |point| point + 4);
@@ -80,96 +80,96 @@ struct ScoreJson<'a> {
 }
 
 /// How far a score may be from the one that is expected, in units of 10^-10.
-const FARTHEST: u64 = 10_000;
+const TOLERANCE: u64 = 10_000;
 
 /// What came out of all rows.
 #[derive(Default)]
 struct Tally {
     rows: u64,
-    refused: u64,
-    other: u64,
+    rejected: u64,
+    mismatched: u64,
 }
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let model = super::open(&arguments.file)?;
-    let no_schema =
-        |what: String| super::refused(&arguments.file, &FileFault { line: None, field: String::new(), what });
-    let schema = Schema::of([model.features()]).map_err(|fault| no_schema(fault.to_string()))?;
+    let schema_failure =
+        |message: String| super::file_failure(&arguments.file, &FileError { line: None, field: String::new(), message });
+    let schema = Schema::of([model.features()]).map_err(|error| schema_failure(error.to_string()))?;
     let scorer =
-        Scorer::new(model, &schema).ok_or_else(|| no_schema("its features do not fit".to_owned()))?;
-    let beside = Beside { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
-    let mut source = Source::open(&arguments.features, &schema, beside)?;
+        Scorer::new(model, &schema).ok_or_else(|| schema_failure("its features do not fit".to_owned()))?;
+    let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
+    let mut source = Source::open(&arguments.features, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (Tally::default(), Scratch::default());
     let mut out = std::io::BufWriter::new(fen_export::output());
-    let unwritable = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+    let stdout_failure = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
     while let Some(row) = source.next()? {
         tally.rows += 1;
-        let answer = answer(&row, &scorer, &schema, arguments, &mut scratch, &mut tally);
-        let line = match answer {
+        let result = score_row(&row, &scorer, &schema, arguments, &mut scratch, &mut tally);
+        let line = match result {
             Ok(score) if json => to_line(&score)?,
-            Ok(score) => words(&score),
-            Err(faults) if json => to_line(&ErrorJson { error: faults })?,
-            Err(faults) => {
-                eprint!("{}", faults.words());
+            Ok(score) => score_text(&score),
+            Err(errors) if json => to_line(&ErrorJson { error: errors })?,
+            Err(errors) => {
+                eprint!("{}", errors.to_message());
                 continue;
             }
         };
-        out.write_all(line.as_bytes()).map_err(unwritable)?;
+        out.write_all(line.as_bytes()).map_err(stdout_failure)?;
     }
-    out.flush().map_err(unwritable)?;
+    out.flush().map_err(stdout_failure)?;
     drop(out);
     if !json {
-        say(&summary(&tally, arguments.expected.as_deref()))?;
+        print_stdout(&summary(&tally, arguments.expected.as_deref()))?;
     }
-    Ok(if tally.refused + tally.other == 0 { Exit::Done } else { Exit::Refused })
+    Ok(if tally.rejected + tally.mismatched == 0 { Exit::Done } else { Exit::Rejected })
 }
 
-fn answer<'a>(
+fn score_row<'a>(
     row: &'a Row,
     scorer: &Scorer,
     schema: &'a Schema,
     arguments: &Arguments,
     scratch: &mut Scratch,
     tally: &mut Tally,
-) -> Result<ScoreJson<'a>, &'a LineFaults> {
-    let features = row.features.as_ref().inspect_err(|_| tally.refused += 1)?;
+) -> Result<ScoreJson<'a>, &'a LineErrors> {
+    let features = row.features.as_ref().inspect_err(|_| tally.rejected += 1)?;
     let score = scorer.score(features, scratch);
-    let is_expected = row.expected.is_some_and(|expected| expected.distance(score) <= FARTHEST);
-    let wants = arguments.expected.is_some();
-    if wants && !is_expected {
-        tally.other += 1;
+    let is_expected = row.expected.is_some_and(|expected| expected.distance(score) <= TOLERANCE);
+    let compares = arguments.expected.is_some();
+    if compares && !is_expected {
+        tally.mismatched += 1;
     }
     let reasons = scorer.strongest(scratch, None, usize::from(arguments.reasons));
     let expected = row.expected.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
     Ok(ScoreJson {
         line: row.line,
         score: score.to_string(),
-        expected: (wants && !is_expected).then_some(expected),
-        reasons: reasons.iter().map(|one| ReasonJson::new(schema, features, one)).collect(),
-        unseen: scorer.unseen(scratch).iter().map(|at| schema.features()[*at].name.as_str()).collect(),
+        expected: (compares && !is_expected).then_some(expected),
+        reasons: reasons.iter().map(|contribution| ReasonJson::new(schema, features, contribution)).collect(),
+        unseen: scorer.unseen(scratch).iter().map(|index| schema.features()[*index].name.as_str()).collect(),
         features: features.hash(schema).to_string(),
     })
 }
 
 /// A line of JSON.
-pub(crate) fn to_line(answer: &impl Serialize) -> Result<String, Failure> {
-    let line = serde_json::to_string(answer);
-    line.map(|line| line + "\n").map_err(|error| Failure::refused(format!("the answer is not JSON: {error}")))
+pub(crate) fn to_line(value: &impl Serialize) -> Result<String, Failure> {
+    let line = serde_json::to_string(value);
+    line.map(|line| line + "\n").map_err(|error| Failure::rejected(format!("the answer is not JSON: {error}")))
 }
 
-fn words(score: &ScoreJson) -> String {
-    let reasons: Vec<String> = score.reasons.iter().map(ReasonJson::told).collect();
+fn score_text(score: &ScoreJson) -> String {
+    let reasons: Vec<String> = score.reasons.iter().map(ReasonJson::to_text).collect();
     let expected =
         score.expected.as_ref().map_or(String::new(), |expected| format!("  expected {expected}!"));
     format!("line {:<6} {:<12}{expected}  {}\n", score.line, score.score, reasons.join(", "))
 }
 
 fn summary(tally: &Tally, expected: Option<&str>) -> String {
-    let Tally { rows, refused, other } = tally;
+    let Tally { rows, rejected, mismatched } = tally;
     let compared = match expected {
         None => String::new(),
-        Some(column) if *other == 0 => format!("; all scored ones are as '{column}' says, to 0.000001"),
-        Some(column) => format!("; {other} are farther than 0.000001 from '{column}'"),
+        Some(column) if *mismatched == 0 => format!("; all scored ones are as '{column}' says, to 0.000001"),
+        Some(column) => format!("; {mismatched} are farther than 0.000001 from '{column}'"),
     };
-    format!("\n{rows} rows, {refused} refused{compared}\n")
+    format!("\n{rows} rows, {rejected} refused{compared}\n")
 }

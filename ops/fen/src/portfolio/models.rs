@@ -2,28 +2,28 @@
 
 use crate::exit::Failure;
 use crate::print::{self, Column, count};
-use crate::words::translate;
-use fen_connection::{BooksFault, Connection, question};
+use crate::i18n::translate;
+use fen_connection::{ConnectionError, Connection, question};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
-use fen_workflows::figures;
+use fen_workflows::formatting;
 
 /// All models that decided anything.
-pub(super) fn of(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
-    match books.ask(question::Models(())) {
+pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
+    match books.run_report(question::Models(())) {
         // A cluster of an earlier release has no decisions.
-        Err(BooksFault::Refused(_)) => Ok(Vec::new()),
+        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),
     }
 }
 
 /// A model in words.
-pub(super) fn words(model: &ModelReport) -> String {
+pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
     let score = translate(if model.is_risk() { "the risk that a loan goes bad" } else { "points" });
     let drift = model.drift.as_ref().map_or_else(
         || translate!("not known before 100 decisions in the last month and 100 before it"),
-        |index| format!("{index} ({})", translate(judged(index))),
+        |index| format!("{index} ({})", translate(interpret_drift(index))),
     );
     translate!(
         "model {}, amounts in {}; scores are {}\n\n{}\n{}\ndrift of scores: {}\n",
@@ -37,7 +37,7 @@ pub(super) fn words(model: &ModelReport) -> String {
 }
 
 /// The usual reading of a population stability index.
-fn judged(index: &str) -> &'static str {
+fn interpret_drift(index: &str) -> &'static str {
     match index.parse::<f64>() {
         Ok(index) if index < 0.1 => "steady",
         Ok(index) if index <= 0.25 => "to be watched",
@@ -45,18 +45,18 @@ fn judged(index: &str) -> &'static str {
     }
 }
 
-fn share(part: u64, whole: u64) -> String {
-    figures::ratio(i128::from(part), i128::from(whole))
+fn share(part: u64, total: u64) -> String {
+    formatting::ratio(i128::from(part), i128::from(total))
 }
 
 fn months(months: &[MonthReport]) -> String {
     let columns = [
         Column::Text("month"),
-        Column::Figure("decisions"),
-        Column::Figure("approved"),
-        Column::Figure("approval rate"),
-        Column::Figure("to a person"),
-        Column::Figure("refused"),
+        Column::Number("decisions"),
+        Column::Number("approved"),
+        Column::Number("approval rate"),
+        Column::Number("to a person"),
+        Column::Number("refused"),
     ];
     let rows = months.iter().map(|month| {
         vec![
@@ -74,12 +74,12 @@ fn months(months: &[MonthReport]) -> String {
 fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
     let columns = [
         Column::Text("score"),
-        Column::Figure("decisions"),
-        Column::Figure("loans"),
-        Column::Figure("drawn"),
-        Column::Figure("bad loans"),
-        Column::Figure("bad"),
-        Column::Figure("of drawn"),
+        Column::Number("decisions"),
+        Column::Number("loans"),
+        Column::Number("drawn"),
+        Column::Number("bad loans"),
+        Column::Number("bad"),
+        Column::Number("of drawn"),
     ];
     let row = |name: String, decided: String, loans: &LoansReport| {
         vec![
@@ -89,7 +89,7 @@ fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String 
             print::money(ledger, loans.drawn.0),
             count(loans.bad_loans),
             print::money(ledger, loans.bad.0),
-            figures::ratio(loans.bad.0, loans.drawn.0),
+            formatting::ratio(loans.bad.0, loans.drawn.0),
         ]
     };
     let name = |band: &BandReport| match (&band.from, &band.below) {

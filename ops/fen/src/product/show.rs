@@ -1,13 +1,13 @@
 //! `fen product show`: a product as a file that could be put again, each term with whose word it is.
 
-use crate::books::At;
-use crate::exit::{Exit, Failure, say};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
-use crate::order::ask;
-use crate::words::translate;
+use crate::order::execute;
+use crate::i18n::translate;
 use clap::Args;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::{SaidBy, Term, parsed, terms};
+use fen_json::product_reply::{TermSource, Term, parse_product, terms};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
@@ -23,54 +23,54 @@ pub(super) struct Arguments {
     #[arg(value_name = "PRODUCT", value_parser = id)]
     product: u128,
     #[command(flatten)]
-    books: At,
+    books: LedgerArguments,
 }
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let desk = arguments.books.open()?;
+    let connection = arguments.books.open()?;
     let id = arguments.product;
-    let found = ask(desk.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
+    let found = execute(connection.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
     if found.is_null() {
-        return Err(Failure::refused(translate!("there is no product {}", id))
+        return Err(Failure::rejected(translate!("there is no product {}", id))
             .help("`fen portfolio` lists the products in force"));
     }
     if json {
-        say(&(found.to_string() + "\n"))?;
+        print_stdout(&(found.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
     let version = found["product_version"].clone();
-    let product = parsed(&found).ok_or_else(|| {
+    let product = parse_product(&found).ok_or_else(|| {
         Failure::unreachable("the product has terms that this fen does not know")
             .help("--json prints it as it came")
     })?;
-    say(&translate!("# Product {}, version {}.\n{}", id, version, file(&product)))?;
+    print_stdout(&translate!("# Product {}, version {}.\n{}", id, version, to_toml(&product)))?;
     Ok(Exit::Done)
 }
 
 /// The product as TOML: what it states, then what holds because it states nothing, then what each loan states.
-fn file(product: &Product) -> String {
+fn to_toml(product: &Product) -> String {
     let mut out = format!("id = \"{}\"\nledger = {}\n", product.id, product.ledger.get());
     let terms = terms(product);
-    let of = |said_by: SaidBy| terms.iter().filter(move |term| term.said_by == said_by);
-    let mut put =
+    let terms_from = |source: TermSource| terms.iter().filter(move |term| term.source == source);
+    let mut append =
         |text: std::fmt::Arguments<'_>| out.write_fmt(text).expect("writing to a string cannot fail");
-    for term in of(SaidBy::Product) {
-        put(format_args!("{} = {}\n", term.name, value(term)));
+    for term in terms_from(TermSource::Product) {
+        append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    put(format_args!("\n# {}\n", translate("Not stated, so taken by default:")));
-    for term in of(SaidBy::Default) {
-        put(format_args!("{} = {}\n", term.name, value(term)));
+    append(format_args!("\n# {}\n", translate("Not stated, so taken by default:")));
+    for term in terms_from(TermSource::Default) {
+        append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    put(format_args!("\n# {}\n", translate("Left to each loan:")));
-    for term in of(SaidBy::Loan) {
-        put(format_args!("# {}\n", open(term)));
+    append(format_args!("\n# {}\n", translate("Left to each loan:")));
+    for term in terms_from(TermSource::Loan) {
+        append(format_args!("# {}\n", describe_per_loan_term(term)));
     }
     out
 }
 
 /// A term that each loan states, and what holds for one that does not.
-pub(super) fn open(term: &Term) -> String {
+pub(super) fn describe_per_loan_term(term: &Term) -> String {
     match (&term.value, term.name) {
         (Some(_), "annual_rate") => {
             translate!("annual_rate or daily_rate (a loan that states none bears no interest)")
@@ -87,12 +87,12 @@ pub(super) fn value(term: &Term) -> String {
 }
 
 fn toml(value: &Value) -> String {
-    let listed = |items: Vec<String>| items.join(", ");
+    let join = |items: Vec<String>| items.join(", ");
     match value {
-        Value::Array(items) => format!("[{}]", listed(items.iter().map(toml).collect())),
+        Value::Array(items) => format!("[{}]", join(items.iter().map(toml).collect())),
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| format!("{name} = {}", toml(value)));
-            format!("{{ {} }}", listed(fields.collect()))
+            format!("{{ {} }}", join(fields.collect()))
         }
         // Texts, numbers and truth values are written alike in both; there is no null among terms.
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.to_string(),
@@ -104,13 +104,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_printed_is_a_product_file_again() {
+    fn output_round_trips_as_a_product_file() {
         let fields = json!({"id": "102", "ledger": 156, "rate_max": "24", "rate_per": "year", "auto_debit": true,
             "period": {"unit": "month", "every": 1}, "limits": {"regions": [31, 32]}});
-        let product = parsed(&fields).unwrap();
-        let text = file(&product);
-        let again: toml::Table = text.parse().unwrap();
-        assert_eq!(parsed(&serde_json::to_value(again).unwrap()), Some(product), "{text}");
+        let product = parse_product(&fields).unwrap();
+        let text = to_toml(&product);
+        let reparsed: toml::Table = text.parse().unwrap();
+        assert_eq!(parse_product(&serde_json::to_value(reparsed).unwrap()), Some(product), "{text}");
         for line in ["rate_per = \"year\"", "penalty_multiple = \"1.5\"", "# periods or due_dates (one must"]
         {
             assert!(text.contains(line), "{line} in {text}");

@@ -1,11 +1,11 @@
 //! `fen proof check`: what a file proves, with nothing but a public key.
 
-use super::who::ExcerptReport;
-use crate::exit::{Exit, Failure, say};
+use super::caller::ExcerptReport;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
 use clap::Args;
 use data_encoding::HEXLOWER;
-use fen_json::reply::JsonAnswer as _;
+use fen_json::reply::JsonResponse as _;
 use fen_ledger::Transfer;
 use fen_proof::{Checked, Digest, Excerpt, PublicKey, RECORD_BYTES, check};
 use serde_json::{Value, json};
@@ -37,50 +37,50 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let text = super::read(&arguments.file)?;
     if Excerpt::is_one(&text) {
         let (excerpt, digest) =
-            Excerpt::check(&text, &key).map_err(|fault| refused(&arguments.file, &fault))?;
-        arguments.hold(&key, &[&digest])?;
-        let (about, told) = (about(&digest), ExcerptReport::read(&excerpt, digest));
+            Excerpt::check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
+        arguments.require_digest(&key, &[&digest])?;
+        let (history, report) = (describe_history(&digest), ExcerptReport::read(&excerpt, digest));
         if json {
-            super::say_json(&told.json())?;
+            super::print_json(&report.json())?;
         } else {
-            say(&told.words(&about))?;
+            print_stdout(&report.describe(&history))?;
         }
         return Ok(Exit::Done);
     }
-    let checked = check(&text, &key).map_err(|fault| refused(&arguments.file, &fault))?;
+    let checked = check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
     match &checked {
-        Checked::Digest(digest) | Checked::Inclusion { digest, .. } => arguments.hold(&key, &[digest])?,
-        Checked::Consistency { older, newer } => arguments.hold(&key, &[older, newer])?,
+        Checked::Digest(digest) | Checked::Inclusion { digest, .. } => arguments.require_digest(&key, &[digest])?,
+        Checked::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
     }
     if json {
-        super::say_json(&checked_json(&checked))?;
+        super::print_json(&checked_json(&checked))?;
     } else {
-        say(&words(&checked))?;
+        print_stdout(&describe(&checked))?;
     }
     Ok(Exit::Done)
 }
 
-fn refused(path: &Path, what: &dyn Display) -> Failure {
-    Failure::refused(format!("{}: {what}", path.display()))
+fn rejected(path: &Path, reason: &dyn Display) -> Failure {
+    Failure::rejected(format!("{}: {reason}", path.display()))
 }
 
 impl Arguments {
     /// The file must be about the digest that the caller holds, if one was named.
-    fn hold(&self, key: &PublicKey, digests: &[&Digest]) -> Result<(), Failure> {
+    fn require_digest(&self, key: &PublicKey, digests: &[&Digest]) -> Result<(), Failure> {
         let Some(path) = &self.digest else { return Ok(()) };
-        let held = Digest::open(&super::read(path)?, key).map_err(|fault| refused(path, &fault))?;
-        let is_held = |digest: &&Digest| digest.head == held.head && digest.origin == held.origin;
-        if digests.iter().any(is_held) {
+        let expected = Digest::open(&super::read(path)?, key).map_err(|error| rejected(path, &error))?;
+        let is_expected = |digest: &&Digest| digest.head == expected.head && digest.origin == expected.origin;
+        if digests.iter().any(is_expected) {
             return Ok(());
         }
-        Err(refused(&self.file, &format!("it is not about the digest in {}", path.display())))
+        Err(rejected(&self.file, &format!("it is not about the digest in {}", path.display())))
     }
 }
 
 fn public_key(text: &str) -> Result<PublicKey, Failure> {
     let path = Path::new(text);
-    let written = if path.exists() || !text.contains('+') { super::read(path)? } else { text.to_owned() };
-    PublicKey::parse(&written).map_err(|fault| Failure::usage(format!("--key: {fault}")))
+    let encoded = if path.exists() || !text.contains('+') { super::read(path)? } else { text.to_owned() };
+    PublicKey::parse(&encoded).map_err(|error| Failure::usage(format!("--key: {error}")))
 }
 
 pub(super) fn digest_json(digest: &Digest) -> Value {
@@ -118,13 +118,13 @@ fn checked_json(checked: &Checked) -> Value {
     }
 }
 
-fn about(digest: &Digest) -> String {
+fn describe_history(digest: &Digest) -> String {
     let date = digest.date.as_deref().map_or(String::new(), |date| format!(", business date {date}"));
     let records = print::plural(digest.head.size, "record", "records");
     format!("{} {records} of {}{date}", count(digest.head.size), digest.origin)
 }
 
-fn words(checked: &Checked) -> String {
+fn describe(checked: &Checked) -> String {
     match checked {
         Checked::Digest(digest) => format!("The key signed this digest.\n\n{}", digest.to_text()),
         Checked::Inclusion { record, index, digest } => {
@@ -132,7 +132,7 @@ fn words(checked: &Checked) -> String {
             format!(
                 "This transfer is record {index} in the history that was signed: the first {}.\n\n\
                  transfer {}\n  debit  {}\n  credit {}\n  amount {} {}\n  code   {}\n  stamp  {}\n",
-                about(digest),
+                describe_history(digest),
                 transfer.id,
                 transfer.debit_account_id,
                 transfer.credit_account_id,
@@ -144,8 +144,8 @@ fn words(checked: &Checked) -> String {
         }
         Checked::Consistency { older, newer } => format!(
             "Nothing was changed or removed between the two digests: the first {}\nbegin with the first {}.\n",
-            about(newer),
-            about(older)
+            describe_history(newer),
+            describe_history(older)
         ),
     }
 }

@@ -1,10 +1,10 @@
 //! `fen proof digest`: the history as of now, signed.
 
-use super::kept;
+use super::stored;
 use super::shards::Shards;
-use crate::books::{At, BooksLocation};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{broken, open_existing};
+use crate::books::{LedgerArguments, LedgerLocation};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{ledger_stopped, open_existing};
 use clap::Args;
 use fen_ledger::proof::{Content, HistoryHead};
 use fen_ledger::{Ledger, LedgerTotals};
@@ -22,7 +22,7 @@ A digest protects history from the moment when someone else has a copy of it. Di
 --digests, where `fen verify` and `fen proof make` find them. The signing key never leaves this machine.")]
 pub(super) struct Arguments {
     #[command(flatten)]
-    place: At,
+    place: LedgerArguments,
     /// With --endpoint: the folder with the digests.
     #[arg(long, value_name = "DIR", required_unless_present = "data", conflicts_with = "data")]
     digests: Option<PathBuf>,
@@ -42,36 +42,36 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let key = signing_key(&arguments.key)?;
-    match arguments.place.place() {
-        BooksLocation::Directory(data) => of_directory(arguments, data, &key, json),
-        BooksLocation::Cluster(reach) => {
-            let folder =
+    match arguments.place.location() {
+        LedgerLocation::Directory(data) => sign_local(arguments, data, &key, json),
+        LedgerLocation::Cluster(connection) => {
+            let digests_dir =
                 arguments.digests.as_deref().ok_or_else(|| Failure::usage("--digests is missing"))?;
-            let shards = Shards::new(&reach)?;
-            let signed = shards.sign(folder, &key, arguments.shard, arguments.books)?;
+            let shards = Shards::new(&connection)?;
+            let signed_digests = shards.sign(digests_dir, &key, arguments.shard, arguments.books)?;
             if json {
-                let digests = signed.iter().map(|(_, digest)| super::check::digest_json(digest));
-                super::say_json(&serde_json::json!({ "digests": digests.collect::<Vec<_>>() }))?;
+                let digests = signed_digests.iter().map(|(_, digest)| super::check::digest_json(digest));
+                super::print_json(&serde_json::json!({ "digests": digests.collect::<Vec<_>>() }))?;
             } else {
                 let line = |(path, digest): &(PathBuf, Digest)| {
                     format!("{}: {} records\n{}\n", digest.origin, digest.head.size, path.display())
                 };
-                say(&signed.iter().map(line).collect::<String>())?;
+                print_stdout(&signed_digests.iter().map(line).collect::<String>())?;
             }
             Ok(Exit::Done)
         }
     }
 }
 
-fn of_directory(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) -> Result<Exit, Failure> {
+fn sign_local(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) -> Result<Exit, Failure> {
     let ledger = open_existing(data)?;
     let content = if arguments.books { Content::TotalsAndBooks } else { Content::Totals };
-    let (digest, note) = signed(&ledger, data, key, arguments.shard, content)?;
+    let (digest, note) = sign_and_store(&ledger, data, key, arguments.shard, content)?;
     if json {
         if arguments.out.is_some() {
             super::write(arguments.out.as_ref(), &note)?;
         }
-        super::say_json(&super::check::digest_json(&digest))?;
+        super::print_json(&super::check::digest_json(&digest))?;
     } else {
         super::write(arguments.out.as_ref(), &note)?;
     }
@@ -79,22 +79,22 @@ fn of_directory(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool
 }
 
 pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {
-    SigningKey::parse(&super::read(path)?).map_err(|fault| {
-        Failure::refused(format!("{}: {fault}", path.display())).help("make one with `fen proof key`")
+    SigningKey::parse(&super::read(path)?).map_err(|error| {
+        Failure::rejected(format!("{}: {error}", path.display())).help("make one with `fen proof key`")
     })
 }
 
 /// Signs the history as of now, and keeps the note beside the books.
-pub(super) fn signed(
+pub(super) fn sign_and_store(
     ledger: &Ledger,
     directory: &Path,
     key: &SigningKey,
     shard: u32,
     content: Content,
 ) -> Result<(Digest, String), Failure> {
-    let head = ledger.history_head(content).map_err(|fault| broken(&fault))?;
+    let head = ledger.history_head(content).map_err(|error| ledger_stopped(&error))?;
     let (digest, note) = sign_head(&head, key, shard)?;
-    kept::keep(&kept::folder_in(directory), &digest, &note)?;
+    stored::store(&stored::digest_dir(directory), &digest, &note)?;
     Ok((digest, note))
 }
 
@@ -107,7 +107,7 @@ pub(super) fn sign_head(
     let digest = digest_of(head, key.public().name(), shard);
     let note = digest.sign(key);
     // What cannot be checked must not be given away: totals that differ, for one.
-    Digest::open(&note, key.public()).map_err(|fault| Failure::refused(fault.to_string()))?;
+    Digest::open(&note, key.public()).map_err(|error| Failure::rejected(error.to_string()))?;
     Ok((digest, note))
 }
 

@@ -1,6 +1,6 @@
 //! `fen proof key`: a new pair of keys.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_proof::SigningKey;
 use std::fs::OpenOptions;
@@ -26,7 +26,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let key =
-        SigningKey::generate(&arguments.name).map_err(|fault| Failure::usage(format!("--name: {fault}")))?;
+        SigningKey::generate(&arguments.name).map_err(|error| Failure::usage(format!("--name: {error}")))?;
     let mut public_path = arguments.out.clone().into_os_string();
     public_path.push(".pub");
     let public_path = PathBuf::from(public_path);
@@ -35,11 +35,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     create(&arguments.out, &key.to_secret_text(), 0o600)?;
     if json {
         let (signing, file) = (arguments.out.display().to_string(), public_path.display().to_string());
-        super::say_json(&serde_json::json!({
+        super::print_json(&serde_json::json!({
             "signing_key_file": signing, "public_key_file": file, "public_key": public,
         }))?;
     } else {
-        say(&format!("{public}\n"))?;
+        print_stdout(&format!("{public}\n"))?;
     }
     Ok(Exit::Done)
 }

@@ -1,12 +1,12 @@
 //! `fen proof make`: an inclusion proof for a transfer or an order that moved no money, or a consistency proof between two digests.
 
-use super::digest::{signed, signing_key};
-use super::kept::{self, StoredDigest};
+use super::digest::{sign_and_store, signing_key};
+use super::stored::{self, StoredDigest};
 use super::shards::{ProofRequest, Shards};
-use super::who::{self, LoanEvent};
-use crate::books::{At, BooksLocation};
-use crate::exit::{Exit, Failure, say};
-use crate::faults::{broken, open_existing};
+use super::caller::{self, LoanEvent};
+use crate::books::{LedgerArguments, LedgerLocation};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::errors::{ledger_stopped, open_existing};
 use clap::Args;
 use fen_book::RecordNumber;
 use fen_ledger::proof::{Content, RecordTree};
@@ -36,7 +36,7 @@ With --who or --loan the file also has all records back to the last one that nam
 Exits 1 if nothing can be proved: no such transfer, not covered by the digest yet, or a history that does not match it.")]
 pub(super) struct Arguments {
     #[command(flatten)]
-    place: At,
+    place: LedgerArguments,
     /// With --endpoint: the folder with the digests.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "digest"])]
     digests: Option<PathBuf>,
@@ -72,26 +72,26 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let text = match arguments.place.place() {
-        BooksLocation::Directory(data) => of_directory(arguments, data)?,
-        BooksLocation::Cluster(reach) => of_cluster(arguments, &Shards::new(&reach)?)?,
+    let text = match arguments.place.location() {
+        LedgerLocation::Directory(data) => prove_local(arguments, data)?,
+        LedgerLocation::Cluster(connection) => prove_on_cluster(arguments, &Shards::new(&connection)?)?,
     };
     if json {
         let proof = serde_json::json!({ "proof": text });
         if arguments.out.is_some() {
             super::write(arguments.out.as_ref(), &text)?;
         }
-        super::say_json(&proof)?;
+        super::print_json(&proof)?;
     } else {
         super::write(arguments.out.as_ref(), &text)?;
         if let Some(path) = &arguments.out {
-            say(&format!("{}: {} bytes\n", path.display(), text.len()))?;
+            print_stdout(&format!("{}: {} bytes\n", path.display(), text.len()))?;
         }
     }
     Ok(Exit::Done)
 }
 
-fn nothing_named() -> Failure {
+fn missing_subject() -> Failure {
     Failure::usage("name a transfer, an order, a loan and its event, or two digests")
 }
 
@@ -100,12 +100,12 @@ const POSTINGS_MAX: u32 = fen_ledger::statement::LINES_MAX;
 
 impl Arguments {
     /// Whether who asked is to be proved, too.
-    pub(super) fn is_for_caller(&self) -> bool {
+    pub(super) fn includes_caller(&self) -> bool {
         self.who || self.event.loan().is_some()
     }
 
     /// What is to be proved; `postings` are those of a loan, newest first.
-    fn asked(
+    fn proof_request(
         &self,
         postings: impl Fn(u128) -> Result<Vec<Transfer>, Failure>,
     ) -> Result<ProofRequest, Failure> {
@@ -113,46 +113,46 @@ impl Arguments {
             (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan)?)?.get(), false),
             (None, Some(id), _) => (id, false),
             (None, None, Some(id)) => (id, true),
-            (None, None, None) => return Err(nothing_named()),
+            (None, None, None) => return Err(missing_subject()),
         };
-        Ok(ProofRequest { id, is_order, with_caller: self.is_for_caller() })
+        Ok(ProofRequest { id, is_order, with_caller: self.includes_caller() })
     }
 }
 
-fn of_directory(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
+fn prove_local(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
     let ledger = open_existing(data)?;
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
         return consistency(&ledger, from, to);
     }
-    let asked = arguments.asked(|loan| {
+    let request = arguments.proof_request(|loan| {
         let postings = ledger.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX);
-        postings.map_err(|fault| broken(&fault))
+        postings.map_err(|error| ledger_stopped(&error))
     })?;
-    let kept = digest_for(&ledger, data, arguments)?;
-    if asked.is_order { order(&ledger, kept, asked) } else { inclusion(&ledger, kept, asked) }
+    let stored = digest_for(&ledger, data, arguments)?;
+    if request.is_order { order(&ledger, stored, request) } else { inclusion(&ledger, stored, request) }
 }
 
-fn of_cluster(arguments: &Arguments, shards: &Shards) -> Result<String, Failure> {
+fn prove_on_cluster(arguments: &Arguments, shards: &Shards) -> Result<String, Failure> {
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
-        let (older, newer) = two_digests(from, to)?;
+        let (older, newer) = read_digest_pair(from, to)?;
         return shards.consistency(older, newer);
     }
-    let asked = arguments.asked(|loan| shards.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX))?;
+    let request = arguments.proof_request(|loan| shards.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX))?;
     if let Some(path) = &arguments.digest {
-        return shards.inclusion(read_digest(path)?, asked);
+        return shards.inclusion(read_digest(path)?, request);
     }
     let missing = || Failure::usage("name a digest with --digest, or where they are kept with --digests");
     let digests = arguments.digests.as_deref().ok_or_else(missing)?;
     if let Some(path) = &arguments.key {
         shards.sign(digests, &signing_key(path)?, arguments.shard, false)?;
     }
-    shards.inclusion_anywhere(digests, asked)
+    shards.inclusion_anywhere(digests, request)
 }
 
 fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
     let note = super::read(path)?;
     let digest = Digest::read_unchecked(&note)
-        .map_err(|fault| Failure::refused(format!("{}: {fault}", path.display())))?;
+        .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
     Ok(StoredDigest { digest, note })
 }
 
@@ -162,26 +162,26 @@ fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<Sto
     }
     if let Some(path) = &arguments.key {
         let key = signing_key(path)?;
-        let (digest, note) = signed(ledger, data, &key, arguments.shard, Content::Totals)?;
+        let (digest, note) = sign_and_store(ledger, data, &key, arguments.shard, Content::Totals)?;
         return Ok(StoredDigest { digest, note });
     }
-    kept::newest(&kept::folder_in(data))?.ok_or_else(|| {
-        Failure::refused("no digest of these books was signed yet, so there is nothing to prove against")
+    stored::newest(&stored::digest_dir(data))?.ok_or_else(|| {
+        Failure::rejected("no digest of these books was signed yet, so there is nothing to prove against")
             .help("sign one with `fen proof digest`, or give --key to sign one now")
     })
 }
 
 /// The root that the books have must be the digest's: a proof against another would prove nothing.
-fn hold_against(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
+fn check_root(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
     let size = digest.head.size;
-    let root = tree.root(size).map_err(|fault| broken(&fault))?;
-    if root == Some(digest.head.root) { Ok(()) } else { Err(another_history(digest, root, tree.size())) }
+    let root = tree.root(size).map_err(|error| ledger_stopped(&error))?;
+    if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, tree.size())) }
 }
 
 /// The books have another root where the digest ends, or fewer records.
-pub(super) fn another_history(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
+pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
     let (size, origin) = (digest.head.size, &digest.origin);
-    let what = match root {
+    let message = match root {
         Some(_) => format!(
             "the first {size} records of these books have another root than the digest of {origin}: they are not the \
              history that was signed"
@@ -191,56 +191,56 @@ pub(super) fn another_history(digest: &Digest, root: Option<TreeHash>, records: 
              was signed, or part of it is lost"
         ),
     };
-    Failure::refused(what).help("run `fen verify`, and keep the digest as evidence")
+    Failure::rejected(message).help("run `fen verify`, and keep the digest as evidence")
 }
 
 /// The record came after the digest.
 pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
-    Failure::refused(format!("{name} is record {index}, the digest covers the {size} records before it"))
+    Failure::rejected(format!("{name} is record {index}, the digest covers the {size} records before it"))
         .help("sign a newer digest with `fen proof digest`, or give --key to sign one now")
 }
 
 /// An order that moved no money, with all records that tell it.
-fn order(ledger: &Ledger, kept: StoredDigest, asked: ProofRequest) -> Result<String, Failure> {
-    let mut tree = ledger.record_tree().map_err(|fault| broken(&fault))?;
-    let found = tree.find_order(asked.id).map_err(|fault| broken(&fault))?;
+fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
     let numbers =
-        found.ok_or_else(|| Failure::refused(format!("there is no {} in these books", asked.name())))?;
-    hold_against(&mut tree, &kept.digest)?;
-    let (size, last) = (kept.digest.head.size, numbers.end - 1);
+        found.ok_or_else(|| Failure::rejected(format!("there is no {} in these books", request.name())))?;
+    check_root(&mut tree, &stored.digest)?;
+    let (size, last) = (stored.digest.head.size, numbers.end - 1);
     if last >= size {
-        return Err(not_covered(&asked.name(), last, size));
+        return Err(not_covered(&request.name(), last, size));
     }
-    let told = if asked.with_caller {
+    let found_excerpt = if request.with_caller {
         tree.excerpt(RecordNumber::new(last), size)
     } else {
         tree.excerpt_of(numbers, size)
     };
-    let told = told.map_err(|fault| broken(&fault))?.ok_or_else(|| who::nobody_named(&asked.name()))?;
-    who::excerpt(told.first.get(), &told.records, told.path, kept)
+    let found_excerpt = found_excerpt.map_err(|error| ledger_stopped(&error))?.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
+    caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored)
 }
 
-fn inclusion(ledger: &Ledger, kept: StoredDigest, asked: ProofRequest) -> Result<String, Failure> {
-    let id = TransferId::new(asked.id);
-    let mut tree = ledger.record_tree().map_err(|fault| broken(&fault))?;
-    let found = tree.find(id).map_err(|fault| broken(&fault))?;
+fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+    let id = TransferId::new(request.id);
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    let found = tree.find(id).map_err(|error| ledger_stopped(&error))?;
     let (number, record) =
-        found.ok_or_else(|| Failure::refused(format!("there is no transfer {id} in these books")))?;
-    hold_against(&mut tree, &kept.digest)?;
-    let size = kept.digest.head.size;
-    let path = tree.inclusion(number, size).map_err(|fault| broken(&fault))?;
-    let path = path.ok_or_else(|| not_covered(&asked.name(), number.get(), size))?;
-    if asked.with_caller {
-        let told = tree.excerpt(number, size).map_err(|fault| broken(&fault))?;
-        let told = told.ok_or_else(|| who::nobody_named(&asked.name()))?;
-        return who::excerpt(told.first.get(), &told.records, told.path, kept);
+        found.ok_or_else(|| Failure::rejected(format!("there is no transfer {id} in these books")))?;
+    check_root(&mut tree, &stored.digest)?;
+    let size = stored.digest.head.size;
+    let path = tree.inclusion(number, size).map_err(|error| ledger_stopped(&error))?;
+    let path = path.ok_or_else(|| not_covered(&request.name(), number.get(), size))?;
+    if request.with_caller {
+        let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped(&error))?;
+        let found_excerpt = found_excerpt.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
+        return caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored);
     }
-    let record = record.as_bytes().try_into().map_err(|_| Failure::refused("a record has 128 bytes"))?;
-    Ok(Inclusion { record, index: number.get(), path, note: kept.note }.to_text())
+    let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record has 128 bytes"))?;
+    Ok(Inclusion { record, index: number.get(), path, note: stored.note }.to_text())
 }
 
 /// The older and the newer one.
-fn two_digests(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDigest), Failure> {
+fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDigest), Failure> {
     let (older, newer) = (read_digest(from)?, read_digest(to)?);
     let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
     if from_size > to_size {
@@ -252,13 +252,13 @@ fn two_digests(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDigest), F
 }
 
 fn consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failure> {
-    let (older, newer) = two_digests(from, to)?;
+    let (older, newer) = read_digest_pair(from, to)?;
     let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
-    let mut tree = ledger.record_tree().map_err(|fault| broken(&fault))?;
-    for kept in [&older, &newer] {
-        hold_against(&mut tree, &kept.digest)?;
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    for stored in [&older, &newer] {
+        check_root(&mut tree, &stored.digest)?;
     }
-    let path: Option<Vec<TreeHash>> = tree.consistency(from_size, to_size).map_err(|fault| broken(&fault))?;
-    let path = path.ok_or_else(|| Failure::refused("the books have fewer records than the digests"))?;
+    let path: Option<Vec<TreeHash>> = tree.consistency(from_size, to_size).map_err(|error| ledger_stopped(&error))?;
+    let path = path.ok_or_else(|| Failure::rejected("the books have fewer records than the digests"))?;
     Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
 }

@@ -3,12 +3,12 @@
 //! **Invariants.** The key never leaves this process. A proof is made only against a root that the shard's books have.
 
 use super::digest::sign_head;
-use super::kept::{self, StoredDigest};
-use super::make::another_history;
-use super::who;
+use super::stored::{self, StoredDigest};
+use super::make::history_mismatch;
+use super::caller;
 use crate::exit::Failure;
-use crate::reach::{self, Reach};
-use fen_api::{Client, ClientFault, proofs, wire};
+use crate::connect::{self, ClusterArgs};
+use fen_api::{Client, ClientError, proofs, wire};
 use fen_ledger::{Direction, Transfer, TransferId};
 use fen_proof::{Consistency, Digest, Inclusion, RECORD_BYTES, SigningKey, TreeHash};
 use std::future::Future;
@@ -18,7 +18,7 @@ use tokio::runtime::Runtime;
 use zerocopy::FromBytes as _;
 
 /// A first proof after years hashes years of records.
-const PATIENCE: Duration = Duration::from_mins(4);
+const PROOF_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// What is to be proved.
 #[derive(Clone, Copy)]
@@ -42,25 +42,25 @@ pub(super) struct Shards {
     client: Client,
 }
 
-fn garbled() -> Failure {
+fn malformed_response() -> Failure {
     Failure::unreachable("the cluster answered something else than a hash or a record")
 }
 
 /// Which shard's history a digest is of: what its origin ends with.
 fn shard_of(digest: &Digest) -> Result<u32, Failure> {
     let shard = digest.origin.rsplit_once("/shard/").and_then(|(_, number)| number.parse().ok());
-    shard.ok_or_else(|| Failure::refused(format!("the digest of {} names no shard", digest.origin)))
+    shard.ok_or_else(|| Failure::rejected(format!("the digest of {} names no shard", digest.origin)))
 }
 
 impl Shards {
-    pub(super) fn new(reach: &Reach) -> Result<Self, Failure> {
-        let runtime = reach::runtime()?;
-        let client = runtime.block_on(async { reach.patient_client(PATIENCE) })?;
+    pub(super) fn new(connection: &ClusterArgs) -> Result<Self, Failure> {
+        let runtime = connect::runtime()?;
+        let client = runtime.block_on(async { connection.client_with_timeout(PROOF_TIMEOUT) })?;
         Ok(Self { runtime, client })
     }
 
-    fn hear<T>(&self, asking: impl Future<Output = Result<T, ClientFault>>) -> Result<T, Failure> {
-        self.runtime.block_on(asking).map_err(reach::failure)
+    fn block_on<T>(&self, call: impl Future<Output = Result<T, ClientError>>) -> Result<T, Failure> {
+        self.runtime.block_on(call).map_err(connect::failure)
     }
 
     /// Signs each shard's history as of now, or one's, and keeps the notes.
@@ -71,10 +71,10 @@ impl Shards {
         shard: u32,
         books: bool,
     ) -> Result<Vec<(PathBuf, Digest)>, Failure> {
-        let heads = self.hear(self.client.heads(shard, books))?;
+        let heads = self.block_on(self.client.heads(shard, books))?;
         let sign = |(shard, head): &(u32, _)| {
             let (digest, note) = sign_head(head, key, *shard)?;
-            let path = kept::keep(&kept::folder_of_shard(digests, *shard), &digest, &note)?;
+            let path = stored::store(&stored::shard_digest_dir(digests, *shard), &digest, &note)?;
             Ok((path, digest))
         };
         heads.iter().map(sign).collect()
@@ -87,55 +87,55 @@ impl Shards {
         direction: Direction,
         limit: u32,
     ) -> Result<Vec<Transfer>, Failure> {
-        self.hear(self.client.loan_postings(loan, direction, limit))
+        self.block_on(self.client.loan_postings(loan, direction, limit))
     }
 
-    fn ask(&self, shard: u32, asked: ProofRequest, size: u64) -> Result<wire::InclusionReply, Failure> {
-        let ProofRequest { id, is_order, with_caller } = asked;
+    fn request_inclusion(&self, shard: u32, request: ProofRequest, size: u64) -> Result<wire::InclusionReply, Failure> {
+        let ProofRequest { id, is_order, with_caller } = request;
         let transfer = TransferId::new(id);
         match (is_order, with_caller) {
-            (true, _) => self.hear(self.client.inclusion_of_order(shard, id, size, with_caller)),
-            (false, true) => self.hear(self.client.inclusion_with_caller(shard, transfer, size)),
-            (false, false) => self.hear(self.client.inclusion(shard, transfer, size)),
+            (true, _) => self.block_on(self.client.inclusion_of_order(shard, id, size, with_caller)),
+            (false, true) => self.block_on(self.client.inclusion_with_caller(shard, transfer, size)),
+            (false, false) => self.block_on(self.client.inclusion(shard, transfer, size)),
         }
     }
 
     /// A proof against one digest.
-    pub(super) fn inclusion(&self, kept: StoredDigest, asked: ProofRequest) -> Result<String, Failure> {
-        let shard = shard_of(&kept.digest)?;
-        let told = self.ask(shard, asked, kept.digest.head.size)?;
-        if told.record.is_empty() {
-            return Err(Failure::refused(format!("there is no {} in shard {shard}", asked.name()))
+    pub(super) fn inclusion(&self, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+        let shard = shard_of(&stored.digest)?;
+        let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
+        if reply.record.is_empty() {
+            return Err(Failure::rejected(format!("there is no {} in shard {shard}", request.name()))
                 .help("a customer's transfer is with the payer's shard; name --digests to look in all"));
         }
-        proof(kept, &told, asked)
+        build_proof(stored, &reply, request)
     }
 
     /// A proof against the newest digest of whichever shard has the transfer.
-    pub(super) fn inclusion_anywhere(&self, digests: &Path, asked: ProofRequest) -> Result<String, Failure> {
-        let name = asked.name();
-        let heads = self.hear(self.client.heads(0, false))?;
+    pub(super) fn inclusion_anywhere(&self, digests: &Path, request: ProofRequest) -> Result<String, Failure> {
+        let name = request.name();
+        let heads = self.block_on(self.client.heads(0, false))?;
         let mut unsigned = Vec::new();
         for (shard, head) in heads {
-            let Some(kept) = kept::newest(&kept::folder_of_shard(digests, shard))? else {
-                let told = self.ask(shard, ProofRequest { with_caller: false, ..asked }, head.head.size)?;
-                if !told.record.is_empty() {
+            let Some(stored) = stored::newest(&stored::shard_digest_dir(digests, shard))? else {
+                let reply = self.request_inclusion(shard, ProofRequest { with_caller: false, ..request }, head.head.size)?;
+                if !reply.record.is_empty() {
                     unsigned.push(shard);
                 }
                 continue;
             };
-            let told = self.ask(shard, asked, kept.digest.head.size)?;
-            if !told.record.is_empty() {
-                return proof(kept, &told, asked);
+            let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
+            if !reply.record.is_empty() {
+                return build_proof(stored, &reply, request);
             }
         }
         Err(match unsigned.first() {
-            Some(shard) => Failure::refused(format!(
+            Some(shard) => Failure::rejected(format!(
                 "{name} is in shard {shard}, of which no digest lies in {}",
                 digests.display()
             ))
             .help("sign one with `fen proof digest`, or give --key to sign one now"),
-            None => Failure::refused(format!("there is no {name} in any shard")),
+            None => Failure::rejected(format!("there is no {name} in any shard")),
         })
     }
 
@@ -149,67 +149,67 @@ impl Shards {
             )));
         }
         let sizes = (older.digest.head.size, newer.digest.head.size);
-        let told = self.hear(self.client.consistency(shard, sizes.0, sizes.1))?;
-        hold(&older.digest, &told.older_root, told.records)?;
-        hold(&newer.digest, &told.newer_root, told.records)?;
-        let path = proofs::path(&told.path).ok_or_else(garbled)?;
+        let reply = self.block_on(self.client.consistency(shard, sizes.0, sizes.1))?;
+        check_root(&older.digest, &reply.older_root, reply.records)?;
+        check_root(&newer.digest, &reply.newer_root, reply.records)?;
+        let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
         Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
     }
 }
 
 /// What is wrong between a cluster's shards and the digests of them that were signed, in words.
-pub(crate) fn faults_of_shards(reach: &Reach, digests: &Path) -> Result<Vec<String>, Failure> {
-    let shards = Shards::new(reach)?;
-    let (mut count, mut faults) = (0, Vec::new());
-    for (shard, head) in shards.hear(shards.client.heads(0, false))? {
+pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> Result<Vec<String>, Failure> {
+    let shards = Shards::new(connection)?;
+    let (mut count, mut mismatches) = (0, Vec::new());
+    for (shard, head) in shards.block_on(shards.client.heads(0, false))? {
         let root = |digest: &Digest| {
             if digest.identity != head.identity {
                 return Err(format!("it is of another ledger than shard {shard} of this cluster"));
             }
             let size = digest.head.size;
-            let told = shards.hear(shards.client.consistency(shard, size, size));
-            let told = told.map_err(|failure| format!("shard {shard}: {failure}"))?;
-            let root = root_of(&told.older_root).map_err(|failure| failure.to_string())?;
-            Ok((root, told.records))
+            let reply = shards.block_on(shards.client.consistency(shard, size, size));
+            let reply = reply.map_err(|failure| format!("shard {shard}: {failure}"))?;
+            let root = root_of(&reply.older_root).map_err(|failure| failure.to_string())?;
+            Ok((root, reply.records))
         };
-        let (held, found) = kept::faults_in(&kept::folder_of_shard(digests, shard), root)?;
-        count += held;
-        faults.extend(found);
+        let (checked, found) = stored::check_digests_in(&stored::shard_digest_dir(digests, shard), root)?;
+        count += checked;
+        mismatches.extend(found);
     }
     if count == 0 {
-        return Err(Failure::refused(format!("no digest of any shard lies in {}", digests.display()))
+        return Err(Failure::rejected(format!("no digest of any shard lies in {}", digests.display()))
             .help("name the folder that `fen proof digest --digests` was given"));
     }
-    Ok(faults)
+    Ok(mismatches)
 }
 
 /// A root as a shard tells it; nothing where it has fewer records.
 fn root_of(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
     match root {
         [] => Ok(None),
-        bytes => proofs::hash(bytes).ok_or_else(garbled).map(Some),
+        bytes => proofs::hash(bytes).ok_or_else(malformed_response).map(Some),
     }
 }
 
 /// The root that the shard has must be the digest's.
-fn hold(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
+fn check_root(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
     let root = root_of(root)?;
-    if root == Some(digest.head.root) { Ok(()) } else { Err(another_history(digest, root, records)) }
+    if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, records)) }
 }
 
-fn proof(kept: StoredDigest, told: &wire::InclusionReply, asked: ProofRequest) -> Result<String, Failure> {
-    hold(&kept.digest, &told.root, told.records)?;
-    if !told.is_covered {
-        return Err(super::make::not_covered(&asked.name(), told.index, kept.digest.head.size));
+fn build_proof(stored: StoredDigest, reply: &wire::InclusionReply, request: ProofRequest) -> Result<String, Failure> {
+    check_root(&stored.digest, &reply.root, reply.records)?;
+    if !reply.is_covered {
+        return Err(super::make::not_covered(&request.name(), reply.index, stored.digest.head.size));
     }
-    if asked.with_caller || asked.is_order {
-        let excerpt = told.excerpt.as_ref().ok_or_else(|| who::nobody_named(&asked.name()))?;
+    if request.with_caller || request.is_order {
+        let excerpt = reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
-        let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| garbled())?;
-        let path = proofs::path(&excerpt.path).ok_or_else(garbled)?;
-        return who::excerpt(excerpt.first, &records, path, kept);
+        let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| malformed_response())?;
+        let path = proofs::path(&excerpt.path).ok_or_else(malformed_response)?;
+        return caller::excerpt(excerpt.first, &records, path, stored);
     }
-    let record = told.record[..].try_into().map_err(|_| garbled())?;
-    let path = proofs::path(&told.path).ok_or_else(garbled)?;
-    Ok(Inclusion { record, index: told.index, path, note: kept.note }.to_text())
+    let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
+    let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
+    Ok(Inclusion { record, index: reply.index, path, note: stored.note }.to_text())
 }

@@ -27,14 +27,14 @@ fn invoices(day: &str) -> String {
 }
 
 fn account(iban: &str) -> String {
-    fen_payments::figure::iban_account(iban).unwrap().to_string()
+    fen_payments::values::iban_account(iban).unwrap().to_string()
 }
 
 impl Bank {
     fn statement(&self, arguments: &[&str]) -> String {
         let data = self.data();
-        let whole = [&["batch", "statement"], arguments, &["--data", text(&data)]].concat();
-        let output = run(&whole, b"");
+        let command_line = [&["batch", "statement"], arguments, &["--data", text(&data)]].concat();
+        let output = run(&command_line, b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
         out(&output)
     }
@@ -50,10 +50,10 @@ fn texts<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
 fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
     let [payer, payee] = ["DE07999900000000000001", "DE77999900000000000002"].map(account);
     let mut session = bank.session();
-    super::all_created(&session.ask(
+    super::all_created(&session.send(
         &json!({"op": "create_accounts", "events": [{"id": payer, "ledger": 978, "code": 1}]}).to_string(),
     ));
-    session.end();
+    session.finish();
     bank.day_end("2026-03-01");
     let rules = bank.file("rules.toml", "[open]\ncode = 2\n");
     let file = bank.file("invoices.xml", &invoices("2026-03-02"));
@@ -62,10 +62,10 @@ fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
 }
 
 /// No file beside the books tells who was paid and what for.
-fn nothing_is_readable(bank: &Bank) {
-    let folders = std::fs::read_dir(bank.data().join("batches")).unwrap().flatten();
-    for folder in folders.filter(|entry| entry.path().is_dir()) {
-        for file in std::fs::read_dir(folder.path()).unwrap().flatten() {
+fn assert_no_plaintext(bank: &Bank) {
+    let directories = std::fs::read_dir(bank.data().join("batches")).unwrap().flatten();
+    for directory in directories.filter(|entry| entry.path().is_dir()) {
+        for file in std::fs::read_dir(directory.path()).unwrap().flatten() {
             let bytes = std::fs::read(file.path()).unwrap();
             let has = |name: &str| bytes.windows(name.len()).any(|window| window == name.as_bytes());
             assert!(
@@ -78,26 +78,26 @@ fn nothing_is_readable(bank: &Bank) {
 }
 
 #[test]
-fn encrypted_files_are_told_alike_under_any_key_of_the_bank() {
+fn encrypted_files_stay_readable_across_key_rotation() {
     let bank = Bank::open();
     let (old, new) = ("11".repeat(32), "22".repeat(32));
     let key = bank.file("files.key", &old);
     let encrypt = || bank.batch(&["encrypt", "--key", text(&key)]).1[0]["encrypted_now"].clone();
     assert_eq!(encrypt(), 0);
     let ([_, payee], file) = pay_invoices(&bank);
-    nothing_is_readable(&bank);
-    let told =
+    assert_no_plaintext(&bank);
+    let statement_has =
         |line: &str| texts(&bank.statement(&[&payee, "--from", "2026-03-02"]), "Ustrd").contains(&line);
-    assert!(told("Invoice 4711, customer 12"));
+    assert!(statement_has("Invoice 4711, customer 12"));
     assert_eq!(bank.result("INVOICES", "csv").matches(",ACSC,").count(), 2);
 
     // Another key, and the old one is gone.
     bank.file("files.key", &format!("{new}\n{old}\n"));
     assert_eq!([encrypt(), encrypt()], [1, 0]);
     bank.file("files.key", &new);
-    assert!(told("Invoice 4711, customer 12"));
+    assert!(statement_has("Invoice 4711, customer 12"));
     bank.batch(&["erase", "INVOICES", "--item", "INVOICE-4711"]);
-    assert!(!told("Invoice 4711, customer 12") && told("Invoice 4712"));
+    assert!(!statement_has("Invoice 4711, customer 12") && statement_has("Invoice 4712"));
 
     bank.file("files.key", &old);
     let sent_again = run(&["batch", "encrypt", "--key", text(&key), "--data", text(&bank.data())], b"");
@@ -108,40 +108,40 @@ fn encrypted_files_are_told_alike_under_any_key_of_the_bank() {
 }
 
 #[test]
-fn a_statement_tells_what_the_payer_wrote_until_it_is_erased() {
+fn statement_shows_payer_texts_until_erased() {
     let bank = Bank::open();
     let ([payer, payee], file) = pay_invoices(&bank);
 
-    let got = bank.statement(&[&payee, "--from", "2026-03-02"]);
-    assert_eq!(texts(&got, "EndToEndId"), ["INVOICE-4711", "INVOICE-4712"]);
-    assert_eq!(texts(&got, "Ustrd"), ["Invoice 4711, customer 12", "Invoice 4712"]);
-    assert_eq!(texts(&got, "Nm"), ["Müller &amp; Sons"; 2]);
+    let payee_statement = bank.statement(&[&payee, "--from", "2026-03-02"]);
+    assert_eq!(texts(&payee_statement, "EndToEndId"), ["INVOICE-4711", "INVOICE-4712"]);
+    assert_eq!(texts(&payee_statement, "Ustrd"), ["Invoice 4711, customer 12", "Invoice 4712"]);
+    assert_eq!(texts(&payee_statement, "Nm"), ["Müller &amp; Sons"; 2]);
     assert_eq!(
-        texts(&got, "IBAN"),
+        texts(&payee_statement, "IBAN"),
         ["DE77999900000000000002", "DE07999900000000000001", "DE07999900000000000001"],
         "its own, and of each payer"
     );
-    assert!(texts(&got, "InstrId").is_empty(), "what the payer told his bank is his");
+    assert!(texts(&payee_statement, "InstrId").is_empty(), "what the payer told his bank is his");
     let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--form", "camt.054"]);
     assert_eq!(texts(&paid, "InstrId"), ["I-INVOICE-4711", "I-INVOICE-4712"]);
     assert_eq!((texts(&paid, "PmtInfId"), texts(&paid, "Nm")), (vec!["B-1"; 2], vec!["Jörg Weiß"; 2]));
     // The status report names the same entry.
     let report = bank.result("INVOICES", "pain.002");
-    let entries: Vec<&str> = texts(&got, "AcctSvcrRef");
+    let entries: Vec<&str> = texts(&payee_statement, "AcctSvcrRef");
     assert_eq!(texts(&report, "AcctSvcrRef"), entries);
 
     bank.batch(&["erase", "INVOICES", "--item", "INVOICE-4711"]);
-    let got = bank.statement(&[&payee, "--from", "2026-03-02"]);
-    assert_eq!(texts(&got, "EndToEndId"), ["INVOICE-4712"]);
+    let payee_statement = bank.statement(&[&payee, "--from", "2026-03-02"]);
+    assert_eq!(texts(&payee_statement, "EndToEndId"), ["INVOICE-4712"]);
     assert_eq!(bank.batch(&["erase", "INVOICES"]).0, 0);
-    nothing_is_readable(&bank);
+    assert_no_plaintext(&bank);
     assert_eq!(bank.statement(&[&payee, "--from", "2026-03-02"]).matches("<Ntry>").count(), 2);
     assert_eq!(bank.result("INVOICES", "csv").matches(",ACSC,").count(), 2);
     assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "sent again, it is known");
 }
 
 #[test]
-fn a_day_that_goes_on_has_no_closing_balance() {
+fn open_day_has_no_closing_balance() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
     let pay = |id: &str| {
@@ -151,13 +151,13 @@ fn a_day_that_goes_on_has_no_closing_balance() {
         assert_eq!(bank.batch(&["submit", text(&file)]).0, 0);
     };
     pay("A");
-    let so_far = bank.statement(&["1", "--from", "2026-03-02", "--to", "2027-10-31"]);
-    assert_eq!(texts(&so_far, "Cd")[..2], ["OPBD", "ITBD"]);
-    assert_eq!(texts(&so_far, "ToDtTm"), ["2026-03-02T23:59:59"], "no day that has not come");
+    let interim = bank.statement(&["1", "--from", "2026-03-02", "--to", "2027-10-31"]);
+    assert_eq!(texts(&interim, "Cd")[..2], ["OPBD", "ITBD"]);
+    assert_eq!(texts(&interim, "ToDtTm"), ["2026-03-02T23:59:59"], "no day that has not come");
     bank.day_end("2026-03-02");
     let id = |arguments: &[&str]| {
-        let told = bank.statement(&[&["1"], arguments].concat());
-        [texts(&told, "MsgId")[0].to_owned(), texts(&told, "Id")[0].to_owned()]
+        let statement = bank.statement(&[&["1"], arguments].concat());
+        [texts(&statement, "MsgId")[0].to_owned(), texts(&statement, "Id")[0].to_owned()]
     };
     let closed = bank.statement(&["1", "--from", "2026-03-02"]);
     assert_eq!(texts(&closed, "Cd")[..2], ["OPBD", "CLBD"]);
@@ -165,11 +165,11 @@ fn a_day_that_goes_on_has_no_closing_balance() {
         id(&["--from", "2026-03-02"]),
         id(&["--from", "2026-03-01", "--to", "2026-03-02"]),
         id(&["--from", "2026-03-02", "--form", "camt.054"]),
-        [texts(&so_far, "MsgId")[0].to_owned(), texts(&so_far, "Id")[0].to_owned()],
+        [texts(&interim, "MsgId")[0].to_owned(), texts(&interim, "Id")[0].to_owned()],
     ];
-    for (place, one) in ids.iter().enumerate() {
+    for (index, one) in ids.iter().enumerate() {
         assert!(one.iter().all(|id| (10..=35).contains(&id.len())), "{one:?}");
-        for other in &ids[place + 1..] {
+        for other in &ids[index + 1..] {
             assert!(one[0] != other[0] && one[1] != other[1], "{one:?} {other:?}");
         }
     }
@@ -180,17 +180,17 @@ fn a_day_that_goes_on_has_no_closing_balance() {
 }
 
 #[test]
-fn a_status_report_says_how_much_was_taken() {
+fn status_report_shows_the_collected_amount() {
     let bank = Bank::open();
     let mut session = bank.session();
     super::all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
                 "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     // 510.00 are there.
     let rules = bank.file("rules.toml", "[collect]\npartly = true\n");
     let file = bank.file(
@@ -211,17 +211,17 @@ fn a_status_report_says_how_much_was_taken() {
 }
 
 #[test]
-fn entries_of_a_loan_tell_what_its_payer_wrote() {
+fn loan_entries_show_payer_texts() {
     let bank = Bank::open();
     let mut session = bank.session();
     super::all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
                 "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     let file = bank.file(
         "collect.csv",
         "id,act,loan_id,debit_account,credit_account,amount,currency,remittance\n\
@@ -234,12 +234,12 @@ fn entries_of_a_loan_tell_what_its_payer_wrote() {
     assert_eq!(parts, 2, "{paid}");
     assert_eq!(texts(&paid, "Ustrd"), ["Instalment of March"; 2]);
     assert_eq!(texts(&paid, "EndToEndId"), ["C-1"; 2]);
-    let words = out(&run(&["statement", "9", "--data", text(&bank.data())], b""));
-    assert!(words.contains("loan 55 repaid, principal: Instalment of March"), "{words}");
+    let output = out(&run(&["statement", "9", "--data", text(&bank.data())], b""));
+    assert!(output.contains("loan 55 repaid, principal: Instalment of March"), "{output}");
 }
 
 #[test]
-fn a_formula_in_an_id_stays_a_text() {
+fn formula_in_an_id_is_escaped() {
     let bank = Bank::open();
     let file = bank.file(
         "ids.csv",

@@ -1,11 +1,11 @@
 //! Files that are cancelled: nothing more of them is done, and what was done by then is told.
 
-use super::{Bank, COUNT, RULES, all_created, killed};
+use super::{Bank, ITEM_COUNT, RULES, all_created, kill_run};
 use crate::fen::text;
 use serde_json::json;
 
 #[test]
-fn what_is_cancelled_is_not_done() {
+fn cancelled_items_are_not_executed() {
     let bank = Bank::open();
     let rules = bank.file("rules.toml", RULES);
     let file = bank.file("later.csv", "id,credit_account,amount,periods,on\nL-1,1,600.00,5,2090-01-02\n");
@@ -14,48 +14,48 @@ fn what_is_cancelled_is_not_done() {
     let (_, lines) = bank.batch(&["cancel", "LATER", "--by", "anna"]);
     assert_eq!(lines[0]["state"], "cancelled");
     assert!(bank.result("LATER", "csv").contains("RJCT,DS02"));
-    assert!(bank.refusal(&["cancel", "LATER"]).contains("already_ended"));
+    assert!(bank.rejection(&["cancel", "LATER"]).contains("already_ended"));
 }
 
 /// The run was killed before it kept what its last commands came to: the books tell.
 #[test]
-fn what_was_done_before_is_told() {
+fn items_executed_before_cancellation_are_reported() {
     let bank = Bank::open();
-    if killed(&bank) >= u64::from(COUNT) {
+    if kill_run(&bank) >= u64::from(ITEM_COUNT) {
         return;
     }
     let (_, lines) = bank.batch(&["cancel", "MANY", "--by", "anna"]);
     assert_eq!(lines[0]["state"], "cancelled");
     let mut session = bank.session();
-    let treasury = session.ask(r#"{"op": "lookup_accounts", "ids": [1000]}"#);
-    session.end();
+    let treasury = session.send(r#"{"op": "lookup_accounts", "ids": [1000]}"#);
+    session.finish();
     let paid: u64 = treasury["results"][0]["debits_posted"].as_str().unwrap().parse().unwrap();
     let done = usize::try_from(paid - 20_000).unwrap();
     assert_eq!([&lines[0]["taken"], &lines[0]["position"]], [&json!(done), &json!(done)]);
     let results = bank.result("MANY", "csv");
     assert_eq!(results.matches("ACSC").count(), done);
-    assert_eq!(results.matches("RJCT,DS02").count(), usize::try_from(COUNT).unwrap() - done);
+    assert_eq!(results.matches("RJCT,DS02").count(), usize::try_from(ITEM_COUNT).unwrap() - done);
 }
 
 #[test]
-fn what_was_collected_in_part_is_told() {
+fn partial_collection_is_reported_after_cancellation() {
     let bank = Bank::open();
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
         "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
         "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     let rules = bank.file("collect.toml", "[collect]\npartly = true\nretry_days = 5\n");
     let file =
         bank.file("collect.csv", "id,act,loan_id,debit_account,amount,currency\nC-1,repay,55,9,110.00,CNY\n");
@@ -67,18 +67,18 @@ fn what_was_collected_in_part_is_told() {
 }
 
 #[test]
-fn what_is_due_and_taken_in_part_is_told_with_its_time() {
+fn partial_collection_of_due_amount_is_reported_with_its_timestamp() {
     let bank = Bank::open();
     let mut session = bank.session();
-    for order in [
+    for command in [
         json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
             "amount": "50000", "effective_on": "2026-03-02", "periods": 5}),
         json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
             "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]}),
     ] {
-        all_created(&session.ask(&order.to_string()));
+        all_created(&session.send(&command.to_string()));
     }
-    session.end();
+    session.finish();
     bank.day_end("2026-04-01");
     let rules = bank.file("collect.toml", "[collect]\npartly = true\nretry_days = 5\n");
     let file =

@@ -24,9 +24,9 @@ fn examples() -> PathBuf {
 }
 
 #[test]
-fn each_sample_is_taken_whole() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, payments) = (folder.path().join("books"), examples().join("payments"));
+fn every_sample_is_accepted_in_full() {
+    let directory = tempfile::tempdir().unwrap();
+    let (data, payments) = (directory.path().join("books"), examples().join("payments"));
     let product = examples().join("products/microloan.toml");
     assert_eq!(code(&run(&["product", text(&product), "--data", text(&data)], b"")), 0);
     let accounts = fs::read(payments.join("accounts.ndjson")).unwrap();
@@ -34,26 +34,26 @@ fn each_sample_is_taken_whole() {
     for (name, rules, items, sum, currency) in SAMPLES {
         let (file, rules) = (payments.join(name), (!rules.is_empty()).then(|| payments.join(rules)));
         let batch = |verb| -> Value {
-            let mut words = vec!["batch", verb, text(&file), "--data", text(&data), "--json"];
-            words.extend(rules.iter().flat_map(|rules| ["--rules", text(rules)]));
-            let output = run(&words, b"");
+            let mut arguments = vec!["batch", verb, text(&file), "--data", text(&data), "--json"];
+            arguments.extend(rules.iter().flat_map(|rules| ["--rules", text(rules)]));
+            let output = run(&arguments, b"");
             assert_eq!(code(&output), 0, "{name}: {}{}", out(&output), err(&output));
             serde_json::from_str(&out(&output)).unwrap()
         };
         let checked = batch("check");
         assert_eq!([&checked["items"], &checked["currency"]], [&json!(items), &json!(currency)], "{name}");
-        let done = batch("submit");
+        let submitted = batch("submit");
         assert_eq!(
-            [&done["taken"], &done["refused"], &done["state"]],
+            [&submitted["taken"], &submitted["refused"], &submitted["state"]],
             [&json!(items), &json!(0), &json!("done")],
             "{name}"
         );
-        assert_eq!(done["taken_sum"], sum, "{name}");
+        assert_eq!(submitted["taken_sum"], sum, "{name}");
     }
     let mut session = Session::start(&["--data", text(&data)]);
-    let found = session.ask(&json!({"op": "lookup_accounts", "ids": [2001, 2002]}).to_string());
-    session.end();
-    let credits = |place: usize| found["results"][place]["credits_posted"].clone();
+    let found = session.send(&json!({"op": "lookup_accounts", "ids": [2001, 2002]}).to_string());
+    session.finish();
+    let credits = |index: usize| found["results"][index]["credits_posted"].clone();
     assert_eq!(
         [credits(0), credits(1)],
         [json!("216450"), json!("202500")],
@@ -62,7 +62,7 @@ fn each_sample_is_taken_whole() {
 }
 
 #[test]
-fn the_readme_lists_every_sample() {
+fn readme_lists_every_sample() {
     let readme = fs::read_to_string(examples().join("payments/README.md")).unwrap();
     for entry in fs::read_dir(examples().join("payments")).unwrap().flatten() {
         let name = entry.file_name().into_string().unwrap();

@@ -4,23 +4,23 @@ use super::{Bank, all_created, fen};
 use serde_json::{Value, json};
 
 /// What became of the files that day-end carried out: name, items done, what they moved.
-fn told(lines: &[Value]) -> Vec<[&Value; 3]> {
+fn executed_files(lines: &[Value]) -> Vec<[&Value; 3]> {
     let files = lines.iter().filter(|line| !line["message_id"].is_null());
     files.map(|line| [&line["message_id"], &line["taken"], &line["taken_sum"]]).collect()
 }
 
 #[test]
-fn day_end_does_what_stands() {
+fn day_end_executes_standing_instructions() {
     let bank = Bank::open();
     let mut session = bank.session();
     all_created(
-        &session.ask(
+        &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    session.end();
+    session.finish();
     let file = bank.file(
         "standing.csv",
         "id,act,debit_account,credit_account,loan_id,amount,currency,on,remittance\n\
@@ -29,11 +29,11 @@ fn day_end_does_what_stands() {
          SPORT,transfer,3,2,,1.00,CNY,2026-03-05,\n\
          PAST,transfer,3,2,,1.00,CNY,2026-03-01,\n",
     );
-    let give = ["standing", "give", fen::text(&file), "--every", "month", "--by", "anna"];
-    let (exit, lines) = bank.batch(&give);
+    let create_args = ["standing", "give", fen::text(&file), "--every", "month", "--by", "anna"];
+    let (exit, lines) = bank.batch(&create_args);
     assert_eq!((exit, &lines[0]["given"]), (1, &json!(3)));
     assert_eq!(lines[0]["refused"][0]["name"], "PAST");
-    assert_eq!(bank.batch(&give).1[0]["known"], 3);
+    assert_eq!(bank.batch(&create_args).1[0]["known"], 3);
     let rules = bank.file("rules.toml", "[release]\nabove = \"2\"\n");
     let (_, lines) =
         bank.batch(&["standing", "give", fen::text(&file), "--every", "month", "--rules", fen::text(&rules)]);
@@ -43,7 +43,7 @@ fn day_end_does_what_stands() {
         "{reason}"
     );
     bank.batch(&["standing", "cancel", "SPORT", "--by", "bo"]);
-    assert!(bank.refusal(&["standing", "cancel", "SPOT", "--by", "bo"]).contains("not_found"));
+    assert!(bank.rejection(&["standing", "cancel", "SPOT", "--by", "bo"]).contains("not_found"));
 
     let lines = bank.day_end("2026-04-05");
     let expected = [
@@ -51,22 +51,22 @@ fn day_end_does_what_stands() {
         ["STANDING-2026-04-02", "1", "107.75"],
         ["STANDING-2026-04-05", "1", "3.00"],
     ];
-    let shown: Vec<[String; 3]> =
-        told(&lines).iter().map(|line| line.map(|value| value.to_string().replace('"', ""))).collect();
-    assert_eq!(shown, expected, "{lines:?}");
+    let actual: Vec<[String; 3]> =
+        executed_files(&lines).iter().map(|line| line.map(|value| value.to_string().replace('"', ""))).collect();
+    assert_eq!(actual, expected, "{lines:?}");
     assert!(bank.result("STANDING-2026-04-02", "csv").contains("LOAN,repay,0,0,55,due,CNY,107.75,ACSC"));
     assert!(bank.result("STANDING-2026-04-02", "pain.002").contains(">107.75</InstdAmt>"));
-    assert!(told(&bank.day_end("2026-04-06")).is_empty(), "each day is done once");
+    assert!(executed_files(&bank.day_end("2026-04-06")).is_empty(), "each day is done once");
 
     let (_, list) = bank.batch(&["standing", "list"]);
     let next: Vec<[&Value; 2]> = list.iter().map(|line| [&line["name"], &line["next_on"]]).collect();
     let (loan, rent) = (json!("2026-05-02"), json!("2026-05-05"));
     assert_eq!(next, [[&json!("LOAN"), &loan], [&json!("RENT"), &rent], [&json!("SPORT"), &Value::Null]]);
     let mut session = bank.session();
-    let accounts = session.ask(r#"{"op": "lookup_accounts", "ids": [1, 9]}"#);
+    let accounts = session.send(r#"{"op": "lookup_accounts", "ids": [1, 9]}"#);
     let debits = [&accounts["results"][0]["debits_posted"], &accounts["results"][1]["debits_posted"]];
     assert_eq!(debits, ["600", "10775"]);
-    session.end();
+    session.finish();
 
     // A statement tells each payment with what its payer wrote once, until that is erased.
     let data = bank.data();
@@ -86,14 +86,14 @@ fn day_end_does_what_stands() {
 }
 
 #[test]
-fn an_instruction_is_known_however_a_spreadsheet_saved_it() {
+fn instruction_is_recognised_after_spreadsheet_resave() {
     let bank = Bank::open();
-    for (id, what) in [("0017", "given"), ("17", "known"), ("18", "given")] {
+    for (id, outcome) in [("0017", "given"), ("17", "known"), ("18", "given")] {
         let list = format!(
             "id,act,debit_account,credit_account,amount,currency,on\n{id},transfer,3,2,1.00,CNY,2027-03-05\n"
         );
         let file = bank.file("list.csv", &list);
         let (_, lines) = bank.batch(&["standing", "give", fen::text(&file), "--every", "month"]);
-        assert_eq!(lines[0][what], 1, "{id}: {lines:?}");
+        assert_eq!(lines[0][outcome], 1, "{id}: {lines:?}");
     }
 }

@@ -23,9 +23,9 @@ pub(crate) struct Page {
 
 /// What is to be done with a block.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Mark {
+pub(crate) enum Directive {
     Runs { exit: i32 },
-    Beside { until: String },
+    Background { until: String },
     NotRun,
 }
 
@@ -33,22 +33,22 @@ pub(crate) enum Mark {
 #[derive(Debug)]
 pub(crate) struct Block {
     pub(crate) line: usize,
-    pub(crate) mark: Mark,
+    pub(crate) directive: Directive,
     pub(crate) script: String,
     pub(crate) output: Option<String>,
 }
 
-const PLAIN: Mark = Mark::Runs { exit: 0 };
+const DEFAULT_DIRECTIVE: Directive = Directive::Runs { exit: 0 };
 
-impl Mark {
-    fn of(comment: &str) -> Self {
+impl Directive {
+    fn parse(comment: &str) -> Self {
         if comment.starts_with("not run: ") {
             return Self::NotRun;
         }
         if let Some(until) = comment.strip_prefix("beside, until: ") {
-            return Self::Beside { until: until.to_owned() };
+            return Self::Background { until: until.to_owned() };
         }
-        comment.strip_prefix("exits ").map_or(PLAIN, |code| Self::Runs { exit: code.parse().unwrap() })
+        comment.strip_prefix("exits ").map_or(DEFAULT_DIRECTIVE, |code| Self::Runs { exit: code.parse().unwrap() })
     }
 }
 
@@ -56,16 +56,16 @@ impl Page {
     /// Reads a file of the project.
     pub(crate) fn read(file: &Path) -> Self {
         let text =
-            std::fs::read_to_string(file).unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
+            std::fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         Self { file: file.to_owned(), text }
     }
 
     /// The page's shell blocks, in order.
     pub(crate) fn blocks(&self) -> Vec<Block> {
         let mut blocks: Vec<Block> = Vec::new();
-        let (mut mark, mut is_behind_a_block) = (PLAIN, false);
+        let (mut directive, mut follows_shell_block) = (DEFAULT_DIRECTIVE, false);
         let mut lines = self.text.lines().enumerate();
-        while let Some((at, line)) = lines.next() {
+        while let Some((index, line)) = lines.next() {
             if let Some(language) = line.strip_prefix("```") {
                 let body: Vec<&str> =
                     lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```").collect();
@@ -74,19 +74,19 @@ impl Page {
                     !["bash", "console", "shell"].contains(&language),
                     "{}:{}: commands stand in a block of `sh`, without a prompt",
                     self.file.display(),
-                    at + 1
+                    index + 1
                 );
                 let is_shell = language == "sh";
                 if is_shell {
-                    blocks.push(Block { line: at + 1, mark: mark.clone(), script: body, output: None });
-                } else if language == "text" && is_behind_a_block {
+                    blocks.push(Block { line: index + 1, directive: directive.clone(), script: body, output: None });
+                } else if language == "text" && follows_shell_block {
                     blocks.last_mut().expect("there is one before").output = Some(body);
                 }
-                (mark, is_behind_a_block) = (PLAIN, is_shell);
+                (directive, follows_shell_block) = (DEFAULT_DIRECTIVE, is_shell);
             } else if let Some(comment) = comment(line) {
-                mark = Mark::of(comment);
+                directive = Directive::parse(comment);
             } else if !line.is_empty() {
-                (mark, is_behind_a_block) = (PLAIN, false);
+                (directive, follows_shell_block) = (DEFAULT_DIRECTIVE, false);
             }
         }
         blocks
@@ -95,10 +95,10 @@ impl Page {
     /// The lines that are neither in a block nor a comment, with their numbers.
     pub(crate) fn prose(&self) -> impl Iterator<Item = (usize, &str)> {
         let mut is_in_a_block = false;
-        self.text.lines().enumerate().filter_map(move |(at, line)| {
+        self.text.lines().enumerate().filter_map(move |(index, line)| {
             let is_fence = line.starts_with("```");
             is_in_a_block ^= is_fence;
-            (!is_fence && !is_in_a_block && comment(line).is_none()).then_some((at + 1, line))
+            (!is_fence && !is_in_a_block && comment(line).is_none()).then_some((index + 1, line))
         })
     }
 
@@ -114,8 +114,8 @@ fn comment(line: &str) -> Option<&str> {
 }
 
 fn anchor(title: &str) -> String {
-    let letters = title.chars().filter(|letter| letter.is_alphanumeric() || " -_".contains(*letter));
-    letters.collect::<String>().to_lowercase().replace(' ', "-")
+    let characters = title.chars().filter(|character| character.is_alphanumeric() || " -_".contains(*character));
+    characters.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
 /// The texts in backticks of a line.
@@ -144,52 +144,52 @@ pub(crate) fn calls_in(script: &str) -> Vec<String> {
 }
 
 /// Whether a command printed what its page shows.
-pub(crate) fn shows(shown: &str, printed: &str) -> bool {
-    fn plain(text: &str) -> Vec<String> {
+pub(crate) fn output_matches(expected: &str, actual: &str) -> bool {
+    fn normalise(text: &str) -> Vec<String> {
         let lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         lines.filter(|line| !line.is_empty()).collect()
     }
-    lines_fit(&plain(shown), &plain(printed))
+    lines_match(&normalise(expected), &normalise(actual))
 }
 
-fn lines_fit(shown: &[String], printed: &[String]) -> bool {
-    let Some((first, others)) = shown.split_first() else { return printed.is_empty() };
+fn lines_match(expected: &[String], actual: &[String]) -> bool {
+    let Some((first, others)) = expected.split_first() else { return actual.is_empty() };
     if first == "..." {
-        return (0..=printed.len()).any(|left_out| lines_fit(others, &printed[left_out..]));
+        return (0..=actual.len()).any(|skipped| lines_match(others, &actual[skipped..]));
     }
-    printed.split_first().is_some_and(|(line, rest)| line_fits(first, line) && lines_fit(others, rest))
+    actual.split_first().is_some_and(|(line, rest)| line_matches(first, line) && lines_match(others, rest))
 }
 
-fn line_fits(shown: &str, printed: &str) -> bool {
-    let Some((first, others)) = shown.split_once("...") else { return shown == printed };
-    let Some(mut rest) = printed.strip_prefix(first) else { return false };
-    let mut pieces = others.split("...").peekable();
-    while let Some(piece) = pieces.next() {
-        if pieces.peek().is_none() {
-            return rest.ends_with(piece);
+fn line_matches(expected: &str, actual: &str) -> bool {
+    let Some((first, others)) = expected.split_once("...") else { return expected == actual };
+    let Some(mut rest) = actual.strip_prefix(first) else { return false };
+    let mut literals = others.split("...").peekable();
+    while let Some(literal) = literals.next() {
+        if literals.peek().is_none() {
+            return rest.ends_with(literal);
         }
-        let Some((_left_out, behind)) = rest.split_once(piece) else { return false };
-        rest = behind;
+        let Some((_skipped, after)) = rest.split_once(literal) else { return false };
+        rest = after;
     }
     true
 }
 
 #[test]
-fn output_may_leave_out_what_changes() {
-    assert!(shows("a  ...  c\n...\nz", "a b b c\n\nx\n  y\nz\n"));
-    assert!(shows("...", "") && shows("a...", "a") && shows("...a", "ba"));
-    assert!(!shows("a ... c", "a b d") && !shows("a", "a\nb") && !shows("a\nb", "a") && !shows("a...a", "a"));
+fn ellipsis_matches_variable_output() {
+    assert!(output_matches("a  ...  c\n...\nz", "a b b c\n\nx\n  y\nz\n"));
+    assert!(output_matches("...", "") && output_matches("a...", "a") && output_matches("...a", "ba"));
+    assert!(!output_matches("a ... c", "a b d") && !output_matches("a", "a\nb") && !output_matches("a\nb", "a") && !output_matches("a...a", "a"));
 }
 
 #[test]
-fn a_page_tells_its_blocks() {
+fn blocks_are_parsed_from_a_page() {
     let text = "# A page\n\n<!-- exits 1 -->\n```sh\nfen pay 1 \\\n  2 3 # dear; me\n```\n```text\nno\n```\n\
                 Words.\n```text\nno output\n```\n<!-- not run: it is late -->\n```sh\nls | fen exec\n```\n";
     let page = Page { file: PathBuf::from("page.md"), text: text.to_owned() };
     let [first, second] = &page.blocks()[..] else { panic!("two blocks") };
-    assert_eq!((first.line, &first.mark, first.output.as_deref()), (4, &Mark::Runs { exit: 1 }, Some("no")));
+    assert_eq!((first.line, &first.directive, first.output.as_deref()), (4, &Directive::Runs { exit: 1 }, Some("no")));
     assert_eq!(calls_in(&first.script), ["fen pay 1    2 3"]);
-    assert_eq!((&second.mark, second.output.as_deref()), (&Mark::NotRun, None));
+    assert_eq!((&second.directive, second.output.as_deref()), (&Directive::NotRun, None));
     assert_eq!(calls_in(&second.script), ["fen exec"]);
     assert_eq!(page.anchors(), ["a-page"]);
     assert_eq!(page.prose().map(|(line, _)| line).collect::<Vec<_>>(), [1, 2, 11]);

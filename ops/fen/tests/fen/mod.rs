@@ -73,7 +73,7 @@ impl Session {
     }
 
     /// Sends one line and waits for its reply; `None` when the process has gone.
-    pub(crate) fn try_ask(&mut self, line: &str) -> Option<String> {
+    pub(crate) fn try_send(&mut self, line: &str) -> Option<String> {
         let stdin = self.stdin.as_mut().expect("not ended");
         stdin.write_all(line.as_bytes()).and_then(|()| stdin.write_all(b"\n")).ok()?;
         stdin.flush().ok()?;
@@ -83,13 +83,13 @@ impl Session {
     }
 
     /// Sends one line and reads its reply as JSON.
-    pub(crate) fn ask(&mut self, line: &str) -> serde_json::Value {
-        let reply = self.try_ask(line).expect("a reply");
+    pub(crate) fn send(&mut self, line: &str) -> serde_json::Value {
+        let reply = self.try_send(line).expect("a reply");
         serde_json::from_str(&reply).expect("JSON")
     }
 
     /// Ends the input and gives the exit code.
-    pub(crate) fn end(mut self) -> i32 {
+    pub(crate) fn finish(mut self) -> i32 {
         drop(self.stdin.take());
         self.child.wait().expect("the binary ends").code().expect("not killed")
     }

@@ -3,32 +3,32 @@
 use serde_json::Value;
 
 /// What a moment or a machine decides.
-const LOOSE: &[&str] =
+const VOLATILE_FIELDS: &[&str] =
     &["seconds", "timestamp_now", "per_second", "seconds_left", "changed_at", "elapsed", "log", "node"];
 
-fn compare(old: &Value, new: &Value, at: &str, found: &mut Vec<String>) {
+fn compare(old: &Value, new: &Value, path: &str, mismatches: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             let status = old.get("status").and_then(Value::as_str);
             // A refusal bears the moment of the asking.
-            let is_now =
+            let is_request_time =
                 |key: &str| key == "timestamp" && !matches!(status, None | Some("created" | "exists"));
-            for (key, old) in old.iter().filter(|(key, _)| !LOOSE.contains(&key.as_str()) && !is_now(key)) {
+            for (key, old) in old.iter().filter(|(key, _)| !VOLATILE_FIELDS.contains(&key.as_str()) && !is_request_time(key)) {
                 match new.get(key) {
-                    Some(new) => compare(old, new, &format!("{at}.{key}"), found),
-                    None => found.push(format!("{at}.{key} is gone")),
+                    Some(new) => compare(old, new, &format!("{path}.{key}"), mismatches),
+                    None => mismatches.push(format!("{path}.{key} is gone")),
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
             if old.len() != new.len() {
-                found.push(format!("{at} had {} entries and has {}", old.len(), new.len()));
+                mismatches.push(format!("{path} had {} entries and has {}", old.len(), new.len()));
             }
-            for (place, (old, new)) in old.iter().zip(new).enumerate() {
-                compare(old, new, &format!("{at}[{place}]"), found);
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                compare(old, new, &format!("{path}[{index}]"), mismatches);
             }
         }
-        (old, new) if old != new => found.push(format!("{at} was {old} and is {new}")),
+        (old, new) if old != new => mismatches.push(format!("{path} was {old} and is {new}")),
         _same => {}
     }
 }
@@ -36,16 +36,16 @@ fn compare(old: &Value, new: &Value, at: &str, found: &mut Vec<String>) {
 /// What of an answer is not there any more, or is otherwise.
 pub(crate) fn differences(old: &[&str], new: &str) -> Vec<String> {
     let new: Vec<&str> = new.lines().collect();
-    let mut found = Vec::new();
+    let mut mismatches = Vec::new();
     if old.len() != new.len() {
-        found.push(format!("had {} lines and has {}: {:.200?}", old.len(), new.len(), new));
+        mismatches.push(format!("had {} lines and has {}: {:.200?}", old.len(), new.len(), new));
     }
     for (old, new) in old.iter().zip(new) {
         match (serde_json::from_str(old), serde_json::from_str(new)) {
-            (Ok(old), Ok(new)) => compare(&old, &new, "", &mut found),
-            _text if *old != new => found.push(format!("was {old:?} and is {new:?}")),
+            (Ok(old), Ok(new)) => compare(&old, &new, "", &mut mismatches),
+            _text if *old != new => mismatches.push(format!("was {old:?} and is {new:?}")),
             _same => {}
         }
     }
-    found
+    mismatches
 }

@@ -22,7 +22,7 @@ fn values(line: &str) -> Vec<&str> {
 fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
     let name = ["fen"].into_iter().chain(command.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
     lines.insert(name.clone());
-    let (mut section, mut subcommands, mut flag, mut place) = (String::new(), Vec::new(), String::new(), 0);
+    let (mut section, mut subcommands, mut flag, mut position) = (String::new(), Vec::new(), String::new(), 0);
     for line in help(command).lines() {
         let indent = line.len() - line.trim_start().len();
         let first = line.split_whitespace().next().unwrap_or_default();
@@ -30,15 +30,15 @@ fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
             (_, 0) if !line.is_empty() => line.clone_into(&mut section),
             ("Commands:", 2) if first != "help" => subcommands.push(first.to_owned()),
             ("Arguments:", 2) => {
-                place += 1;
-                flag = format!("{name} argument {place}");
+                position += 1;
+                flag = format!("{name} argument {position}");
                 lines.insert(flag.clone());
             }
             ("Options:", 2 | 6) if first.starts_with('-') => {
                 let mut words = line.split_whitespace().skip_while(|word| !word.starts_with("--"));
                 flag = format!("{name} {}", words.next().unwrap());
-                let takes = words.next().is_some_and(|word| word.starts_with('<'));
-                lines.insert(if takes { format!("{flag} VALUE") } else { flag.clone() });
+                let takes_value = words.next().is_some_and(|word| word.starts_with('<'));
+                lines.insert(if takes_value { format!("{flag} VALUE") } else { flag.clone() });
             }
             _ => {}
         }
@@ -50,12 +50,12 @@ fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
 }
 
 /// All of them, one a line.
-pub(crate) fn listed() -> BTreeSet<String> {
+pub(crate) fn list_all() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    let mut left = vec![Vec::new()];
-    while let Some(command) = left.pop() {
+    let mut pending = vec![Vec::new()];
+    while let Some(command) = pending.pop() {
         for subcommand in list(&command, &mut lines) {
-            left.push(command.iter().cloned().chain([subcommand]).collect());
+            pending.push(command.iter().cloned().chain([subcommand]).collect());
         }
     }
     lines

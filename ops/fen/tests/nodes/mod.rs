@@ -15,7 +15,7 @@ pub(crate) fn fen() -> Command {
 
 /// Some nodes in a folder; killed when dropped.
 pub(crate) struct Nodes {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     running: Vec<(u64, Child)>,
     clients: Vec<(u64, String)>,
 }
@@ -23,17 +23,17 @@ pub(crate) struct Nodes {
 impl Nodes {
     /// An empty folder.
     pub(crate) fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), running: Vec::new(), clients: Vec::new() }
+        Self { directory: tempfile::tempdir().unwrap(), running: Vec::new(), clients: Vec::new() }
     }
 
     /// Where everything lies.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     /// A node's configuration.
     pub(crate) fn config(&self, node: u64) -> PathBuf {
-        self.folder.path().join(format!("node-{node}.toml"))
+        self.directory.path().join(format!("node-{node}.toml"))
     }
 
     /// Writes a node's configuration and starts it.
@@ -61,16 +61,16 @@ impl Nodes {
     }
 
     /// The same with further words, and variables of its own.
-    pub(crate) fn start_with(&mut self, node: u64, words: &[&str], variables: &[(&str, &str)]) {
-        assert!(self.comes_up(node, words, variables), "node {node} has ended at once");
+    pub(crate) fn start_with(&mut self, node: u64, arguments: &[&str], variables: &[(&str, &str)]) {
+        assert!(self.try_start(node, arguments, variables), "node {node} has ended at once");
     }
 
     /// Starts a node that may be refused before it is up; whether it was not.
-    pub(crate) fn comes_up(&mut self, node: u64, words: &[&str], variables: &[(&str, &str)]) -> bool {
+    pub(crate) fn try_start(&mut self, node: u64, arguments: &[&str], variables: &[(&str, &str)]) -> bool {
         let mut child = fen()
             .args(["start", "--until-stdin-closes", "--config"])
             .arg(self.config(node))
-            .args(words)
+            .args(arguments)
             .envs(variables.iter().copied())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -89,8 +89,8 @@ impl Nodes {
 
     /// Kills a node.
     pub(crate) fn kill(&mut self, node: u64) {
-        let place = self.running.iter().position(|(id, _)| *id == node).unwrap();
-        let (_, mut child) = self.running.remove(place);
+        let index = self.running.iter().position(|(id, _)| *id == node).unwrap();
+        let (_, mut child) = self.running.remove(index);
         child.kill().unwrap();
         child.wait().unwrap();
     }
@@ -101,23 +101,23 @@ impl Nodes {
     }
 
     /// `fen` with these words, to its end.
-    pub(crate) fn run(&self, words: &[&str]) -> Output {
-        fen().current_dir(self.folder()).args(words).output().unwrap()
+    pub(crate) fn run(&self, arguments: &[&str]) -> Output {
+        fen().current_dir(self.directory()).args(arguments).output().unwrap()
     }
 
     /// As [`Nodes::run`]; must succeed.
-    pub(crate) fn done(&self, words: &[&str]) -> String {
-        let output = self.run(words);
+    pub(crate) fn run_ok(&self, arguments: &[&str]) -> String {
+        let output = self.run(arguments);
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "{words:?}: {errors}");
+        assert!(output.status.success(), "{arguments:?}: {errors}");
         String::from_utf8(output.stdout).unwrap()
     }
 
     /// `fen exec` with these words and lines.
-    pub(crate) fn exec(words: &[&str], lines: &str) -> String {
+    pub(crate) fn exec(arguments: &[&str], lines: &str) -> String {
         let mut child = fen()
             .arg("exec")
-            .args(words)
+            .args(arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::inherit())
@@ -133,18 +133,18 @@ impl Drop for Nodes {
     fn drop(&mut self) {
         for (_, child) in &mut self.running {
             // One that has ended needs no killing.
-            let _ended = child.kill();
-            let _gone = child.wait();
+            let _killed = child.kill();
+            let _status = child.wait();
         }
     }
 }
 
 /// Waits until something is so, for a while that a busy machine keeps.
-pub(crate) async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+pub(crate) async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
-        while !is_so().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{what}"));
+    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{description}"));
 }

@@ -3,27 +3,27 @@
 use super::requests::Subject;
 
 use fen_access::Operation;
-use fen_access::access::AccessOrder;
+use fen_access::access::AccessCommand;
 use fen_access::request::Request;
-use fen_api::{Client, ClientFault, records, wire};
+use fen_api::{Client, ClientError, records, wire};
 use fen_book::batches::{BatchFile, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction, Next};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
-use fen_ledger::export::ExportAsked;
+use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::PeriodUnit;
 
 /// What somebody hears, in words.
-type CallReply = Result<String, ClientFault>;
+type CallReply = Result<String, ClientError>;
 
 #[allow(clippy::unnecessary_wraps, reason = "not every operation has a call")]
-fn told<T: std::fmt::Debug>(answered: Result<T, ClientFault>) -> Option<CallReply> {
-    Some(answered.map(|answer| format!("{answer:?}")))
+fn formatted<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<CallReply> {
+    Some(result.map(|response| format!("{response:?}")))
 }
 
 /// A file that waits for a second person; nothing of it is done.
-pub(super) fn waiting_file(subject: Subject) -> BatchOrder {
+pub(super) fn pending_file(subject: Subject) -> BatchOrder {
     BatchOrder::Enter(Box::new(BatchFile {
         key: subject.file(),
         message_id: format!("file-{}", subject.ledger),
@@ -40,7 +40,7 @@ pub(super) fn waiting_file(subject: Subject) -> BatchOrder {
 }
 
 /// A piece of that file's texts in which nothing stands.
-fn texts(subject: Subject) -> wire::TextsPiece {
+fn empty_texts(subject: Subject) -> wire::TextsPiece {
     wire::TextsPiece { key: records::halves(subject.file()), ..wire::TextsPiece::default() }
 }
 
@@ -53,19 +53,19 @@ fn access(request: &Request) -> String {
 
 /// About payment files.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-async fn of_files(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+async fn file_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;
     let by = String::new();
-    told(match operation {
-        Op::ReadTexts => return told(client.list_texts(false).await),
-        Op::ReadFiles => return told(client.batches(0, "").await),
-        Op::KeepTexts => return told(client.keep_texts(&texts(subject)).await),
-        Op::EraseTexts => return told(client.erase_texts(subject.file(), (0, 0)).await),
-        Op::SubmitFile => client.batch(&waiting_file(subject)).await,
+    formatted(match operation {
+        Op::ReadTexts => return formatted(client.list_texts(false).await),
+        Op::ReadFiles => return formatted(client.batches(0, "").await),
+        Op::KeepTexts => return formatted(client.keep_texts(&empty_texts(subject)).await),
+        Op::EraseTexts => return formatted(client.erase_texts(subject.file(), (0, 0)).await),
+        Op::SubmitFile => client.batch(&pending_file(subject)).await,
         Op::ReleaseFile => {
             let reply = client.batch(&BatchOrder::Release { key: subject.file(), by }).await;
-            let is_there = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
-            return told(reply.map(|reply| Some(reply).filter(is_there).ok_or("there is no payment file")));
+            let exists = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
+            return formatted(reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")));
         }
         Op::CancelFile => client.batch(&BatchOrder::Cancel { key: subject.file(), by }).await,
         Op::ReportFile => {
@@ -79,7 +79,7 @@ async fn of_files(client: &Client, operation: Operation, subject: Subject) -> Op
         }
         Op::Instruct => {
             // No day is any of its days: the books refuse it.
-            let given = Instruction {
+            let instruction = Instruction {
                 name: format!("rent-{}", subject.id),
                 debit_account_id: AccountId::new(subject.account(1).into()),
                 credit_account_id: AccountId::new(subject.account(2).into()),
@@ -92,15 +92,15 @@ async fn of_files(client: &Client, operation: Operation, subject: Subject) -> Op
                 given_by: String::new(),
                 cancelled_by: String::new(),
             };
-            client.batch(&BatchOrder::Instruct(Box::new(given))).await
+            client.batch(&BatchOrder::Instruct(Box::new(instruction))).await
         }
-        _elsewhere => return None,
+        _other_group => return None,
     })
 }
 
 /// About the customer file.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-async fn of_customers(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+async fn customer_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;
     let request = match operation {
         Op::ReadNames => CustomerRequest::Read(subject.account(1)),
@@ -109,78 +109,78 @@ async fn of_customers(client: &Client, operation: Operation, subject: Subject) -
             CustomerRequest::Change(vec![(subject.account(1), details)])
         }
         Op::EraseCustomer => CustomerRequest::Erase(subject.account(5)),
-        _elsewhere => return None,
+        _other_group => return None,
     };
-    told(client.access(&access(&Request::Customers(serde_json::to_value(request).unwrap()))).await)
+    formatted(client.access(&access(&Request::Customers(serde_json::to_value(request).unwrap()))).await)
 }
 
 /// About nodes, shards and access.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-async fn of_cluster(client: &Client, operation: Operation) -> Option<CallReply> {
+async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply> {
     use Operation as Op;
-    told(match operation {
-        Op::ReadStatus => return told(client.status().await),
+    formatted(match operation {
+        Op::ReadStatus => return formatted(client.status().await),
         Op::BackUp => {
-            let asked = wire::BackupPieceRequest { node: 1, group: 1, picture: 1, ..Default::default() };
-            return told(client.read_backup(&asked).await);
+            let request = wire::BackupPieceRequest { node: 1, group: 1, picture: 1, ..Default::default() };
+            return formatted(client.read_backup(&request).await);
         }
-        Op::Archive => return told(client.archive(BusinessDate::new(1)).await),
+        Op::Archive => return formatted(client.archive(BusinessDate::new(1)).await),
         Op::Found => client.init(Vec::new(), 1).await,
         Op::TransferLeader => client.transfer_leader(77, 1).await,
         Op::Restart => client.restart(77).await,
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,
-        Op::ReadAccess => return told(client.access(&access(&Request::List)).await),
+        Op::ReadAccess => return formatted(client.access(&access(&Request::List)).await),
         Op::Grant => {
-            let order = AccessOrder::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
-            return told(client.access(&access(&Request::Order(order))).await);
+            let order = AccessCommand::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
+            return formatted(client.access(&access(&Request::Order(order))).await);
         }
-        Op::CloseAccess => return told(client.access(&access(&Request::Close)).await),
+        Op::CloseAccess => return formatted(client.access(&access(&Request::Close)).await),
         Op::RevokeCertificates => {
-            return told(client.access(&access(&Request::RevokeCertificates { lists: String::new() })).await);
+            return formatted(client.access(&access(&Request::RevokeCertificates { lists: String::new() })).await);
         }
-        Op::ReadProposals => return told(client.access(&access(&Request::Proposals)).await),
+        Op::ReadProposals => return formatted(client.access(&access(&Request::Proposals)).await),
         Op::DecideProposal => {
-            return told(client.access(&access(&Request::Withdraw { id: 999_999_999 })).await);
+            return formatted(client.access(&access(&Request::Withdraw { id: 999_999_999 })).await);
         }
-        Op::LogIn => return told(client.access(&access(&Request::Link)).await),
+        Op::LogIn => return formatted(client.access(&access(&Request::Link)).await),
         // There is none: who may is told so.
         Op::SwitchSites => client.promote("north").await,
-        _elsewhere => return None,
+        _other_group => return None,
     })
 }
 
 /// Asks for it, where there is such a call.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-pub(super) async fn by_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+pub(super) async fn dedicated_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;
     let (account, transfer) =
         (AccountId::new(subject.account(1).into()), TransferId::new(subject.transfer().into()));
     let ledger = LedgerCode::new(subject.ledger);
     match operation {
-        Op::ReadAccounts => told(client.position(account).await),
-        Op::ReadTransfers => told(client.lookup_transfers(&[transfer]).await),
-        Op::ReadLoans => told(client.lookup_loans(&[subject.loan().into()]).await),
+        Op::ReadAccounts => formatted(client.position(account).await),
+        Op::ReadTransfers => formatted(client.lookup_transfers(&[transfer]).await),
+        Op::ReadLoans => formatted(client.lookup_loans(&[subject.loan().into()]).await),
         Op::Search => {
             let search =
                 TransferSearch { ledger: Bounds::only(ledger), limit: 5, ..TransferSearch::default() };
-            told(client.search_transfers(&search, &Period::All, "").await)
+            formatted(client.search_transfers(&search, &Period::All, "").await)
         }
         Op::Export => {
-            let asked = ExportAsked { period: Period::All, ledgers: vec![ledger], accounts: Vec::new() };
-            told(client.export(&asked, "").await)
+            let request = ExportRequest { period: Period::All, ledgers: vec![ledger], accounts: Vec::new() };
+            formatted(client.export(&request, "").await)
         }
         Op::ReadFeed => {
-            let asked = wire::FeedRequest { ledger: Some(subject.ledger), limit: 5, ..Default::default() };
-            told(client.feed(asked).page().await)
+            let request = wire::FeedRequest { ledger: Some(subject.ledger), limit: 5, ..Default::default() };
+            formatted(client.feed(request).page().await)
         }
-        Op::Prove => told(client.inclusion(1, transfer, 1).await),
-        Op::ReadSums => told(client.trial_balance().await),
-        Op::ReadHeads => told(client.heads(0, false).await),
-        Op::ReadProducts => told(client.day_end_status().await),
-        _other => match of_files(client, operation, subject).await {
-            None => match of_customers(client, operation, subject).await {
-                None => of_cluster(client, operation).await,
+        Op::Prove => formatted(client.inclusion(1, transfer, 1).await),
+        Op::ReadSums => formatted(client.trial_balance().await),
+        Op::ReadHeads => formatted(client.heads(0, false).await),
+        Op::ReadProducts => formatted(client.day_end_status().await),
+        _other => match file_call(client, operation, subject).await {
+            None => match customer_call(client, operation, subject).await {
+                None => cluster_call(client, operation).await,
                 some => some,
             },
             some => some,

@@ -5,11 +5,11 @@
 //! some operation was not asked for by some role, by some way or under some scope.
 
 use super::requests::Subject;
-use super::{Heard, HeldRole, Right, Way, by_the_docs, by_this_way, cells};
+use super::{Observed, HeldRole, Expected, Interface, documented_outcome, adjust_for_interface, cells};
 use crate::bank::{Bank, CNY, USD};
 
-use fen_access::access::{AccessOrder, Scope};
-use fen_access::proposal::waiting_in;
+use fen_access::access::{AccessCommand, Scope};
+use fen_access::proposal::proposal_id_in;
 use fen_access::request::{AccessReply, Request};
 use fen_access::{Operation, Role};
 use std::collections::BTreeSet;
@@ -20,15 +20,15 @@ const SECONDS: u64 = 5;
 /// A run that is to have met everything.
 const LONG_SECONDS: u64 = 1_800;
 /// People at a time.
-const PEOPLE: u64 = 12;
+const USERS: u64 = 12;
 /// Requests until somebody has other roles, and until all that waits is taken back: only so many may wait.
 const REGRANT_EVERY: u64 = 60;
 const WITHDRAW_EVERY: u64 = 400;
 
 /// Numbers that follow from a seed: splitmix64.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -37,22 +37,22 @@ impl Dice {
         (mixed ^ mixed >> 31) % end
     }
 
-    fn place(&mut self, length: usize) -> usize {
+    fn index_below(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap()
     }
 
-    fn one<T: Copy>(&mut self, all: &[T]) -> T {
-        all[self.place(all.len())]
+    fn choose<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.index_below(all.len())]
     }
 
     /// One to three roles, each with its own scope.
     fn roles(&mut self) -> Vec<HeldRole> {
         let mut roles: Vec<HeldRole> = Vec::new();
         for _ in 0..=self.below(3) {
-            let ledger = self.one(&[None, None, Some(CNY), Some(USD)]);
-            let product = self.one(&[None, None, None, Some(102), Some(103)]);
-            let up_to = ledger.and_then(|_| self.one(&[None, Some(5_000), Some(20_000)]));
-            let role = self.one(&Role::ALL);
+            let ledger = self.choose(&[None, None, Some(CNY), Some(USD)]);
+            let product = self.choose(&[None, None, None, Some(102), Some(103)]);
+            let up_to = ledger.and_then(|_| self.choose(&[None, Some(5_000), Some(20_000)]));
+            let role = self.choose(&Role::ALL);
             roles.retain(|held| held.role != role);
             roles.push(HeldRole { role, ledger, product, up_to });
         }
@@ -60,11 +60,11 @@ impl Dice {
     }
 
     /// Every operation by every way that it has, in any order.
-    fn round(&mut self) -> Vec<(Operation, Way)> {
-        let every = |operation: &Operation| Way::ALL.map(|way| (*operation, way));
-        let mut round: Vec<(Operation, Way)> = Operation::ALL.iter().flat_map(every).collect();
+    fn round(&mut self) -> Vec<(Operation, Interface)> {
+        let every = |operation: &Operation| Interface::ALL.map(|interface| (*operation, interface));
+        let mut round: Vec<(Operation, Interface)> = Operation::ALL.iter().flat_map(every).collect();
         for last in (1..round.len()).rev() {
-            let other = self.place(last + 1);
+            let other = self.index_below(last + 1);
             round.swap(last, other);
         }
         round
@@ -96,139 +96,139 @@ impl ScopeKind {
 /// What was met of everything that there is.
 #[derive(Default)]
 struct Coverage {
-    ways: BTreeSet<(Operation, Way)>,
-    met: BTreeSet<(Operation, Way, Role, ScopeKind)>,
+    interfaces: BTreeSet<(Operation, Interface)>,
+    covered: BTreeSet<(Operation, Interface, Role, ScopeKind)>,
 }
 
 impl Coverage {
-    fn note(&mut self, (operation, way): (Operation, Way), roles: &[HeldRole], subject: Subject) {
-        self.ways.insert((operation, way));
-        let met = roles.iter().map(|held| (operation, way, held.role, ScopeKind::of(*held, subject)));
-        self.met.extend(met);
+    fn record(&mut self, (operation, interface): (Operation, Interface), roles: &[HeldRole], subject: Subject) {
+        self.interfaces.insert((operation, interface));
+        let covered = roles.iter().map(|held| (operation, interface, held.role, ScopeKind::of(*held, subject)));
+        self.covered.extend(covered);
     }
 
-    fn missing(&self) -> Vec<(Operation, Way, Role, ScopeKind)> {
-        let all = self.ways.iter().flat_map(|(operation, way)| {
+    fn missing(&self) -> Vec<(Operation, Interface, Role, ScopeKind)> {
+        let all = self.interfaces.iter().flat_map(|(operation, interface)| {
             Role::ALL
                 .into_iter()
-                .flat_map(move |role| ScopeKind::ALL.map(|kind| (*operation, *way, role, kind)))
+                .flat_map(move |role| ScopeKind::ALL.map(|kind| (*operation, *interface, role, kind)))
         });
-        all.filter(|one| !self.met.contains(one)).collect()
+        all.filter(|combination| !self.covered.contains(combination)).collect()
     }
 }
 
 /// Whether a reply tells of a currency.
-fn tells_of(text: &str, ledger: u32) -> bool {
-    ["\"ledger\":", "LedgerCode(", "file-"].iter().any(|before| text.contains(&format!("{before}{ledger}")))
+fn mentions_currency(text: &str, ledger: u32) -> bool {
+    ["\"ledger\":", "LedgerCode(", "file-"].iter().any(|prefix| text.contains(&format!("{prefix}{ledger}")))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn random_requests_under_random_grants_hear_what_the_docs_say() {
+async fn random_requests_under_random_grants_match_the_docs() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seed = number("FEN_SEED").unwrap_or_else(|| u64::from(std::process::id()));
-    let (mut dice, seconds) = (Dice(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(SECONDS));
+    let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(SECONDS));
     eprintln!("FEN_SEED={seed}");
-    let mut bank = Bank::with(1, 2);
+    let mut bank = Bank::with_nodes(1, 2);
     bank.with_helpers().await;
     for name in ["sun", "wu"] {
-        bank.add(name, &[(Role::SecurityOfficer, Scope::default())]).await;
+        bank.add_user(name, &[(Role::SecurityOfficer, Scope::default())]).await;
     }
-    let mut people: Vec<(String, Vec<HeldRole>)> = Vec::new();
-    for number in 0..PEOPLE {
-        let (name, roles) = (format!("random-{number}"), dice.roles());
+    let mut users: Vec<(String, Vec<HeldRole>)> = Vec::new();
+    for number in 0..USERS {
+        let (name, roles) = (format!("random-{number}"), rng.roles());
         let granted: Vec<(Role, Scope)> = roles.iter().map(|held| (held.role, held.scope())).collect();
-        bank.add(&name, &granted).await;
-        people.push((name, roles));
+        bank.add_user(&name, &granted).await;
+        users.push((name, roles));
     }
-    bank.close("sun").await;
-    for (name, _) in &people {
+    bank.enforce_grants("sun").await;
+    for (name, _) in &users {
         bank.log_in(name).await;
     }
-    let (until, mut requests) = (Instant::now() + Duration::from_secs(seconds), 0_u64);
-    let (mut coverage, mut wrong, mut round) = (Coverage::default(), 0_u32, Vec::new());
-    while Instant::now() < until {
-        let Some(wanted) = round.pop() else {
-            round = dice.round();
+    let (deadline, mut requests) = (Instant::now() + Duration::from_secs(seconds), 0_u64);
+    let (mut coverage, mut mismatches, mut round) = (Coverage::default(), 0_u32, Vec::new());
+    while Instant::now() < deadline {
+        let Some(case) = round.pop() else {
+            round = rng.round();
             continue;
         };
-        let (operation, way) = wanted;
-        bank.ids += 10;
-        let amount = dice.one(&[1, 4_999, 5_000, 5_001, 9_000, 30_000]);
-        let subject = Subject { ledger: dice.one(&[CNY, USD]), id: bank.ids, amount };
-        let place = dice.place(people.len());
-        let (name, roles) = people[place].clone();
-        let Some((told, words)) = bank.hears(&name, (operation, subject), way).await else { continue };
-        coverage.note(wanted, &roles, subject);
+        let (operation, interface) = case;
+        bank.last_id += 10;
+        let amount = rng.choose(&[1, 4_999, 5_000, 5_001, 9_000, 30_000]);
+        let subject = Subject { ledger: rng.choose(&[CNY, USD]), id: bank.last_id, amount };
+        let user_index = rng.index_below(users.len());
+        let (name, roles) = users[user_index].clone();
+        let Some((observed, response)) = bank.send_as(&name, (operation, subject), interface).await else { continue };
+        coverage.record(case, &roles, subject);
         requests += 1;
-        let right = by_this_way(by_the_docs(&roles, operation, subject), operation, subject, way);
-        let is_told = right == Right::Hidden && told == Heard::Answered && tells_of(&words, subject.ledger);
-        if !right.fits(told) || is_told {
-            wrong += 1;
+        let expected = adjust_for_interface(documented_outcome(&roles, operation, subject), operation, subject, interface);
+        let is_leaked = expected == Expected::Hidden && observed == Observed::Allowed && mentions_currency(&response, subject.ledger);
+        if !expected.accepts(observed) || is_leaked {
+            mismatches += 1;
             let operation = operation.name();
             eprintln!(
-                "request {requests}: {operation} by {way:?}, {subject:?}, as {roles:?}: {told:?}, not {right:?}: {words}"
+                "request {requests}: {operation} by {interface:?}, {subject:?}, as {roles:?}: {observed:?}, not {expected:?}: {response}"
             );
         }
         if requests.is_multiple_of(WITHDRAW_EVERY) {
             bank.withdraw_all("sun").await;
         }
         if requests.is_multiple_of(REGRANT_EVERY) {
-            let (name, roles) = &mut people[place];
-            *roles = dice.roles();
+            let (name, roles) = &mut users[user_index];
+            *roles = rng.roles();
             bank.regrant(name, roles).await;
         }
     }
     let missing = coverage.missing();
     eprintln!(
         "{requests} requests, {} operations by their ways, {} times a role and a scope, {} not met",
-        coverage.ways.len(),
-        coverage.met.len(),
+        coverage.interfaces.len(),
+        coverage.covered.len(),
         missing.len()
     );
-    assert_eq!(wrong, 0, "FEN_SEED={seed}: the lines above");
+    assert_eq!(mismatches, 0, "FEN_SEED={seed}: the lines above");
     assert!(seconds < LONG_SECONDS || missing.is_empty(), "not met: {missing:?}");
 }
 
 impl Bank {
     /// Those who made them take back what waits.
     async fn withdraw_all(&self, reader: &str) {
-        let Ok(AccessReply::Proposals(all)) = self.ask(reader, &Request::Proposals).await else {
+        let Ok(AccessReply::Proposals(all)) = self.access_request(reader, &Request::Proposals).await else {
             panic!("no list")
         };
-        for shown in all {
-            let who = shown.proposal.by.short();
+        for view in all {
+            let proposer = view.proposal.by.short();
             // What has ended is no matter.
-            let _ended = self.ask(&who, &Request::Withdraw { id: shown.proposal.id }).await;
+            let _result = self.access_request(&proposer, &Request::Withdraw { id: view.proposal.id }).await;
         }
     }
 
     /// Somebody has these roles alone from now on: one security officer asks for it, the other one agrees.
     async fn regrant(&self, name: &str, roles: &[HeldRole]) {
         let principal = || name.parse().unwrap();
-        let grant = |held: &HeldRole| AccessOrder::Grant {
+        let grant = |held: &HeldRole| AccessCommand::Grant {
             principal: principal(),
             role: held.role,
             scope: held.scope(),
             person: None,
         };
-        let mut orders = vec![AccessOrder::Revoke { principal: principal(), role: None }];
-        orders.extend(roles.iter().map(grant));
-        for order in orders {
-            let waits = self.ask("sun", &Request::Order(order)).await.unwrap_err();
-            let id = waiting_in(&waits).unwrap_or_else(|| panic!("{waits}"));
-            let Ok(AccessReply::Proposals(all)) = self.ask("wu", &Request::Proposals).await else {
+        let mut commands = vec![AccessCommand::Revoke { principal: principal(), role: None }];
+        commands.extend(roles.iter().map(grant));
+        for command in commands {
+            let pending = self.access_request("sun", &Request::Order(command)).await.unwrap_err();
+            let id = proposal_id_in(&pending).unwrap_or_else(|| panic!("{pending}"));
+            let Ok(AccessReply::Proposals(all)) = self.access_request("wu", &Request::Proposals).await else {
                 panic!("no list")
             };
-            let hash = all.iter().find(|shown| shown.proposal.id == id).unwrap().proposal.hash();
-            self.ask("wu", &Request::Release { id, hash }).await.unwrap();
+            let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.hash();
+            self.access_request("wu", &Request::Release { id, hash }).await.unwrap();
         }
     }
 }
 
 #[test]
-fn a_round_has_every_operation() {
-    let round = Dice(1).round();
-    assert_eq!(round.len(), Operation::ALL.len() * Way::ALL.len());
+fn round_covers_every_operation() {
+    let round = Rng(1).round();
+    assert_eq!(round.len(), Operation::ALL.len() * Interface::ALL.len());
     for operation in Operation::ALL {
         assert_eq!(cells(*operation).0.len(), Role::ALL.len());
     }

@@ -17,8 +17,8 @@ pub(super) struct Subject {
 
 impl Subject {
     /// The bank's own account is 0, customers' are 1 to 5; the last one has nothing.
-    pub(super) fn account(self, own: u64) -> u64 {
-        own + if self.ledger == CNY { 1_000 } else { 2_000 }
+    pub(super) fn account(self, number: u64) -> u64 {
+        number + if self.ledger == CNY { 1_000 } else { 2_000 }
     }
 
     pub(super) fn loan(self) -> u64 {
@@ -55,12 +55,12 @@ pub(super) struct ConsolePage {
     /// `None` is a page that is looked at.
     pub(super) fields: Option<String>,
     /// Whether it looks within what its reader may see, where others are to name a currency.
-    pub(super) looks_around: bool,
+    pub(super) is_search_page: bool,
 }
 
 /// How an operation is asked for.
 #[derive(Clone, Default, Debug)]
-pub(super) struct Asked {
+pub(super) struct OperationRequest {
     /// A line of `fen exec`, which gRPC and REST take, too.
     pub(super) line: String,
     /// Words of `fen`.
@@ -70,48 +70,48 @@ pub(super) struct Asked {
     /// See [`ConsolePage`].
     pub(super) console: Option<ConsolePage>,
     /// What a teller or a loan officer who may do everything does before, in the same currency.
-    pub(super) before: String,
+    pub(super) setup: String,
 }
 
-fn line(text: impl Into<String>) -> Asked {
-    Asked { line: text.into(), ..Asked::default() }
+fn line(text: impl Into<String>) -> OperationRequest {
+    OperationRequest { line: text.into(), ..OperationRequest::default() }
 }
 
-fn command(words: &str) -> Asked {
-    Asked::default().command(words)
+fn command(arguments: &str) -> OperationRequest {
+    OperationRequest::default().command(arguments)
 }
 
-impl Asked {
-    fn command(self, words: &str) -> Self {
-        Self { command: words.split(' ').map(str::to_owned).collect(), ..self }
+impl OperationRequest {
+    fn command(self, arguments: &str) -> Self {
+        Self { command: arguments.split(' ').map(str::to_owned).collect(), ..self }
     }
 
     fn page(self, page: String) -> Self {
         Self { page, ..self }
     }
 
-    fn looked_at(self, path: String) -> Self {
-        Self { console: Some(ConsolePage { path, fields: None, looks_around: false }), ..self }
+    fn console_page(self, path: String) -> Self {
+        Self { console: Some(ConsolePage { path, fields: None, is_search_page: false }), ..self }
     }
 
     /// A form, which bears an id.
     fn form(self, subject: Subject, path: String, fields: &str) -> Self {
         let fields = Some(format!("id={:032x}&{fields}", subject.id));
-        Self { console: Some(ConsolePage { path, fields, looks_around: false }), ..self }
+        Self { console: Some(ConsolePage { path, fields, is_search_page: false }), ..self }
     }
 }
 
 /// Customers' accounts, what is agreed on them, and payments.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 #[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
-fn of_accounts(operation: Operation, subject: Subject) -> Option<Asked> {
+fn account_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
     use Operation as Op;
     let Subject { ledger, id, amount } = subject;
     let (first, second, third) = (subject.account(1), subject.account(2), subject.account(3));
     let major = subject.major();
     let on_account =
-        |op: &str, more: &str| line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{more}}}"));
-    let form = |act: &str| format!("/console/accounts/{first}/{act}");
+        |op: &str, extra_fields: &str| line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{extra_fields}}}"));
+    let form = |action: &str| format!("/console/accounts/{first}/{action}");
     Some(match operation {
         Op::CreateAccounts => {
             let currency = if ledger == CNY { "CNY" } else { "USD" };
@@ -130,16 +130,16 @@ fn of_accounts(operation: Operation, subject: Subject) -> Option<Asked> {
         // Once it has ended nobody knows of which currency it was.
         Op::EndReservations => {
             let (pending, from, to) = (id + 5, subject.account(0), subject.account(4));
-            let ended = line(format!(
+            let void = line(format!(
                 "{{\"op\":\"void_pending_chains\",\"events\":[{{\"id\":\"{id}\",\"pending_id\":\"{pending}\"}}]}}"
             ))
             .command(&format!("void {pending}"))
             .form(subject, format!("/console/transfers/{pending}/release"), "");
-            let before = format!(
+            let setup = format!(
                 "{{\"op\":\"create_transfers\",\"events\":[{{\"id\":\"{pending}\",\"debit_account_id\":\"{from}\",\"credit_account_id\":\"{to}\",\
                  \"amount\":\"1\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"pending\"]}}]}}"
             );
-            Asked { before, ..ended }
+            OperationRequest { setup, ..void }
         }
         Op::SetLimits => {
             line(format!("{{\"op\":\"set_limits\",\"events\":[{{\"account_id\":\"{second}\",\"limit\":\"{id}\"}}]}}"))
@@ -191,7 +191,7 @@ fn of_accounts(operation: Operation, subject: Subject) -> Option<Asked> {
             let state = |state: &str| {
                 format!("{{\"op\":\"set_customer\",\"account_id\":\"{third}\",\"state\":\"{state}\",\"ledger\":{ledger}}}")
             };
-            Asked { before: state("blocked"), ..line(state("active")) }
+            OperationRequest { setup: state("blocked"), ..line(state("active")) }
         }
         Op::ConfirmReceivable => line(format!(
             "{{\"op\":\"confirm_receivable\",\"id\":\"{id}\",\"debtor_account_id\":\"{first}\",\"supplier_account_id\":\"{second}\",\
@@ -216,22 +216,22 @@ fn of_accounts(operation: Operation, subject: Subject) -> Option<Asked> {
                  \"ledger\":{ledger},\"model\":\"{hash}\",\"policy\":\"{hash}\",\"features\":\"{hash}\",\"hash\":\"{hash}\"}}"
             ))
         }
-        _elsewhere => return None,
+        _other_group => return None,
     })
 }
 
 /// Loans, by the names of `fen exec`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
-fn of_loans(operation: Operation, subject: Subject) -> Option<Asked> {
+fn loan_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
     use Operation as Op;
     let Subject { id, amount, .. } = subject;
     let (loan, product, account, major) =
         (subject.loan(), subject.product(), subject.account(2), subject.major());
-    let of_loan = |op: &str, more: &str| {
-        line(format!("{{\"op\":\"{op}\",\"id\":\"{id}\",\"loan_id\":\"{loan}\"{more}}}"))
+    let loan_line = |op: &str, extra_fields: &str| {
+        line(format!("{{\"op\":\"{op}\",\"id\":\"{id}\",\"loan_id\":\"{loan}\"{extra_fields}}}"))
     };
     let sum = format!(",\"amount\":\"{amount}\"");
-    let form = |act: &str| format!("/console/loans/{loan}/{act}");
+    let form = |action: &str| format!("/console/loans/{loan}/{action}");
     Some(match operation {
         Op::OpenLine => line(format!(
             "{{\"op\":\"open_line\",\"id\":\"{id}\",\"loan_id\":\"{id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\"}}"
@@ -248,37 +248,37 @@ fn of_loans(operation: Operation, subject: Subject) -> Option<Asked> {
             format!("/console/customers/{account}/loans"),
             &format!("account={account}&product={product}&amount={major}&rate=12&rate_per=year&periods=12"),
         ),
-        Op::Repay => of_loan("repay", &sum)
+        Op::Repay => loan_line("repay", &sum)
             .command(&format!("loan repay {loan} {major}"))
             .form(subject, form("repay"), &format!("amount={major}&how=amount")),
-        Op::Prepay => of_loan("prepay", &sum).command(&format!("loan prepay {loan} {major}")),
-        Op::Recover => of_loan("recover", &sum)
+        Op::Prepay => loan_line("prepay", &sum).command(&format!("loan prepay {loan} {major}")),
+        Op::Recover => loan_line("recover", &sum)
             .command(&format!("loan recover {loan} {major}"))
             .form(subject, form("recover"), &format!("amount={major}")),
-        Op::Charge => of_loan("charge", &format!(",\"kind\":\"fee\"{sum}"))
+        Op::Charge => loan_line("charge", &format!(",\"kind\":\"fee\"{sum}"))
             .command(&format!("loan charge {loan} {major} --kind fee"))
             .form(subject, form("charge"), &format!("kind=fee&amount={major}")),
-        Op::Waive => of_loan("waive", &format!(",\"kind\":\"fee\"{sum}"))
+        Op::Waive => loan_line("waive", &format!(",\"kind\":\"fee\"{sum}"))
             .command(&format!("loan waive {loan} {major} --kind fee"))
             .form(subject, form("waive"), &format!("kind=fee&amount={major}")),
-        Op::Reverse => of_loan("reverse", ",\"event_id\":\"4\""),
-        Op::Chargeback => of_loan("chargeback", &sum),
-        Op::Refund => of_loan("refund", &sum).form(subject, form("refund"), &format!("amount={major}")),
-        Op::Reschedule => of_loan("reschedule", ",\"periods\":24")
+        Op::Reverse => loan_line("reverse", ",\"event_id\":\"4\""),
+        Op::Chargeback => loan_line("chargeback", &sum),
+        Op::Refund => loan_line("refund", &sum).form(subject, form("refund"), &format!("amount={major}")),
+        Op::Reschedule => loan_line("reschedule", ",\"periods\":24")
             .command(&format!("loan reschedule {loan} --periods 24"))
             .form(subject, form("reschedule"), "periods=24"),
-        Op::ChargeOff => of_loan("charge_off", ""),
-        Op::WriteOff => of_loan("write_off", "")
+        Op::ChargeOff => loan_line("charge_off", ""),
+        Op::WriteOff => loan_line("write_off", "")
             .command(&format!("loan write-off {loan}"))
             .form(subject, form("write_off"), ""),
-        Op::SellLoan => of_loan("sell", ",\"owner\":\"7\"").command(&format!("loan sell {loan} 7")),
-        _elsewhere => return None,
+        Op::SellLoan => loan_line("sell", ",\"owner\":\"7\"").command(&format!("loan sell {loan} 7")),
+        _other_group => return None,
     })
 }
 
 /// A request for each operation.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
-pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
+pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRequest {
     use Operation as Op;
     let Subject { ledger, id, .. } = subject;
     let (account, loan, product, transfer) =
@@ -287,20 +287,20 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
         Op::ReadAccounts => line(format!("{{\"op\":\"lookup_accounts\",\"ids\":[\"{account}\"]}}"))
             .page(format!("/v1/accounts/{account}"))
             .command(&format!("account {account}"))
-            .looked_at(format!("/console/accounts/{account}")),
+            .console_page(format!("/console/accounts/{account}")),
         Op::ReadTransfers => line(format!("{{\"op\":\"lookup_transfers\",\"ids\":[\"{transfer}\"]}}"))
             .page(format!("/v1/accounts/{account}/transfers"))
             .command(&format!("statement {account}"))
-            .looked_at(format!("/console/transfers/{transfer}")),
+            .console_page(format!("/console/transfers/{transfer}")),
         Op::ReadLoans => line(format!("{{\"op\":\"lookup_loans\",\"ids\":[\"{loan}\"]}}"))
             .page(format!("/v1/loans/{loan}"))
             .command(&format!("loan {loan}"))
-            .looked_at(format!("/console/loans/{loan}")),
+            .console_page(format!("/console/loans/{loan}")),
         Op::Search => {
             let path = format!("/console/search?q={account}");
-            let console = Some(ConsolePage { path, fields: None, looks_around: true });
+            let console = Some(ConsolePage { path, fields: None, is_search_page: true });
             let by_name = command(&format!("search transfers --ledger {ledger}"));
-            Asked { console, ..by_name.page(format!("/v1/search/transfers?ledger={ledger}")) }
+            OperationRequest { console, ..by_name.page(format!("/v1/search/transfers?ledger={ledger}")) }
         }
         Op::Export => command(&format!("export --ledger {ledger}"))
             .page(format!("/v1/export/transfers?ledger={ledger}")),
@@ -308,16 +308,16 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
             command(&format!("feed --ledger {ledger} --limit 5")).page(format!("/v1/feed?ledger={ledger}"))
         }
         Op::Prove => {
-            Asked::default().page(format!("/v1/proof/inclusion?shard=1&transfer={transfer}&records=1"))
+            OperationRequest::default().page(format!("/v1/proof/inclusion?shard=1&transfer={transfer}&records=1"))
         }
         Op::ReadSums => command("trial-balance")
             .page("/v1/trial-balance".to_owned())
-            .looked_at("/console/trial-balance".to_owned()),
-        Op::ReadHeads => Asked::default().page("/v1/proof/heads".to_owned()),
+            .console_page("/console/trial-balance".to_owned()),
+        Op::ReadHeads => OperationRequest::default().page("/v1/proof/heads".to_owned()),
         Op::ReadProducts => line(format!("{{\"op\":\"lookup_products\",\"ids\":[\"{product}\"]}}"))
             .page("/v1/day-ends".to_owned())
             .command("day-end status")
-            .looked_at(format!("/console/products/{product}")),
+            .console_page(format!("/console/products/{product}")),
         Op::PutProduct => {
             line(PRODUCT.replace("ID", &(200_000 + id).to_string()).replace("LEDGER", &ledger.to_string()))
         }
@@ -326,30 +326,30 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
         // A day that is closed already: the console says so to everybody, and asks for nothing.
         Op::CloseDay => line("{\"op\":\"day_end\",\"through\":\"2026-03-01\"}")
             .command("day-end run --through 2026-03-01"),
-        Op::ReadFiles => command("batch status").looked_at("/console/files".to_owned()),
+        Op::ReadFiles => command("batch status").console_page("/console/files".to_owned()),
         Op::ReleaseFile => {
-            Asked::default().form(subject, format!("/console/files/{:x}/release", subject.file()), "")
+            OperationRequest::default().form(subject, format!("/console/files/{:x}/release", subject.file()), "")
         }
-        Op::ReadStatus => command("cluster status").looked_at("/console/nodes".to_owned()),
+        Op::ReadStatus => command("cluster status").console_page("/console/nodes".to_owned()),
         Op::Upgrade => command("cluster upgrade").form(subject, "/console/nodes/upgrade".to_owned(), ""),
         Op::TransferLeader => {
-            Asked::default().form(subject, "/console/nodes/transfer".to_owned(), "group=77&to=1")
+            OperationRequest::default().form(subject, "/console/nodes/transfer".to_owned(), "group=77&to=1")
         }
         Op::ChangeMembers => {
-            Asked::default().form(subject, "/console/nodes/remove".to_owned(), "node=99&sure=yes")
+            OperationRequest::default().form(subject, "/console/nodes/remove".to_owned(), "node=99&sure=yes")
         }
         Op::Verify => command("verify"),
         Op::ReadAccess => command("access list"),
         Op::Grant => command("access revoke nobody-there"),
-        Op::ReadProposals => command("proposals").looked_at("/console/proposals".to_owned()),
+        Op::ReadProposals => command("proposals").console_page("/console/proposals".to_owned()),
         Op::DecideProposal => command("approve 999999999 --withdraw").form(
             subject,
             "/console/proposals/999999999/withdraw".to_owned(),
             "",
         ),
         // Of nobody who is there: others' refusals are words of the answer.
-        Op::ReadAudit => command("audit --who nobody").looked_at("/console/audit?who=nobody".to_owned()),
-        Op::ReadNames => command("customer find nobody").looked_at(format!("/console/customers/{account}")),
+        Op::ReadAudit => command("audit --who nobody").console_page("/console/audit?who=nobody".to_owned()),
+        Op::ReadNames => command("customer find nobody").console_page(format!("/console/customers/{account}")),
         Op::ChangeNames => command(&format!("customer {account} --name Anna")).form(
             subject,
             format!("/console/customers/{account}/details"),
@@ -376,7 +376,7 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
         | Op::Archive
         | Op::BackUp
         | Op::CloseAccess
-        | Op::RevokeCertificates => Asked::default(),
+        | Op::RevokeCertificates => OperationRequest::default(),
         Op::CreateAccounts
         | Op::CreateTransfers
         | Op::EndReservations
@@ -397,7 +397,7 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
         | Op::ConfirmReceivable
         | Op::PassReceivable
         | Op::SellReceivable
-        | Op::RecordDecision => of_accounts(operation, subject).unwrap_or_default(),
+        | Op::RecordDecision => account_request(operation, subject).unwrap_or_default(),
         Op::OpenLine
         | Op::Disburse
         | Op::Repay
@@ -411,6 +411,6 @@ pub(super) fn asked(operation: Operation, subject: Subject) -> Asked {
         | Op::Reschedule
         | Op::ChargeOff
         | Op::WriteOff
-        | Op::SellLoan => of_loans(operation, subject).unwrap_or_default(),
+        | Op::SellLoan => loan_request(operation, subject).unwrap_or_default(),
     }
 }

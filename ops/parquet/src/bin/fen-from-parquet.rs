@@ -38,7 +38,7 @@ struct Arguments {
 #[derive(Debug)]
 struct ExitError(u8, String);
 
-fn broken(path: &Path, error: &dyn Display) -> ExitError {
+fn io_error(path: &Path, error: &dyn Display) -> ExitError {
     ExitError(3, format!("{}: {error}", path.display()))
 }
 
@@ -49,40 +49,40 @@ fn main() -> ExitCode {
             println!("{}: {rows} rows", arguments.out.display());
             ExitCode::SUCCESS
         }
-        Err(ExitError(code, words)) => {
-            eprintln!("fen-from-parquet: {words}");
+        Err(ExitError(code, message)) => {
+            eprintln!("fen-from-parquet: {message}");
             ExitCode::from(code)
         }
     }
 }
 
 fn convert(from: &Path, to: &Path) -> Result<u64, ExitError> {
-    let part = to.with_extension("part");
-    let file = File::open(from).map_err(|error| broken(from, &error))?;
-    let reader = SerializedFileReader::new(file).map_err(|error| broken(from, &error))?;
-    let out = File::create(&part).map_err(|error| broken(&part, &error))?;
-    let kept = out.try_clone().map_err(|error| broken(&part, &error))?;
+    let temp = to.with_extension("part");
+    let file = File::open(from).map_err(|error| io_error(from, &error))?;
+    let reader = SerializedFileReader::new(file).map_err(|error| io_error(from, &error))?;
+    let out = File::create(&temp).map_err(|error| io_error(&temp, &error))?;
+    let sync_handle = out.try_clone().map_err(|error| io_error(&temp, &error))?;
     let mut out = BufWriter::new(out);
     let schema = reader.metadata().file_metadata().schema();
     let names: Vec<&str> = schema.get_fields().iter().map(|field| field.name()).collect();
-    let written = |error: std::io::Error| broken(&part, &error);
-    line(&mut out, names.iter().map(|name| (*name).to_owned())).map_err(written)?;
+    let write_error = |error: std::io::Error| io_error(&temp, &error);
+    write_line(&mut out, names.iter().map(|name| (*name).to_owned())).map_err(write_error)?;
     let mut rows = 0;
-    for row in reader.get_row_iter(None).map_err(|error| broken(from, &error))? {
-        let row = row.map_err(|error| broken(from, &error))?;
+    for row in reader.get_row_iter(None).map_err(|error| io_error(from, &error))? {
+        let row = row.map_err(|error| io_error(from, &error))?;
         rows += 1;
         let cells =
-            cells(&row).map_err(|what| ExitError(1, format!("{}: row {rows}: {what}", from.display())))?;
-        line(&mut out, cells.into_iter()).map_err(written)?;
+            cells(&row).map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
+        write_line(&mut out, cells.into_iter()).map_err(write_error)?;
     }
-    out.flush().and_then(|()| kept.sync_all()).map_err(written)?;
-    fs::rename(&part, to).map_err(|error| broken(to, &error))?;
+    out.flush().and_then(|()| sync_handle.sync_all()).map_err(write_error)?;
+    fs::rename(&temp, to).map_err(|error| io_error(to, &error))?;
     Ok(rows)
 }
 
 fn cells(row: &Row) -> Result<Vec<String>, String> {
     row.get_column_iter()
-        .map(|(name, field)| cell(field).map_err(|what| format!("'{name}' {what}")))
+        .map(|(name, field)| cell(field).map_err(|reason| format!("'{name}' {reason}")))
         .collect()
 }
 
@@ -119,9 +119,9 @@ fn cell(field: &Field) -> Result<String, &'static str> {
 }
 
 /// A line of CSV; every cell in quotes, so that no text means anything else.
-fn line(out: &mut impl Write, cells: impl Iterator<Item = String>) -> std::io::Result<()> {
-    for (place, cell) in cells.enumerate() {
-        let comma = if place > 0 { "," } else { "" };
+fn write_line(out: &mut impl Write, cells: impl Iterator<Item = String>) -> std::io::Result<()> {
+    for (index, cell) in cells.enumerate() {
+        let comma = if index > 0 { "," } else { "" };
         write!(out, "{comma}\"{}\"", cell.replace('"', "\"\""))?;
     }
     out.write_all(b"\n")
@@ -138,10 +138,10 @@ mod tests {
 
     /// Two payments: an id, an amount with two decimals, a day that one of them leaves out, and a rate if it is wanted.
     fn write(path: &Path, rate: Option<f64>) {
-        let more = if rate.is_some() { "REQUIRED DOUBLE rate;" } else { "" };
+        let rate_column = if rate.is_some() { "REQUIRED DOUBLE rate;" } else { "" };
         let schema = format!(
             "message items {{ REQUIRED BYTE_ARRAY id (STRING); REQUIRED INT64 amount (DECIMAL(12, 2));
-             OPTIONAL INT32 on (DATE); {more} }}"
+             OPTIONAL INT32 on (DATE); {rate_column} }}"
         );
         let schema = Arc::new(parse_message_type(&schema).expect("a schema"));
         let file = File::create(path).expect("a file");
@@ -168,10 +168,10 @@ mod tests {
     }
 
     #[test]
-    fn a_table_becomes_the_rows_that_fen_takes() {
-        let folder = std::env::temp_dir().join(format!("fen-from-parquet-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder");
-        let (from, to) = (folder.join("items.parquet"), folder.join("items.csv"));
+    fn parquet_converts_to_batch_csv() {
+        let directory = std::env::temp_dir().join(format!("fen-from-parquet-{}", std::process::id()));
+        fs::create_dir_all(&directory).expect("a folder");
+        let (from, to) = (directory.join("items.parquet"), directory.join("items.csv"));
         write(&from, None);
         assert_eq!(convert(&from, &to).expect("converted"), 2);
         let text = fs::read_to_string(&to).expect("written");
@@ -180,10 +180,10 @@ mod tests {
             "\"id\",\"amount\",\"on\"\n\"A \"\"1\"\"\",\"10.50\",\"2026-03-02\"\n\"B\",\"0.07\",\"\"\n"
         );
         write(&from, Some(0.05));
-        let ExitError(code, words) = convert(&from, &to).expect_err("floats are refused");
-        assert!(code == 1 && words.contains("'rate' is a floating-point"), "{words}");
+        let ExitError(code, message) = convert(&from, &to).expect_err("floats are refused");
+        assert!(code == 1 && message.contains("'rate' is a floating-point"), "{message}");
         fs::write(&from, b"no table").expect("written");
         assert_eq!(convert(&from, &to).expect_err("no Parquet").0, 3);
-        fs::remove_dir_all(&folder).expect("removed");
+        fs::remove_dir_all(&directory).expect("removed");
     }
 }

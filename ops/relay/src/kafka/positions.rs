@@ -1,6 +1,6 @@
 //! The topic with a relay's position: its last committed record says how far the events are, and who wrote them.
 
-use super::{PATIENCE, words};
+use super::{REQUEST_TIMEOUT, error_message};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::error::KafkaError;
@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
 /// Who is not there is named by then.
-const FIRST_ANSWER: Duration = Duration::from_secs(4);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// All records have one key, so that a compacted topic keeps the last one.
 pub(super) const KEY: &str = "position";
 /// So many records are looked at from the end on; more where there is none among them.
-const LAST: i64 = 100;
+const SCAN_RECORDS: i64 = 100;
 
 /// A record.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ pub(super) struct PositionRecord {
 
 impl PositionRecord {
     /// As it is written.
-    pub(super) fn text(&self) -> String {
+    pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
 }
@@ -53,18 +53,18 @@ impl PositionTopic {
         ] {
             client.set(name, value);
         }
-        let consumer = client.create().map_err(|error| words(&error))?;
+        let consumer = client.create().map_err(|error| error_message(&error))?;
         let positions = Self { consumer, topic: topic.to_owned() };
-        positions.partitions_of(topic)?;
+        positions.partition_count(topic)?;
         Ok(positions)
     }
 
     /// How many partitions a topic has; one that is not there is named.
-    pub(super) fn partitions_of(&self, topic: &str) -> Result<i32, String> {
-        let told = self.consumer.fetch_metadata(Some(topic), FIRST_ANSWER);
-        let told = told.map_err(|error| format!("Kafka does not answer: {}", words(&error)))?;
+    pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
+        let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
+        let metadata = metadata.map_err(|error| format!("Kafka does not answer: {}", error_message(&error)))?;
         let partitions =
-            told.topics().iter().find(|one| one.name() == topic).map_or(0, |one| one.partitions().len());
+            metadata.topics().iter().find(|entry| entry.name() == topic).map_or(0, |entry| entry.partitions().len());
         if partitions == 0 {
             return Err(format!(
                 "there is no topic '{topic}', or this user may not see it: docs/events.md says how to create it"
@@ -74,11 +74,11 @@ impl PositionTopic {
     }
 
     fn watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
-        self.consumer.fetch_watermarks(topic, partition, PATIENCE).map_err(|error| words(&error))
+        self.consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT).map_err(|error| error_message(&error))
     }
 
     /// Moves on with each record.
-    pub(super) fn end(&self) -> Result<i64, String> {
+    pub(super) fn high_watermark(&self) -> Result<i64, String> {
         Ok(self.watermarks(&self.topic, 0)?.1)
     }
 
@@ -94,39 +94,39 @@ impl PositionTopic {
 
     /// The last record.
     pub(super) fn last(&self) -> Result<Option<PositionRecord>, String> {
-        let (begin, end) = self.watermarks(&self.topic, 0)?;
-        if begin == end {
+        let (begin, high_watermark) = self.watermarks(&self.topic, 0)?;
+        if begin == high_watermark {
             return Ok(None);
         }
-        let mut records = LAST;
+        let mut window = SCAN_RECORDS;
         loop {
-            let from = begin.max(end - records);
+            let from = begin.max(high_watermark - window);
             let found = self.last_from(from);
             // Else it would go on reading for as long as the relay runs.
-            self.consumer.unassign().map_err(|error| words(&error))?;
+            self.consumer.unassign().map_err(|error| error_message(&error))?;
             let found = found?;
             if found.is_some() || from == begin {
                 return Ok(found);
             }
-            records *= LAST;
+            window *= SCAN_RECORDS;
         }
     }
 
     fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, String> {
-        let mut place = TopicPartitionList::new();
-        place.add_partition_offset(&self.topic, 0, Offset::Offset(offset)).map_err(|error| words(&error))?;
-        self.consumer.assign(&place).map_err(|error| words(&error))?;
-        let (mut last, mut heard_at) = (None, Instant::now());
-        while heard_at.elapsed() < PATIENCE {
+        let mut assignment = TopicPartitionList::new();
+        assignment.add_partition_offset(&self.topic, 0, Offset::Offset(offset)).map_err(|error| error_message(&error))?;
+        self.consumer.assign(&assignment).map_err(|error| error_message(&error))?;
+        let (mut last, mut received_at) = (None, Instant::now());
+        while received_at.elapsed() < REQUEST_TIMEOUT {
             match self.consumer.poll(Duration::from_millis(200)) {
                 None => {}
                 Some(Err(KafkaError::PartitionEOF(_))) => return Ok(last),
-                Some(Err(error)) => return Err(words(&error)),
+                Some(Err(error)) => return Err(error_message(&error)),
                 Some(Ok(message)) => {
-                    heard_at = Instant::now();
-                    let read = serde_json::from_slice(message.payload().unwrap_or_default());
+                    received_at = Instant::now();
+                    let parsed = serde_json::from_slice(message.payload().unwrap_or_default());
                     last =
-                        Some(read.map_err(|_| format!("'{}' has other records than positions", self.topic))?);
+                        Some(parsed.map_err(|_| format!("'{}' has other records than positions", self.topic))?);
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::config::WebhookConfig;
 use crate::event::RelayEvent;
-use crate::failure::RelayFailure;
+use crate::error::RelayError;
 use crate::signature::SigningKeys;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -21,54 +21,54 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How much of an answer is read.
-const ANSWER_BYTES_MAX: usize = 16 << 10;
+const RESPONSE_BYTES_MAX: usize = 16 << 10;
 /// How much of it is told.
-const TOLD_LETTERS_MAX: usize = 200;
+const EXCERPT_CHARS_MAX: usize = 200;
 
 /// See the module.
 pub(crate) struct Endpoint {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     url: Uri,
     keys: SigningKeys,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// Why an event was not taken, and how long the endpoint asks to wait.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct Untaken {
+pub(crate) struct DeliveryError {
     pub(crate) reason: String,
-    pub(crate) pause: Option<Duration>,
+    pub(crate) retry_delay: Option<Duration>,
 }
 
-fn untaken(reason: impl Into<String>) -> Untaken {
-    Untaken { reason: reason.into(), pause: None }
+fn delivery_error(reason: impl Into<String>) -> DeliveryError {
+    DeliveryError { reason: reason.into(), retry_delay: None }
 }
 
 /// Whom to trust: those of a file, or the system's.
-fn authorities(file: Option<&Path>) -> Result<RootCertStore, RelayFailure> {
+fn root_certificates(file: Option<&Path>) -> Result<RootCertStore, RelayError> {
     let mut roots = RootCertStore::empty();
-    let found: Vec<CertificateDer<'static>> = match file {
+    let certificates: Vec<CertificateDer<'static>> = match file {
         Some(file) => CertificateDer::pem_file_iter(file)
             .and_then(Iterator::collect)
-            .map_err(|error| RelayFailure::usage(format!("{}: {error}", file.display())))?,
+            .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?,
         None => rustls_native_certs::load_native_certs().certs,
     };
-    roots.add_parsable_certificates(found);
+    roots.add_parsable_certificates(certificates);
     Ok(roots)
 }
 
 /// An error with what lies below it: the reason is mostly there.
-fn chain(error: &dyn Error) -> String {
-    let mut words = vec![error.to_string()];
-    let mut below = error.source();
-    while let Some(error) = below {
+fn error_chain(error: &dyn Error) -> String {
+    let mut messages = vec![error.to_string()];
+    let mut cause = error.source();
+    while let Some(error) = cause {
         let text = error.to_string();
-        if !words.iter().any(|said| said.contains(&text)) {
-            words.push(text);
+        if !messages.iter().any(|message| message.contains(&text)) {
+            messages.push(text);
         }
-        below = error.source();
+        cause = error.source();
     }
-    words.join(": ")
+    messages.join(": ")
 }
 
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
@@ -77,26 +77,26 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 
 impl Endpoint {
     /// Of a configuration; connects when the first event is sent.
-    pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayFailure> {
-        let wrong = |reason: String| RelayFailure::usage(format!("webhook '{}': {reason}", config.name));
-        let roots = authorities(config.authority.as_deref())?;
+    pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayError> {
+        let config_error = |reason: String| RelayError::usage(format!("webhook '{}': {reason}", config.name));
+        let roots = root_certificates(config.authority.as_deref())?;
         let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(|error| wrong(error.to_string()))?
+            .map_err(|error| config_error(error.to_string()))?
             .with_root_certificates(roots)
             .with_no_client_auth();
         let connector =
             HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1().build();
         Ok(Self {
             client: Client::builder(TokioExecutor::new()).build(connector),
-            url: config.url.parse().map_err(|error| wrong(format!("url: {error}")))?,
-            keys: SigningKeys::read(&config.secret).map_err(wrong)?,
-            patience: Duration::from_secs(config.answer_seconds_max),
+            url: config.url.parse().map_err(|error| config_error(format!("url: {error}")))?,
+            keys: SigningKeys::read(&config.secret).map_err(config_error)?,
+            timeout: Duration::from_secs(config.answer_seconds_max),
         })
     }
 
     /// Sends an event once.
-    pub(crate) async fn send(&self, event: &RelayEvent) -> Result<(), Untaken> {
+    pub(crate) async fn send(&self, event: &RelayEvent) -> Result<(), DeliveryError> {
         let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let request = Request::post(self.url.clone())
             .header(CONTENT_TYPE, "application/cloudevents+json; charset=utf-8")
@@ -105,30 +105,30 @@ impl Endpoint {
             .header("webhook-timestamp", seconds)
             .header("webhook-signature", self.keys.sign(&event.id, seconds, &event.body))
             .body(Full::new(Bytes::from(event.body.clone())))
-            .map_err(|error| untaken(error.to_string()))?;
-        let sent = tokio::time::timeout(self.patience, self.answer(request)).await;
-        sent.unwrap_or_else(|_elapsed| {
-            Err(untaken(format!("no answer within {} s", self.patience.as_secs())))
+            .map_err(|error| delivery_error(error.to_string()))?;
+        let result = tokio::time::timeout(self.timeout, self.post(request)).await;
+        result.unwrap_or_else(|_elapsed| {
+            Err(delivery_error(format!("no answer within {} s", self.timeout.as_secs())))
         })
     }
 
-    async fn answer(&self, request: Request<Full<Bytes>>) -> Result<(), Untaken> {
-        let response = self.client.request(request).await.map_err(|error| untaken(chain(&error)))?;
-        let (status, pause) = (response.status(), retry_after(response.headers()));
+    async fn post(&self, request: Request<Full<Bytes>>) -> Result<(), DeliveryError> {
+        let response = self.client.request(request).await.map_err(|error| delivery_error(error_chain(&error)))?;
+        let (status, retry_delay) = (response.status(), retry_after(response.headers()));
         // Read to its end, a connection serves the next event, too.
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
         if status.is_success() {
             return Ok(());
         }
         let body =
             body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
-        let words: String = body.chars().take(TOLD_LETTERS_MAX).collect();
+        let excerpt: String = body.chars().take(EXCERPT_CHARS_MAX).collect();
         let hint = if status.is_redirection() { "; give the address that it leads to" } else { "" };
-        Err(Untaken { reason: answered(status, &words) + hint, pause })
+        Err(DeliveryError { reason: describe_response(status, &excerpt) + hint, retry_delay })
     }
 }
 
-fn answered(status: StatusCode, words: &str) -> String {
-    let colon = if words.is_empty() { "" } else { ": " };
-    format!("it answers {status}{colon}{words}")
+fn describe_response(status: StatusCode, excerpt: &str) -> String {
+    let colon = if excerpt.is_empty() { "" } else { ": " };
+    format!("it answers {status}{colon}{excerpt}")
 }

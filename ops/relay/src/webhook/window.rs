@@ -13,65 +13,65 @@ use std::time::SystemTime;
 const EVENTS_MAX: usize = 1_024;
 
 /// A page of which something is still under way.
-struct PageUnderWay {
-    left: usize,
+struct InFlightPage {
+    remaining: usize,
     position: String,
     /// When the cluster told it, if it was all that there was.
-    had_all_at: Option<SystemTime>,
+    caught_up_at: Option<SystemTime>,
 }
 
 /// See the module.
 #[derive(Default)]
 pub(crate) struct DeliveryWindow {
-    pages: VecDeque<PageUnderWay>,
+    pages: VecDeque<InFlightPage>,
     /// The number of the first page.
     first: usize,
     waiting: VecDeque<(usize, Arc<RelayEvent>)>,
-    under_way: usize,
+    in_flight: usize,
 }
 
 /// How far the endpoint has everything.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct DeliveredTo {
+pub(crate) struct DeliveryPosition {
     pub(crate) position: String,
-    pub(crate) had_all_at: Option<SystemTime>,
+    pub(crate) caught_up_at: Option<SystemTime>,
 }
 
 impl DeliveryWindow {
     /// Whether a further page has room.
-    pub(crate) fn has_room(&self) -> bool {
-        self.waiting.is_empty() && self.under_way < EVENTS_MAX
+    pub(crate) fn has_capacity(&self) -> bool {
+        self.waiting.is_empty() && self.in_flight < EVENTS_MAX
     }
 
     /// Takes a page.
-    pub(crate) fn take(&mut self, page: EventPage) {
+    pub(crate) fn push_page(&mut self, page: EventPage) {
         let number = self.first + self.pages.len();
-        let had_all_at = page.is_end.then_some(page.heard_at);
-        self.pages.push_back(PageUnderWay { left: page.events.len(), position: page.position, had_all_at });
+        let caught_up_at = page.is_end.then_some(page.received_at);
+        self.pages.push_back(InFlightPage { remaining: page.events.len(), position: page.position, caught_up_at });
         self.waiting.extend(page.events.into_iter().map(|event| (number, Arc::new(event))));
     }
 
     /// The next event to send, and the number of its page.
     pub(crate) fn next(&mut self) -> Option<(usize, Arc<RelayEvent>)> {
         let next = self.waiting.pop_front();
-        self.under_way += usize::from(next.is_some());
+        self.in_flight += usize::from(next.is_some());
         next
     }
 
     /// An event of a page was taken, or set aside.
-    pub(crate) fn note_done(&mut self, page: usize) {
-        self.under_way -= 1;
+    pub(crate) fn mark_done(&mut self, page: usize) {
+        self.in_flight -= 1;
         if let Some(page) = self.pages.get_mut(page - self.first) {
-            page.left -= 1;
+            page.remaining -= 1;
         }
     }
 
     /// Lets go of the pages of which all is done; how far that is, if it is further than before.
-    pub(crate) fn advance(&mut self) -> Option<DeliveredTo> {
+    pub(crate) fn advance(&mut self) -> Option<DeliveryPosition> {
         let mut done = None;
-        while let Some(page) = self.pages.pop_front_if(|page| page.left == 0) {
+        while let Some(page) = self.pages.pop_front_if(|page| page.remaining == 0) {
             self.first += 1;
-            done = Some(DeliveredTo { position: page.position, had_all_at: page.had_all_at });
+            done = Some(DeliveryPosition { position: page.position, caught_up_at: page.caught_up_at });
         }
         done
     }
@@ -90,22 +90,22 @@ mod tests {
             body: String::new(),
         };
         let events = ids.iter().map(event).collect();
-        EventPage { events, position: position.to_owned(), is_end: false, heard_at: SystemTime::now() }
+        EventPage { events, position: position.to_owned(), is_end: false, received_at: SystemTime::now() }
     }
 
     #[test]
-    fn the_position_waits_for_the_slowest_event() {
+    fn position_does_not_pass_the_slowest_event() {
         let mut window = DeliveryWindow::default();
-        window.take(page("a", &["1", "2"]));
-        window.take(page("b", &["3"]));
-        window.take(page("c", &[]));
+        window.push_page(page("a", &["1", "2"]));
+        window.push_page(page("b", &["3"]));
+        window.push_page(page("c", &[]));
         let pages: Vec<usize> = std::iter::from_fn(|| window.next()).map(|(page, _)| page).collect();
         assert_eq!(pages, [0, 0, 1]);
-        window.note_done(1);
-        window.note_done(0);
+        window.mark_done(1);
+        window.mark_done(0);
         assert_eq!(window.advance(), None, "one of the first page is still under way");
-        window.note_done(0);
+        window.mark_done(0);
         assert_eq!(window.advance().unwrap().position, "c");
-        assert!(window.has_room() && window.advance().is_none());
+        assert!(window.has_capacity() && window.advance().is_none());
     }
 }

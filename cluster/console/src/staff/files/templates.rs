@@ -1,17 +1,17 @@
 //! Files to be filled in by a spreadsheet and sent here: the columns that are needed, and a row that shows how.
 
-use super::super::entry::PageResult;
+use super::super::forms::PageResult;
 use super::super::show;
-use crate::fault::Fault;
+use crate::error::Error;
 use crate::session::Session;
-use crate::words::People;
+use crate::i18n::People;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::IntoResponse;
 use maud::{Markup, html};
 
 /// By it spreadsheets know that letters are UTF-8.
-const MARK: &str = "\u{feff}";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The name of each, and its rows.
 const TEMPLATES: [(&str, &str); 3] = [
@@ -28,32 +28,32 @@ const TEMPLATES: [(&str, &str); 3] = [
     ("repayments.csv", "id,act,loan_id,amount,currency\r\n1,repay,5001,500.00,CNY\r\n"),
 ];
 
-fn title(words: &People, name: &str) -> &'static str {
+fn title(strings: &People, name: &str) -> &'static str {
     match name {
-        "payments.csv" => words.template_payments,
-        "loans.csv" => words.template_loans,
-        _ => words.template_repayments,
+        "payments.csv" => strings.template_payments,
+        "loans.csv" => strings.template_loans,
+        _ => strings.template_repayments,
     }
 }
 
 /// The ways to them.
 pub(super) fn links(session: &Session) -> Markup {
-    let words = &session.words().people;
+    let strings = &session.messages().people;
     html! {
-        p { (words.templates) " "
-            @for (place, (name, _)) in TEMPLATES.iter().enumerate() {
-                @if place > 0 { " · " }
-                (show::link(&format!("/console/files/template/{name}"), title(words, name)))
+        p { (strings.templates) " "
+            @for (index, (name, _)) in TEMPLATES.iter().enumerate() {
+                @if index > 0 { " · " }
+                (show::link(&format!("/console/files/template/{name}"), title(strings, name)))
             }
         }
     }
 }
 
-pub(in super::super) async fn template(_session: Session, Path(wanted): Path<String>) -> PageResult {
-    let (name, rows) = TEMPLATES.iter().find(|(name, _)| *name == wanted).ok_or_else(Fault::no_page)?;
+pub(in super::super) async fn template(_session: Session, Path(requested): Path<String>) -> PageResult {
+    let (name, rows) = TEMPLATES.iter().find(|(name, _)| *name == requested).ok_or_else(Error::no_page)?;
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
     ];
-    Ok((headers, format!("{MARK}{rows}")).into_response())
+    Ok((headers, format!("{BYTE_ORDER_MARK}{rows}")).into_response())
 }

@@ -1,13 +1,13 @@
 //! Clients who lend: they put a product, lend to borrowers of every shard, take repayments, charge and take back, and
 //! close days in small chunks while everybody else goes on; each event under its own id until it has its answer.
 
-use super::{CNY, Calls, SimClient, lock};
+use super::{CNY, GatewayCalls, SimClient, lock};
 use crate::sim_cluster::first_day;
-use fen_api::{answers, wire};
+use fen_api::{replies, wire};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{LoanAct, LoanId, LoanOrder, Opening};
-use fen_book::loan::product::{Product, ProductId, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
+use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Outcome};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
@@ -19,20 +19,20 @@ const BORROWERS: u128 = 4;
 
 /// A loan event that was asked for.
 #[derive(Clone, Debug)]
-pub struct LoanAsk {
+pub struct SubmittedLoanEvent {
     /// As it was sent.
     pub order: LoanOrder,
     /// Its answer.
-    pub answer: Option<Outcome<LoanStatus>>,
+    pub outcome: Option<Outcome<LoanStatus>>,
 }
 
 /// The bank's day, as the end of a day has told it.
 #[derive(Clone, Copy, Debug)]
-pub struct DateRead {
+pub struct DateReading {
     /// When it was asked for.
-    pub asked_ms: u64,
+    pub requested_ms: u64,
     /// When the answer came.
-    pub answered_ms: u64,
+    pub responded_ms: u64,
     /// The day.
     pub date: BusinessDate,
 }
@@ -49,11 +49,11 @@ pub struct Lender {
     pub(super) client: SimClient,
     loans: Vec<SimLoan>,
     /// The bank's day, as it was heard last.
-    pub(super) today: BusinessDate,
+    pub(super) business_date: BusinessDate,
 }
 
 fn product() -> Product {
-    let terms = StatedTerms {
+    let terms = SpecifiedTerms {
         period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
         amortisation: Some(Amortisation::EqualPrincipal),
         rounding: Some(Rounding {
@@ -61,7 +61,7 @@ fn product() -> Product {
             to: fen_terms::Money::new(1),
             instalment_to: None,
         }),
-        ..StatedTerms::default()
+        ..SpecifiedTerms::default()
     };
     let penalty_multiple = Percent::new(3, 2);
     Product { id: PRODUCT, ledger: CNY, terms, penalty_multiple, collects: true, ..Product::default() }
@@ -70,22 +70,22 @@ fn product() -> Product {
 impl Lender {
     /// A lender who has done nothing yet.
     pub fn new(client: SimClient) -> Self {
-        Self { client, loans: Vec::new(), today: first_day() }
+        Self { client, loans: Vec::new(), business_date: first_day() }
     }
 
     /// So many things, one after another.
-    pub async fn live(mut self, things: u64) {
+    pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
-        self.ask(LoanCommand::PutProduct(Box::new(product()))).await;
-        self.close(first_day().get() - 1).await;
-        for _thing in 0..things {
-            let pause = self.client.dice.pause(0, 600);
+        self.submit(LoanCommand::PutProduct(Box::new(product()))).await;
+        self.close_days(first_day().get() - 1).await;
+        for _operation in 0..operations {
+            let pause = self.client.rng.delay(0, 600);
             tokio::time::sleep(pause).await;
-            if self.client.dice.happens(250_000) {
-                let days = i32::try_from(self.client.dice.within(0, 20)).unwrap_or(0);
-                self.close(self.today.get() + days).await;
+            if self.client.rng.chance(250_000) {
+                let days = i32::try_from(self.client.rng.between(0, 20)).unwrap_or(0);
+                self.close_days(self.business_date.get() + days).await;
             } else {
-                self.send_orders().await;
+                self.send_events().await;
             }
         }
     }
@@ -111,95 +111,95 @@ impl Lender {
         self.client.open(&accounts).await;
     }
 
-    async fn ask(&mut self, command: LoanCommand) -> LoanReply {
+    async fn submit(&mut self, command: LoanCommand) -> LoanReply {
         let message = wire::LoanBatch { command: command.encode() };
         let reply = self
             .client
-            .ask(|counter| {
+            .call_with_retry(|endpoint| {
                 let message = message.clone();
-                async move { counter.gateway.lend(message).await }
+                async move { endpoint.gateway.submit_loans(message).await }
             })
             .await;
-        if let Some(reply) = answers::loan_reply(&command, &reply) {
+        if let Some(reply) = replies::loan_reply(&command, &reply) {
             return reply;
         }
-        self.client.street.story.fail(&format!("a loan command has another one's answer: {reply:?}"));
+        self.client.context.trace.fail(&format!("a loan command has another one's answer: {reply:?}"));
         std::future::pending().await
     }
 
     /// Closes all days through this one, a few loans at a time.
-    pub(super) async fn close(&mut self, through: i32) {
-        let loans_max = u32::try_from(self.client.dice.within(1, 3)).unwrap_or(1);
+    pub(super) async fn close_days(&mut self, through: i32) {
+        let loans_max = u32::try_from(self.client.rng.between(1, 3)).unwrap_or(1);
         loop {
-            let asked_ms = self.client.street.story.milliseconds();
+            let requested_ms = self.client.context.trace.elapsed_ms();
             let command = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max };
-            let LoanReply::DayEnd(step) = self.ask(command).await else { return };
-            let answered_ms = self.client.street.story.milliseconds();
-            let read = DateRead { asked_ms, answered_ms, date: step.business_date };
-            lock(&self.client.street.history).dates.push(read);
-            self.today = self.today.max(step.business_date);
+            let LoanReply::DayEnd(step) = self.submit(command).await else { return };
+            let responded_ms = self.client.context.trace.elapsed_ms();
+            let reading = DateReading { requested_ms, responded_ms, date: step.business_date };
+            lock(&self.client.context.history).dates.push(reading);
+            self.business_date = self.business_date.max(step.business_date);
             if step.is_done {
                 if step.outcome.status == LoanStatus::Created {
-                    self.client.street.story.mark("a day was closed");
+                    self.client.context.trace.cover("a day was closed");
                 }
                 return;
             }
-            self.client.street.story.mark("a day was closed chunk by chunk");
+            self.client.context.trace.cover("a day was closed chunk by chunk");
         }
     }
 
-    async fn send_orders(&mut self) {
-        let count = self.client.dice.within(1, 3);
-        let orders: Vec<LoanOrder> = (0..count).map(|_| self.draw()).collect();
+    async fn send_events(&mut self) {
+        let count = self.client.rng.between(1, 3);
+        let commands: Vec<LoanOrder> = (0..count).map(|_| self.random_event()).collect();
         let first = {
-            let mut history = lock(&self.client.street.history);
+            let mut history = lock(&self.client.context.history);
             let first = history.loans.len();
-            history.loans.extend(orders.iter().map(|order| LoanAsk { order: order.clone(), answer: None }));
+            history.loans.extend(commands.iter().map(|order| SubmittedLoanEvent { order: order.clone(), outcome: None }));
             first
         };
-        let LoanReply::Orders(outcomes) = self.ask(LoanCommand::Orders(orders)).await else { return };
-        let mut history = lock(&self.client.street.history);
-        for (ask, outcome) in history.loans[first..].iter_mut().zip(outcomes) {
-            ask.answer = Some(outcome);
+        let LoanReply::Orders(outcomes) = self.submit(LoanCommand::Orders(commands)).await else { return };
+        let mut history = lock(&self.client.context.history);
+        for (submitted, outcome) in history.loans[first..].iter_mut().zip(outcomes) {
+            submitted.outcome = Some(outcome);
         }
     }
 
-    fn draw(&mut self) -> LoanOrder {
-        let id = self.client.id().get();
-        let order = |loan_id, act| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act };
-        let dice = &mut self.client.dice;
-        if self.loans.is_empty() || dice.happens(300_000) {
-            let number = 1 + u128::from(dice.below(4)) % BORROWERS;
+    fn random_event(&mut self) -> LoanOrder {
+        let id = self.client.next_id().get();
+        let order = |loan_id, operation| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act: operation };
+        let rng = &mut self.client.rng;
+        if self.loans.is_empty() || rng.chance(300_000) {
+            let number = 1 + u128::from(rng.below(4)) % BORROWERS;
             let opening = Opening {
                 product_id: PRODUCT,
-                amount: Amount::new(u128::from(dice.within(10_000, 900_000))),
-                terms: StatedTerms {
+                amount: Amount::new(u128::from(rng.between(10_000, 900_000))),
+                terms: SpecifiedTerms {
                     rate: Percent::new(5, 100).map(Rate::daily),
-                    periods: Some(u16::try_from(dice.within(1, 6)).unwrap_or(1)),
-                    ..StatedTerms::default()
+                    periods: Some(u16::try_from(rng.between(1, 6)).unwrap_or(1)),
+                    ..SpecifiedTerms::default()
                 },
                 ..Opening::default()
             };
             let account = self.borrower(number);
             let opening = Box::new(Opening { account_id: account, ..opening });
             self.loans.push(SimLoan { id, account, events: Vec::new() });
-            return order(id, LoanAct::Disburse(opening));
+            return order(id, LoanAction::Disburse(opening));
         }
-        let place = dice.index(self.loans.len());
-        let loan = &mut self.loans[place];
-        let amount = Amount::new(u128::from(dice.within(1, 300_000)));
-        let act = match dice.below(8) {
-            0 => LoanAct::Prepay { account_id: loan.account, amount },
-            1 => LoanAct::Charge { kind: ChargeKind::Fee, amount, due_on: self.today },
+        let index = rng.index(self.loans.len());
+        let loan = &mut self.loans[index];
+        let amount = Amount::new(u128::from(rng.between(1, 300_000)));
+        let operation = match rng.below(8) {
+            0 => LoanAction::Prepay { account_id: loan.account, amount },
+            1 => LoanAction::Charge { kind: ChargeKind::Fee, amount, due_on: self.business_date },
             2 if !loan.events.is_empty() => {
-                let event_id = loan.events.swap_remove(dice.index(loan.events.len()));
-                LoanAct::Reverse { event_id }
+                let event_id = loan.events.swap_remove(rng.index(loan.events.len()));
+                LoanAction::Reverse { event_id }
             }
-            _repayment => LoanAct::Repay { account_id: loan.account, amount, in_advance: None },
+            _repayment => LoanAction::Repay { account_id: loan.account, amount, in_advance: None },
         };
-        if !matches!(act, LoanAct::Reverse { .. }) {
+        if !matches!(operation, LoanAction::Reverse { .. }) {
             loan.events.push(id);
         }
-        order(loan.id, act)
+        order(loan.id, operation)
     }
 }

@@ -4,19 +4,19 @@
 //! Carrying out a file waits for its answers, so it has a thread of its own. Only one of the two ever runs, the thread
 //! or the simulated cluster: each side waits for the other, and so nothing but the seed decides what happens.
 
-use super::{AskedTransfer, CNY, Calls, SimClient, lock};
+use super::{SubmittedTransfer, CNY, GatewayCalls, SimClient, lock};
 use crate::sim_cluster::first_day;
 use fen_api::{batches, records, wire};
 use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, Instructions, Which};
-use fen_book::{Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Stamp, Transfer};
-use fen_payments::books::{Answers, BooksFault, Collected, ItemCommands, PaymentBooks, Room, Sent};
+use fen_book::{Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer};
+use fen_payments::ledger::{ItemOutcomes, LedgerError, Collected, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
 use fen_payments::check::check;
 use fen_payments::ids::FileIds;
 use fen_payments::item_outcomes::Spool;
 use fen_payments::open::open;
 use fen_payments::outcome::ItemStatus;
 use fen_payments::rules::Rules;
-use fen_payments::run::{Ended, FileRun, RunFault, run};
+use fen_payments::run::{RunResult, FileRun, RunError, run};
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::fmt::Write as _;
@@ -27,13 +27,13 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 /// Transfers in one command, so that a small file is several.
-const TRANSFERS: usize = 3;
+const TRANSFERS_PER_COMMAND: usize = 3;
 /// The longest that a command may live on whose file was cut off.
-const LATE: Duration = Duration::from_secs(4);
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A file that came to its end.
 #[derive(Clone, Debug)]
-pub struct FileDone {
+pub struct CompletedFile {
     /// Its items' transfers bear this.
     pub key: u128,
     /// How many items it has.
@@ -46,133 +46,133 @@ pub struct FileDone {
 pub struct Payroll {
     client: SimClient,
     /// Commands whose file was cut off while they were on their way.
-    late: Vec<JoinHandle<()>>,
+    orphaned: Vec<JoinHandle<()>>,
 }
 
 /// What carrying out a file asks of the books, and at last what it came to.
-enum PayrollQuestion {
+enum PayrollRequest {
     Date,
     Registry(BatchOrder),
-    Work(Vec<Transfer>),
-    Over(Box<Result<Ended, RunFault>>),
+    Transfers(Vec<Transfer>),
+    Finished(Box<Result<RunResult, RunError>>),
 }
 
-enum PayrollAnswer {
+enum PayrollResponse {
     Date(Option<BusinessDate>),
     Registry(BatchReply),
-    Work(Answers),
+    Transfers(ItemOutcomes),
 }
 
 /// The file's end of the line. When the other end is gone, it was cut off.
-struct PayrollLine {
-    questions: Sender<PayrollQuestion>,
-    answers: Receiver<PayrollAnswer>,
+struct PayrollChannel {
+    requests: Sender<PayrollRequest>,
+    responses: Receiver<PayrollResponse>,
 }
 
-impl PayrollLine {
-    fn ask(&self, question: PayrollQuestion) -> Result<PayrollAnswer, BooksFault> {
-        let cut = || BooksFault::Other("the line was cut".to_owned());
-        self.questions.send(question).map_err(|_| cut())?;
-        self.answers.recv().map_err(|_| cut())
+impl PayrollChannel {
+    fn call(&self, request: PayrollRequest) -> Result<PayrollResponse, LedgerError> {
+        let interrupted = || LedgerError::Other("the line was cut".to_owned());
+        self.requests.send(request).map_err(|_| interrupted())?;
+        self.responses.recv().map_err(|_| interrupted())
     }
 }
 
-fn odd<T>() -> Result<T, BooksFault> {
-    Err(BooksFault::Other("the answer is to another question".to_owned()))
+fn unexpected<T>() -> Result<T, LedgerError> {
+    Err(LedgerError::Other("the answer is to another question".to_owned()))
 }
 
-impl PaymentBooks for PayrollLine {
-    fn business_date(&self) -> Result<Option<BusinessDate>, BooksFault> {
-        if let PayrollAnswer::Date(date) = self.ask(PayrollQuestion::Date)? { Ok(date) } else { odd() }
+impl PaymentLedger for PayrollChannel {
+    fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError> {
+        if let PayrollResponse::Date(date) = self.call(PayrollRequest::Date)? { Ok(date) } else { unexpected() }
     }
-    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, BooksFault> {
-        if let PayrollAnswer::Registry(reply) = self.ask(PayrollQuestion::Registry(order.clone()))? {
+    fn registry(&self, command: &BatchOrder) -> Result<BatchReply, LedgerError> {
+        if let PayrollResponse::Registry(reply) = self.call(PayrollRequest::Registry(command.clone()))? {
             Ok(reply)
         } else {
-            odd()
+            unexpected()
         }
     }
-    fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, BooksFault> {
-        odd()
+    fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, LedgerError> {
+        unexpected()
     }
-    fn room(&self) -> Room {
-        Room { transfers: TRANSFERS, orders: 0, chain: 0, under_way: 3 }
+    fn batch_limits(&self) -> BatchLimits {
+        BatchLimits { transfers: TRANSFERS_PER_COMMAND, orders: 0, chain: 0, in_flight: 3 }
     }
-    fn send(&self, _openings: Vec<Account>, work: ItemCommands) -> Result<Sent<'_>, BooksFault> {
-        let ItemCommands::Transfers(transfers) = work else { return odd() };
+    fn send(&self, _openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
+        let ItemCommands::Transfers(transfers) = work else { return unexpected() };
         // One after the other, as a cluster's books are asked: this one when its answer is wanted.
         Ok(Box::new(move || {
-            if let PayrollAnswer::Work(answers) = self.ask(PayrollQuestion::Work(transfers))? {
-                Ok(answers)
+            if let PayrollResponse::Transfers(responses) = self.call(PayrollRequest::Transfers(transfers))? {
+                Ok(responses)
             } else {
-                odd()
+                unexpected()
             }
         }))
     }
-    fn standing(&self, _which: Which) -> Result<Instructions, BooksFault> {
-        odd()
+    fn standing_instructions(&self, _which: Which) -> Result<Instructions, LedgerError> {
+        unexpected()
     }
-    fn done(&self, _ids: &[u128]) -> Result<Vec<Option<Stamp>>, BooksFault> {
-        odd()
+    fn executed_at(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
+        unexpected()
     }
-    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<Collected, BooksFault> {
-        odd()
+    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<Collected, LedgerError> {
+        unexpected()
     }
-    fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, BooksFault> {
-        odd()
+    fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
+        unexpected()
     }
 }
 
 /// Where a file's outcomes lie while it is carried out: on the machine's own disk, for they are no part of the simulated cluster.
-struct Outcomes(PathBuf);
+struct OutcomesFile(PathBuf);
 
-impl Outcomes {
-    fn lose(&self) {
+impl OutcomesFile {
+    fn delete(&self) {
         // Often there are none yet.
         drop(std::fs::remove_file(&self.0));
     }
 }
 
-impl Drop for Outcomes {
+impl Drop for OutcomesFile {
     fn drop(&mut self) {
-        self.lose();
+        self.delete();
     }
 }
 
-fn carry_out(line: &PayrollLine, text: &str, entry: &BatchEntry, outcomes: &Path) -> Result<Ended, RunFault> {
+fn execute_file(channel_end: &PayrollChannel, text: &str, entry: &BatchEntry, outcomes: &Path) -> Result<RunResult, RunError> {
     let rules = Rules::default();
-    let twice = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.twice;
+    let duplicates = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
     let today = Day::from_number(first_day().get()).expect("the books begin on a day");
-    let job = FileRun { entry, rules: &rules, twice: &twice, today };
+    let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today };
     let mut spool = Spool::open(outcomes)?;
-    run(line, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
+    run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }
 
 impl Payroll {
     /// A client that has sent nothing yet.
     pub fn new(client: SimClient) -> Self {
-        Self { client, late: Vec::new() }
+        Self { client, orphaned: Vec::new() }
     }
 
     /// So many files, one after another; each is sent again once it is done.
-    pub async fn live(mut self, files: u64) {
+    pub async fn run(mut self, files: u64) {
         for number in 0..files {
-            let pause = self.client.dice.pause(0, 5_000);
+            let pause = self.client.rng.delay(0, 5_000);
             tokio::time::sleep(pause).await;
             self.send(&format!("file {number} of {}", self.client.number)).await;
         }
-        for late in self.late {
+        for orphaned in self.orphaned {
             // It has answered nobody, whatever became of it.
-            drop(late.await);
+            drop(orphaned.await);
         }
     }
 
-    fn write(&mut self) -> String {
+    fn generate_csv(&mut self) -> String {
         let mut text = "id,act,debit_account,credit_account,amount,currency\n".to_owned();
-        for item in 0..self.client.dice.within(1, 12) {
-            let payee = self.client.drawn();
-            let payer = if self.client.dice.happens(300_000) { super::BANK } else { self.client.drawn() };
-            let amount = self.client.dice.within(1, 300);
+        for item in 0..self.client.rng.between(1, 12) {
+            let payee = self.client.random_customer();
+            let payer = if self.client.rng.chance(300_000) { super::BANK } else { self.client.random_customer() };
+            let amount = self.client.rng.between(1, 300);
             writeln!(text, "{item},transfer,{},{},{amount}.0,CNY", payer.get(), payee.get())
                 .expect("a string takes it");
         }
@@ -180,7 +180,7 @@ impl Payroll {
     }
 
     async fn send(&mut self, message_id: &str) {
-        let text = self.write();
+        let text = self.generate_csv();
         let rules = Rules::default();
         let checked =
             open(text.as_bytes(), &rules).and_then(|mut source| check(source.as_mut(), &mut |_| {}));
@@ -198,36 +198,36 @@ impl Payroll {
             ..BatchFile::default()
         };
         let name = format!("fen-sim-{}-{:x}", std::process::id(), file.key);
-        let outcomes = Outcomes(std::env::temp_dir().join(name));
-        let first = self.until_done(&file, &text, &outcomes).await;
-        outcomes.lose();
-        let again = self.until_done(&file, &text, &outcomes).await;
-        if first != again {
-            let words = format!("{message_id} came to {first:?}, and sent again to {again:?}");
-            self.client.street.story.fail(&words);
+        let outcomes = OutcomesFile(std::env::temp_dir().join(name));
+        let first = self.run_to_completion(&file, &text, &outcomes).await;
+        outcomes.delete();
+        let resubmitted = self.run_to_completion(&file, &text, &outcomes).await;
+        if first != resubmitted {
+            let message = format!("{message_id} came to {first:?}, and sent again to {resubmitted:?}");
+            self.client.context.trace.fail(&message);
         }
-        let done = FileDone { key: file.key, items: file.items, progress: first };
-        lock(&self.client.street.history).files.push(done);
+        let done = CompletedFile { key: file.key, items: file.items, progress: first };
+        lock(&self.client.context.history).files.push(done);
     }
 
     /// Has the file entered and carried out, as often as it is cut off.
-    async fn until_done(&mut self, file: &BatchFile, text: &str, outcomes: &Outcomes) -> BatchProgress {
+    async fn run_to_completion(&mut self, file: &BatchFile, text: &str, outcomes: &OutcomesFile) -> BatchProgress {
         loop {
-            let entered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
-            let Some(entry) = entered.entry else {
-                self.client.street.story.fail(&format!("a file is not taken: {}", entered.outcome.status));
+            let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
+            let Some(entry) = registered.entry else {
+                self.client.context.trace.fail(&format!("a file is not taken: {}", registered.outcome.status));
                 return std::future::pending().await;
             };
-            match self.carry_out(text, *entry, &outcomes.0).await {
-                Some(Ok(ended)) if ended.state.has_ended() => {
-                    self.client.street.story.mark("a payment file was done");
-                    return ended.progress;
+            match self.execute_file(text, *entry, &outcomes.0).await {
+                Some(Ok(finished)) if finished.state.has_ended() => {
+                    self.client.context.trace.cover("a payment file was done");
+                    return finished.progress;
                 }
-                Some(ended) => self.client.street.story.fail(&format!("a file ended as {ended:?}")),
+                Some(finished) => self.client.context.trace.fail(&format!("a file ended as {finished:?}")),
                 None => {
-                    self.client.street.story.mark("a payment file was cut off");
-                    if self.client.dice.happens(500_000) {
-                        outcomes.lose();
+                    self.client.context.trace.cover("a payment file was cut off");
+                    if self.client.rng.chance(500_000) {
+                        outcomes.delete();
                     }
                 }
             }
@@ -235,68 +235,68 @@ impl Payroll {
     }
 
     /// Answers a file's questions until it is done; `None` where it is cut off before.
-    async fn carry_out(
+    async fn execute_file(
         &mut self,
         text: &str,
         entry: BatchEntry,
         outcomes: &Path,
-    ) -> Option<Result<Ended, RunFault>> {
-        let (asking, questions) = channel();
-        let (answering, answers) = channel();
+    ) -> Option<Result<RunResult, RunError>> {
+        let (request_sender, requests) = channel();
+        let (response_sender, responses) = channel();
         let (text, outcomes, clock) = (text.to_owned(), outcomes.to_owned(), Handle::current());
         let thread = std::thread::spawn(move || {
             // Its time is the simulated cluster's.
-            let _inside = clock.enter();
-            let line = PayrollLine { questions: asking, answers };
-            let over = carry_out(&line, &text, &entry, &outcomes);
+            let _runtime_guard = clock.enter();
+            let channel_end = PayrollChannel { requests: request_sender, responses };
+            let result = execute_file(&channel_end, &text, &entry, &outcomes);
             // Nobody hears it where the line was cut.
-            drop(line.questions.send(PayrollQuestion::Over(Box::new(over))));
+            drop(channel_end.requests.send(PayrollRequest::Finished(Box::new(result))));
         });
-        let cut_after =
-            if self.client.dice.happens(600_000) { self.client.dice.within(1, 6) } else { u64::MAX };
-        let mut asked = 0;
-        let over = loop {
-            asked += 1;
-            let answer = match questions.recv() {
-                Ok(PayrollQuestion::Over(over)) => break Some(*over),
-                Ok(PayrollQuestion::Work(transfers)) if asked > cut_after => {
-                    self.leave(transfers);
+        let interrupt_after =
+            if self.client.rng.chance(600_000) { self.client.rng.between(1, 6) } else { u64::MAX };
+        let mut request_count = 0;
+        let result = loop {
+            request_count += 1;
+            let response = match requests.recv() {
+                Ok(PayrollRequest::Finished(result)) => break Some(*result),
+                Ok(PayrollRequest::Transfers(transfers)) if request_count > interrupt_after => {
+                    self.orphan_command(transfers);
                     break None;
                 }
-                Ok(_) if asked > cut_after => break None,
-                Ok(PayrollQuestion::Date) => PayrollAnswer::Date(self.date().await),
-                Ok(PayrollQuestion::Registry(order)) => PayrollAnswer::Registry(self.registry(&order).await),
-                Ok(PayrollQuestion::Work(transfers)) => PayrollAnswer::Work(self.work(transfers).await),
-                Err(_gone) => break None,
+                Ok(_) if request_count > interrupt_after => break None,
+                Ok(PayrollRequest::Date) => PayrollResponse::Date(self.date().await),
+                Ok(PayrollRequest::Registry(command)) => PayrollResponse::Registry(self.registry(&command).await),
+                Ok(PayrollRequest::Transfers(transfers)) => PayrollResponse::Transfers(self.submit_transfers(transfers).await),
+                Err(_disconnected) => break None,
             };
-            drop(answering.send(answer));
+            drop(response_sender.send(response));
         };
-        drop(answering);
-        drop(questions);
+        drop(response_sender);
+        drop(requests);
         // A panic there was heard.
         drop(thread.join());
-        over
+        result
     }
 
     async fn date(&mut self) -> Option<BusinessDate> {
-        let question = wire::BatchQuery { after: records::halves(u128::MAX), ..wire::BatchQuery::default() };
+        let request = wire::BatchQuery { after: records::halves(u128::MAX), ..wire::BatchQuery::default() };
         let list = self
             .client
-            .ask(|counter| {
-                let question = question.clone();
-                async move { counter.gateway.registered(question).await }
+            .call_with_retry(|endpoint| {
+                let request = request.clone();
+                async move { endpoint.gateway.list_batches(request).await }
             })
             .await;
         list.business_date.map(BusinessDate::new)
     }
 
-    async fn registry(&mut self, order: &BatchOrder) -> BatchReply {
-        let message = batches::order_message(order);
+    async fn registry(&mut self, command: &BatchOrder) -> BatchReply {
+        let message = batches::order_message(command);
         let reply = self
             .client
-            .ask(|counter| {
+            .call_with_retry(|endpoint| {
                 let message = message.clone();
-                async move { counter.gateway.register(message).await }
+                async move { endpoint.gateway.submit_batch_command(message).await }
             })
             .await;
         batches::reply(reply).expect("the registry answers in words of this release")
@@ -304,60 +304,60 @@ impl Payroll {
 
     /// A command of the file. Its transfers are the simulated cluster's history as anybody else's are: sent again, they are those
     /// of the first time.
-    async fn work(&mut self, transfers: Vec<Transfer>) -> Answers {
-        let places = self.note(&transfers);
+    async fn submit_transfers(&mut self, transfers: Vec<Transfer>) -> ItemOutcomes {
+        let indices = self.record_transfers(&transfers);
         let message = packed(&transfers);
         let reply = self
             .client
-            .ask(|counter| {
+            .call_with_retry(|endpoint| {
                 let message = message.clone();
-                async move { counter.gateway.submit_packed(message).await }
+                async move { endpoint.gateway.submit_packed(message).await }
             })
             .await;
         let results = records::unpack_results(&reply.results).unwrap_or_default();
-        let answered_ms = self.client.street.story.milliseconds();
-        let mut history = lock(&self.client.street.history);
-        for (place, result) in places.iter().zip(&results) {
-            history.orders[*place].answer.get_or_insert((answered_ms, *result));
+        let responded_ms = self.client.context.trace.elapsed_ms();
+        let mut history = lock(&self.client.context.history);
+        for (index, result) in indices.iter().zip(&results) {
+            history.transfers[*index].response.get_or_insert((responded_ms, *result));
         }
         drop(history);
         let status = |number| CreateTransferStatus::from_number(number).map(ItemStatus::Transfer);
         let outcome = |result: &records::PackedResult| {
             Some(Outcome { timestamp: result.timestamp, status: status(result.status)? })
         };
-        let answers: Option<Answers> = results.iter().map(outcome).collect();
-        answers.expect("a cluster answers in words of this release")
+        let responses: Option<ItemOutcomes> = results.iter().map(outcome).collect();
+        responses.expect("a cluster answers in words of this release")
     }
 
     /// Their places in the history.
-    fn note(&self, transfers: &[Transfer]) -> Vec<usize> {
-        let asked_ms = self.client.street.story.milliseconds();
-        let mut history = lock(&self.client.street.history);
-        let mut place_of = |transfer: &Transfer| {
-            let known = history.orders.iter().position(|order| order.transfer.id == transfer.id);
-            known.unwrap_or_else(|| {
-                let place = history.orders.len();
-                let chain = place..place + 1;
-                history.orders.push(AskedTransfer { transfer: *transfer, asked_ms, answer: None, chain });
-                place
+    fn record_transfers(&self, transfers: &[Transfer]) -> Vec<usize> {
+        let requested_ms = self.client.context.trace.elapsed_ms();
+        let mut history = lock(&self.client.context.history);
+        let mut index_of = |transfer: &Transfer| {
+            let existing = history.transfers.iter().position(|submitted| submitted.transfer.id == transfer.id);
+            existing.unwrap_or_else(|| {
+                let index = history.transfers.len();
+                let chain = index..index + 1;
+                history.transfers.push(SubmittedTransfer { transfer: *transfer, requested_ms, response: None, chain });
+                index
             })
         };
-        transfers.iter().map(&mut place_of).collect()
+        transfers.iter().map(&mut index_of).collect()
     }
 
     /// The file is cut off, but a last command of it may be on its way.
-    fn leave(&mut self, transfers: Vec<Transfer>) {
-        let node = self.client.dice.index(lock(&self.client.street.counters).len());
-        let counter = lock(&self.client.street.counters)[node].clone();
-        let Some(counter) = counter.filter(|_| self.client.dice.happens(700_000)) else { return };
-        self.note(&transfers);
-        self.client.street.story.mark("a command of a payment file came late");
-        self.late.push(tokio::spawn(async move {
-            let call = counter.gateway.submit_packed(packed(&transfers));
+    fn orphan_command(&mut self, transfers: Vec<Transfer>) {
+        let node = self.client.rng.index(lock(&self.client.context.endpoints).len());
+        let endpoint = lock(&self.client.context.endpoints)[node].clone();
+        let Some(endpoint) = endpoint.filter(|_| self.client.rng.chance(700_000)) else { return };
+        self.record_transfers(&transfers);
+        self.client.context.trace.cover("a command of a payment file came late");
+        self.orphaned.push(tokio::spawn(async move {
+            let call = endpoint.gateway.submit_packed(packed(&transfers));
             tokio::select! {
                 biased;
-                () = counter.life.ended() => {}
-                _late = tokio::time::timeout(LATE, call) => {}
+                () = endpoint.disk_session.ended() => {}
+                _result = tokio::time::timeout(ORPHAN_TIMEOUT, call) => {}
             }
         }));
     }
@@ -370,8 +370,8 @@ fn packed(transfers: &[Transfer]) -> wire::PackedBatch {
 
 impl SimClient {
     /// A customer of any shard.
-    fn drawn(&mut self) -> AccountId {
-        let circle = self.dice.index(self.street.circles.len());
-        self.somebody_of(circle)
+    fn random_customer(&mut self) -> AccountId {
+        let shard = self.rng.index(self.context.accounts_by_shard.len());
+        self.random_account_on(shard)
     }
 }

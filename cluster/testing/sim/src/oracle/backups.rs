@@ -1,17 +1,17 @@
 //! A backup, taken while everything goes wrong, restores to right books: what was on its way between shards is brought to
 //! its end in them, and then money is nowhere lost and nowhere twice.
 
-use crate::sim_cluster::Counter;
-use crate::story::Story;
+use crate::sim_cluster::ClientEndpoint;
+use crate::trace::Trace;
 use bytes::Bytes;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::{AccountId, CreateTransferStatus as Status};
 use fen_cluster::gateway::backup_check::open_in_memory;
-use fen_cluster::shard::books::ShardBooks;
-use fen_cluster::shard::crossing::orders::{self, LegEnd, kind};
-use fen_cluster::shard::crossing::table::{Crossing, Stage};
+use fen_cluster::shard::books::ShardLedger;
+use fen_cluster::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
+use fen_cluster::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use fen_net::Release;
 use std::collections::BTreeMap;
 use tonic::Request;
@@ -21,35 +21,35 @@ use zerocopy::IntoBytes;
 const STEPS_MAX: usize = 100_000;
 
 /// Takes a snapshot at one node, and judges it; in words, why there is none.
-pub async fn try_one(counter: &Counter, story: &Story) -> Result<(), String> {
-    let gateway = &counter.gateway;
+pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<(), String> {
+    let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
     let books = open_in_memory(gateway, &snapshot, Release::NEXT.behaviour).await?;
-    story.mark("a backup was opened");
+    trace.cover("a backup was opened");
     if !snapshot.faults.is_empty() {
-        story.fail(&format!("a backup says that the books are wrong: {:?}", snapshot.faults));
+        trace.fail(&format!("a backup says that the books are wrong: {:?}", snapshot.faults));
     }
-    judge(books, story);
+    check_restored(books, trace);
     Ok(())
 }
 
 /// Brings what is on its way in these books, which are of one moment, to its end, and adds them up.
-pub fn judge(mut all: Vec<ShardBooks>, story: &Story) {
+pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
     // Customers who have moved are found by the directory, which is not asked here.
-    if all.iter().any(|books| books.slot_ownership().is_some()) {
+    if shards.iter().any(|books| books.slot_ownership().is_some()) {
         return;
     }
-    for source in 0..all.len() {
+    for source in 0..shards.len() {
         for _step in 0..STEPS_MAX {
-            let Some((_, crossing)) = all[source].due_after(0, 1).pop() else { break };
-            if let Err(fault) = take_step(&mut all, source, &crossing) {
-                return story.fail(&format!("a restored backup: {fault}"));
+            let Some((_, transfer)) = shards[source].due_after(0, 1).pop() else { break };
+            if let Err(fault) = take_step(&mut shards, source, &transfer) {
+                return trace.fail(&format!("a restored backup: {fault}"));
             }
         }
     }
     let mut sums: BTreeMap<AccountId, (u128, u128)> = BTreeMap::new();
-    for books in &all {
+    for books in &shards {
         let accounts = fen_ledger::reports::accounts(books.shard().book());
         for account in accounts.filter(|account| is_clearing(account.id)) {
             let sum = sums.entry(account.id).or_default();
@@ -57,12 +57,12 @@ pub fn judge(mut all: Vec<ShardBooks>, story: &Story) {
             sum.1 += account.credits_posted.get();
         }
         for fault in books.shard().audit().faults {
-            story.fail(&format!("a restored backup: {fault}"));
+            trace.fail(&format!("a restored backup: {fault}"));
         }
     }
     for (account, (debits, credits)) in sums {
         if debits != credits {
-            story.fail(&format!(
+            trace.fail(&format!(
                 "a restored backup: clearing account {account:?} was debited {debits} and credited {credits}"
             ));
         }
@@ -70,33 +70,33 @@ pub fn judge(mut all: Vec<ShardBooks>, story: &Story) {
 }
 
 /// Takes the next step of a crossing in the books of both shards, as their leaders would.
-fn take_step(all: &mut [ShardBooks], source: usize, crossing: &Crossing) -> Result<(), String> {
-    let target = usize::try_from(crossing.target).unwrap_or(0).wrapping_sub(1);
-    let pair = (u32::try_from(source).unwrap_or(0) + 1, crossing.target);
-    if target >= all.len() {
-        return Err(format!("there is no shard {}", crossing.target));
+fn take_step(shards: &mut [ShardLedger], source: usize, transfer: &CrossShardTransfer) -> Result<(), String> {
+    let target = usize::try_from(transfer.target).unwrap_or(0).wrapping_sub(1);
+    let pair = (u32::try_from(source).unwrap_or(0) + 1, transfer.target);
+    if target >= shards.len() {
+        return Err(format!("there is no shard {}", transfer.target));
     }
-    if crossing.stage() == Stage::Out {
-        let verdicts = apply(&mut all[target], kind::IN, &orders::with_ends(pair, &[crossing.asked]))?;
-        return apply(&mut all[source], kind::DECIDE, &verdicts).map(|_| ());
+    if transfer.stage() == Stage::Out {
+        let decisions = apply(&mut shards[target], kind::IN, &steps::encode_step(pair, &[transfer.transfer]))?;
+        return apply(&mut shards[source], kind::DECIDE, &decisions).map(|_| ());
     }
-    let end = match crossing.stage() {
-        Stage::Posting => LegEnd::post(crossing.asked.id, crossing.posted),
-        Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(crossing.asked.id),
+    let end = match transfer.stage() {
+        Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
+        Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(transfer.transfer.id),
     };
-    let answer = apply(&mut all[target], kind::END, &orders::with_ends(pair, &[end]))?;
-    let result = records::unpack_results(&answer).unwrap_or_default();
+    let response = apply(&mut shards[target], kind::END, &steps::encode_step(pair, &[end]))?;
+    let result = records::unpack_results(&response).unwrap_or_default();
     let status = result.first().and_then(|result| Status::from_number(result.status));
     if !matches!(status, Some(Status::Created | Status::Exists)) {
         return Err(format!("a leg cannot be ended: {status:?}"));
     }
-    apply(&mut all[source], kind::ENDED, crossing.asked.id.as_bytes()).map(|_| ())
+    apply(&mut shards[source], kind::ENDED, transfer.transfer.id.as_bytes()).map(|_| ())
 }
 
-fn apply(books: &mut ShardBooks, number: u16, body: &[u8]) -> Result<Bytes, String> {
+fn apply(books: &mut ShardLedger, command_kind: u16, body: &[u8]) -> Result<Bytes, String> {
     let mut aligned = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
-    let body_there = &mut aligned.as_mut_bytes()[..body.len()];
-    body_there.copy_from_slice(body);
+    let aligned_body = &mut aligned.as_mut_bytes()[..body.len()];
+    aligned_body.copy_from_slice(body);
     // No time passes: what is reserved stays so.
-    books.apply(0, number, body_there).map_err(|fault| fault.to_string())
+    books.apply(0, command_kind, aligned_body).map_err(|fault| fault.to_string())
 }

@@ -5,7 +5,7 @@
 //! asked and answered. Large ones are left to the exact judge: a search may take exponential time.
 
 use crate::clients::{History, status_of};
-use crate::story::Story;
+use crate::trace::Trace;
 use fen_book::{AccountId, CreateTransferStatus as Status, TransferFlags};
 use std::collections::BTreeMap;
 use todc_utils::linearizability::WGLChecker;
@@ -13,14 +13,14 @@ use todc_utils::linearizability::history::{Action, History as Acts};
 use todc_utils::specifications::Specification;
 
 /// The most payments and readings of one account that are searched.
-const ACTS_MAX: usize = 24;
+const OPERATIONS_MAX: usize = 24;
 
 /// Debits and credits posted.
 type RegisterSums = (u128, u128);
 
 /// What was done with a register.
 #[derive(Clone, Copy, Debug)]
-enum RegisterAct {
+enum RegisterOperation {
     Add(RegisterSums),
     Read(RegisterSums),
 }
@@ -29,47 +29,47 @@ struct Register;
 
 impl Specification for Register {
     type State = RegisterSums;
-    type Operation = RegisterAct;
+    type Operation = RegisterOperation;
 
     fn init() -> RegisterSums {
         (0, 0)
     }
 
-    fn apply(act: &RegisterAct, sums: &RegisterSums) -> (bool, RegisterSums) {
-        match act {
-            RegisterAct::Add(more) => (true, (sums.0 + more.0, sums.1 + more.1)),
-            RegisterAct::Read(seen) => (seen == sums, *sums),
+    fn apply(operation: &RegisterOperation, sums: &RegisterSums) -> (bool, RegisterSums) {
+        match operation {
+            RegisterOperation::Add(delta) => (true, (sums.0 + delta.0, sums.1 + delta.1)),
+            RegisterOperation::Read(seen) => (seen == sums, *sums),
         }
     }
 }
 
 /// An act, and when it was asked and answered.
-type Timed = (RegisterAct, u64, u64);
+type TimedOperation = (RegisterOperation, u64, u64);
 
 /// What was done with each account that was read.
-fn registers(history: &History) -> BTreeMap<AccountId, Vec<Timed>> {
-    let mut registers: BTreeMap<AccountId, Vec<Timed>> = BTreeMap::new();
-    for reading in &history.readings {
-        let act = (RegisterAct::Read(reading.posted), reading.asked_ms, reading.answered_ms);
-        registers.entry(reading.account).or_default().push(act);
+fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
+    let mut registers: BTreeMap<AccountId, Vec<TimedOperation>> = BTreeMap::new();
+    for read in &history.readings {
+        let operation = (RegisterOperation::Read(read.posted), read.requested_ms, read.responded_ms);
+        registers.entry(read.account).or_default().push(operation);
     }
-    for order in &history.orders {
-        let transfer = &order.transfer;
-        let moves =
+    for request in &history.transfers {
+        let transfer = &request.transfer;
+        let moves_money =
             !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
-        let Some((answered_ms, result)) = order.answer.filter(|_| moves) else { continue };
+        let Some((responded_ms, result)) = request.response.filter(|_| moves_money) else { continue };
         // A chain that an earlier attempt posted says so at one member, and leaves the others aside.
-        let mut chain = history.orders[order.chain.clone()].iter().filter_map(|member| member.answer);
-        let was_posted = chain.any(|(_, told)| status_of(told) == Some(Status::Exists));
+        let mut chain = history.transfers[request.chain.clone()].iter().filter_map(|member| member.response);
+        let was_posted = chain.any(|(_, member_result)| status_of(member_result) == Some(Status::Exists));
         if status_of(result) != Some(Status::Created) && !was_posted {
             continue;
         }
         let amount = transfer.amount.get();
-        for (account, more) in
+        for (account, delta) in
             [(transfer.debit_account_id, (amount, 0)), (transfer.credit_account_id, (0, amount))]
         {
             if let Some(register) = registers.get_mut(&account) {
-                register.push((RegisterAct::Add(more), order.asked_ms, answered_ms));
+                register.push((RegisterOperation::Add(delta), request.requested_ms, responded_ms));
             }
         }
     }
@@ -77,24 +77,24 @@ fn registers(history: &History) -> BTreeMap<AccountId, Vec<Timed>> {
 }
 
 /// Searches every small history for an order.
-pub fn judge_registers(story: &Story, history: &History) {
-    for (account, acts) in registers(history) {
-        if acts.len() > ACTS_MAX {
+pub fn check_registers(trace: &Trace, history: &History) {
+    for (account, operations) in registers(history) {
+        if operations.len() > OPERATIONS_MAX {
             continue;
         }
         // Within one millisecond nobody knows which was first: questions count as early, answers as late.
         let calls =
-            acts.iter().zip(0..).map(|((act, asked_ms, _), who)| (*asked_ms, 0, who, Action::Call(*act)));
-        let answers =
-            acts.iter().zip(0..).map(|((act, _, at_ms), who)| (*at_ms, 1, who, Action::Response(*act)));
-        let mut all: Vec<(u64, u8, usize, Action<RegisterAct>)> = calls.chain(answers).collect();
-        all.sort_by_key(|(at_ms, is_answer, who, _)| (*at_ms, *is_answer, *who));
-        let all = all.into_iter().map(|(_, _, who, action)| (who, action)).collect();
-        if WGLChecker::<Register>::is_linearizable(Acts::from_actions(all)) {
-            story.mark("a small history was found in order");
+            operations.iter().zip(0..).map(|((operation, requested_ms, _), process)| (*requested_ms, 0, process, Action::Call(*operation)));
+        let responses =
+            operations.iter().zip(0..).map(|((operation, _, at_ms), process)| (*at_ms, 1, process, Action::Response(*operation)));
+        let mut actions: Vec<(u64, u8, usize, Action<RegisterOperation>)> = calls.chain(responses).collect();
+        actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
+        let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();
+        if WGLChecker::<Register>::is_linearizable(Acts::from_actions(actions)) {
+            trace.cover("a small history was found in order");
         } else {
             // With when each was asked and answered, so that the story says what cannot be.
-            story.fail(&format!("no order of what was done with account {account:?} explains it: {acts:?}"));
+            trace.fail(&format!("no order of what was done with account {account:?} explains it: {operations:?}"));
         }
     }
 }

@@ -6,13 +6,13 @@
 //! the leg moved money, both sides moved the same; where it was refused, or the reservation has lapsed, both sides
 //! released theirs. Whatever contradicts this, or the client's answer, is a failure of the run.
 
-use crate::clients::{AskedTransfer, ENDS, History, status_of};
+use crate::clients::{SubmittedTransfer, POST_OR_VOID, History, status_of};
 use crate::oracle::shard_of_account;
 use crate::sim_cluster::SimCluster;
-use crate::story::Story;
+use crate::trace::Trace;
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::{
-    AccountId, CreateTransferStatus as Status, Stamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    AccountId, CreateTransferStatus as Status, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::directory::Directory;
 use fen_raft::GroupId;
@@ -20,13 +20,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long a node may take to let somebody look into its machine.
-const LOOKING: Duration = Duration::from_secs(10);
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What one shard's book was asked, and what it must have said.
 #[derive(Clone, Debug)]
 pub struct TrailEvent {
     /// The stamp of the last of them. A refused leg leaves the stamp of the transfer before it.
-    pub stamp: Stamp,
+    pub timestamp: Timestamp,
     /// A chain, or a transfer that stands alone, as the book was asked.
     pub transfers: Vec<Transfer>,
     /// The book's words.
@@ -34,7 +34,7 @@ pub struct TrailEvent {
     /// When the client asked and was answered, in virtual milliseconds; nobody asks for what lapses.
     pub window: Option<(u64, u64)>,
     /// Whether it left a mark behind another record instead of a record.
-    pub is_mark: bool,
+    pub is_marker: bool,
 }
 
 /// A payment to another shard: reserved at a moment that no record tells, until its payee's shard had decided.
@@ -47,7 +47,7 @@ pub struct SentPayment {
     /// When the client asked and was answered, in virtual milliseconds.
     pub window: (u64, u64),
     /// The stamp of its record; none where it was refused.
-    pub posted: Option<Stamp>,
+    pub posted: Option<Timestamp>,
 }
 
 /// See the module.
@@ -58,14 +58,14 @@ pub struct Trail {
     /// By payer's shard, what had one record on each side.
     pub sent: BTreeMap<u32, Vec<SentPayment>>,
     /// For each order under which stamp it was posted, if it was.
-    pub posted: Vec<Option<Stamp>>,
+    pub posted: Vec<Option<Timestamp>>,
 }
 
 /// Where an order goes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum OrderRoute {
-    On(u32),
-    Across(u32, u32),
+enum TransferRoute {
+    Local(u32),
+    CrossShard(u32, u32),
 }
 
 fn clearing(source: u32, target: u32, transfer: &Transfer) -> AccountId {
@@ -73,55 +73,55 @@ fn clearing(source: u32, target: u32, transfer: &Transfer) -> AccountId {
 }
 
 struct Tracer<'a> {
-    story: &'a Story,
+    run_trace: &'a Trace,
     history: &'a History,
     directory: &'a Directory,
     records: BTreeMap<(u32, TransferId), Transfer>,
     /// By reservation, the order that posted or voided it.
-    ended_by: BTreeMap<TransferId, usize>,
+    resolved_by: BTreeMap<TransferId, usize>,
     trail: Trail,
 }
 
 /// Follows every order.
-pub async fn follow(sim_cluster: &SimCluster, history: &History) -> Trail {
-    let Some(place) = sim_cluster.places.iter().find_map(|place| place.running.as_ref()) else {
+pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
+    let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running.as_ref()) else {
         return Trail::default();
     };
-    let directory = place.0.office().router.directory();
+    let directory = index.0.context().router.directory();
     let mut tracer = Tracer {
-        story: &sim_cluster.story,
+        run_trace: &sim_cluster.trace,
         history,
         directory: &directory,
         records: BTreeMap::new(),
-        ended_by: BTreeMap::new(),
-        trail: Trail { posted: vec![None; history.orders.len()], ..Trail::default() },
+        resolved_by: BTreeMap::new(),
+        trail: Trail { posted: vec![None; history.transfers.len()], ..Trail::default() },
     };
-    if sim_cluster.has_grown {
-        tracer.believe_answers();
+    if sim_cluster.has_split {
+        tracer.trust_responses();
         return tracer.trail;
     }
     let mut steps = BTreeSet::new();
-    for order in &history.orders {
-        if let Some(OrderRoute::Across(source, target)) = tracer.way(&order.transfer) {
-            let id = order.transfer.id;
+    for request in &history.transfers {
+        if let Some(TransferRoute::CrossShard(source, target)) = tracer.route(&request.transfer) {
+            let id = request.transfer.id;
             steps.extend([(source, id), (source, step_id(id, Step::Settle)), (target, id)]);
             steps.extend([(target, step_id(id, Step::Leg)), (target, step_id(id, Step::LegEnd))]);
         }
     }
     tracer.records = records_of(sim_cluster, &steps).await;
-    for (place, order) in history.orders.iter().enumerate() {
-        let status = order.answer.and_then(|(_, result)| status_of(result));
-        if order.transfer.flags.intersects(ENDS) && matches!(status, Some(Status::Created | Status::Exists)) {
-            tracer.ended_by.insert(order.transfer.pending_id, place);
+    for (index, request) in history.transfers.iter().enumerate() {
+        let status = request.response.and_then(|(_, result)| status_of(result));
+        if request.transfer.flags.intersects(POST_OR_VOID) && matches!(status, Some(Status::Created | Status::Exists)) {
+            tracer.resolved_by.insert(request.transfer.pending_id, index);
         }
     }
-    for (place, order) in history.orders.iter().enumerate() {
-        if order.chain.start == place {
-            tracer.trace(&history.orders[order.chain.clone()], place);
+    for (index, request) in history.transfers.iter().enumerate() {
+        if request.chain.start == index {
+            tracer.trace(&history.transfers[request.chain.clone()], index);
         }
     }
     for events in tracer.trail.events.values_mut() {
-        events.sort_by_key(|event| (event.stamp, event.is_mark));
+        events.sort_by_key(|event| (event.timestamp, event.is_marker));
     }
     tracer.trail
 }
@@ -133,32 +133,32 @@ async fn records_of(
 ) -> BTreeMap<(u32, TransferId), Transfer> {
     let mut records = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {
-        let ids: Vec<TransferId> = steps.iter().filter(|(of, _)| *of == shard).map(|(_, id)| *id).collect();
-        let honest = sim_cluster.places.iter().filter(|place| !place.disk_lied);
+        let ids: Vec<TransferId> = steps.iter().filter(|(step_shard, _)| *step_shard == shard).map(|(_, id)| *id).collect();
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
         let mut proposers =
-            honest.filter_map(|place| place.running.as_ref()?.0.office().router.proposer(GroupId(shard)));
+            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
-        let looked = proposer.group().peek(move |machine| {
+        let inspection = proposer.group().read_local(move |machine| {
             let found = |id: TransferId| (id, machine.shard().find_record(id).ok().flatten());
             ids.into_iter().map(found).collect::<Vec<_>>()
         });
-        match tokio::time::timeout(LOOKING, looked).await {
+        match tokio::time::timeout(INSPECT_TIMEOUT, inspection).await {
             Ok(Ok(found)) => {
-                let there = found.into_iter().filter_map(|(id, record)| Some(((shard, id), record?)));
-                records.extend(there);
+                let existing = found.into_iter().filter_map(|(id, record)| Some(((shard, id), record?)));
+                records.extend(existing);
             }
-            Ok(Err(_)) | Err(_) => sim_cluster.story.fail(&format!("shard {shard} lets nobody look into it")),
+            Ok(Err(_)) | Err(_) => sim_cluster.trace.fail(&format!("shard {shard} lets nobody look into it")),
         }
     }
     records
 }
 
 impl Tracer<'_> {
-    fn way(&self, transfer: &Transfer) -> Option<OrderRoute> {
+    fn route(&self, transfer: &Transfer) -> Option<TransferRoute> {
         let shard = |account| shard_of_account(self.directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {
-            (Some(source), Some(target)) if source != target => Some(OrderRoute::Across(source, target)),
-            (Some(shard), _) | (None, Some(shard)) => Some(OrderRoute::On(shard)),
+            (Some(source), Some(target)) if source != target => Some(TransferRoute::CrossShard(source, target)),
+            (Some(shard), _) | (None, Some(shard)) => Some(TransferRoute::Local(shard)),
             (None, None) => None,
         }
     }
@@ -167,254 +167,254 @@ impl Tracer<'_> {
         self.trail.events.entry(shard).or_default().push(event);
     }
 
-    fn fail(&self, transfer: &Transfer, words: &str) {
-        self.story.fail(&format!("transfer {}: {words}", transfer.id.get()));
+    fn fail(&self, transfer: &Transfer, message: &str) {
+        self.run_trace.fail(&format!("transfer {}: {message}", transfer.id.get()));
     }
 
     /// Where customers have moved to another shard, nobody can say by today's directory which shard was asked: only what was
     /// posted is known, not in which order.
-    fn believe_answers(&mut self) {
+    fn trust_responses(&mut self) {
         let history = self.history;
-        for (first, order) in
-            history.orders.iter().enumerate().filter(|(place, order)| order.chain.start == *place)
+        for (first, request) in
+            history.transfers.iter().enumerate().filter(|(index, request)| request.chain.start == *index)
         {
-            let orders = &history.orders[order.chain.clone()];
-            let told = |order: &AskedTransfer| {
-                order.answer.and_then(|(_, result)| Some((result.timestamp, status_of(result)?)))
+            let requests = &history.transfers[request.chain.clone()];
+            let results = |request: &SubmittedTransfer| {
+                request.response.and_then(|(_, result)| Some((result.timestamp, status_of(result)?)))
             };
-            let told: Vec<(Stamp, Status)> = orders.iter().filter_map(told).collect();
-            if told.len() != orders.len() {
-                self.fail(&order.transfer, "it was never answered, or with a status that is none");
-            } else if told.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
-                self.trace_at_home(0, orders, first, &told, (0, u64::MAX));
+            let results: Vec<(Timestamp, Status)> = requests.iter().filter_map(results).collect();
+            if results.len() != requests.len() {
+                self.fail(&request.transfer, "it was never answered, or with a status that is none");
+            } else if results.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
+                self.trace_local(0, requests, first, &results, (0, u64::MAX));
             }
         }
         self.trail.events.clear();
     }
 
     /// A chain, or an order that stands alone.
-    fn trace(&mut self, orders: &[AskedTransfer], first: usize) {
-        let mut answers = Vec::with_capacity(orders.len());
-        for order in orders {
-            let answer = order.answer.and_then(|(at, result)| Some((at, result, status_of(result)?)));
-            let Some(answer) = answer else {
-                return self.fail(&order.transfer, "it was never answered, or with a status that is none");
+    fn trace(&mut self, requests: &[SubmittedTransfer], first: usize) {
+        let mut responses = Vec::with_capacity(requests.len());
+        for request in requests {
+            let response = request.response.and_then(|(at, result)| Some((at, result, status_of(result)?)));
+            let Some(response) = response else {
+                return self.fail(&request.transfer, "it was never answered, or with a status that is none");
             };
-            answers.push(answer);
+            responses.push(response);
         }
-        let ways: Vec<OrderRoute> = orders.iter().filter_map(|order| self.way(&order.transfer)).collect();
-        if ways.len() != orders.len() {
-            return self.fail(&orders[0].transfer, "it has no shard");
+        let routes: Vec<TransferRoute> = requests.iter().filter_map(|request| self.route(&request.transfer)).collect();
+        if routes.len() != requests.len() {
+            return self.fail(&requests[0].transfer, "it has no shard");
         }
-        let (answered_ms, result, status) = answers[0];
-        let window = (orders[0].asked_ms, answered_ms);
-        let apart = ways.iter().any(|way| *way != ways[0] || matches!(way, OrderRoute::Across(..)));
-        match ways[0] {
-            _ if orders.len() > 1 && apart => {
-                self.story.mark("a chain over several shards was refused");
-                if answers.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
-                    self.fail(&orders[0].transfer, "a chain over several shards is not refused as such");
+        let (responded_ms, result, status) = responses[0];
+        let window = (requests[0].requested_ms, responded_ms);
+        let spans_shards = routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
+        match routes[0] {
+            _ if requests.len() > 1 && spans_shards => {
+                self.run_trace.cover("a chain over several shards was refused");
+                if responses.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
+                    self.fail(&requests[0].transfer, "a chain over several shards is not refused as such");
                 }
             }
-            OrderRoute::On(shard) => {
-                let told: Vec<(Stamp, Status)> =
-                    answers.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
-                self.trace_at_home(shard, orders, first, &told, window);
+            TransferRoute::Local(shard) => {
+                let results: Vec<(Timestamp, Status)> =
+                    responses.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
+                self.trace_local(shard, requests, first, &results, window);
             }
-            OrderRoute::Across(source, target) if orders[0].transfer.flags.intersects(ENDS) => {
+            TransferRoute::CrossShard(source, target) if requests[0].transfer.flags.intersects(POST_OR_VOID) => {
                 // On the source the clearing account stands for the payee.
-                let mut order = orders[0].clone();
-                let clearing = clearing(source, target, &order.transfer);
-                order.transfer.credit_account_id = clearing;
-                self.trace_at_home(source, &[order], first, &[(result.timestamp, status)], window);
+                let mut request = requests[0].clone();
+                let clearing = clearing(source, target, &request.transfer);
+                request.transfer.credit_account_id = clearing;
+                self.trace_local(source, &[request], first, &[(result.timestamp, status)], window);
             }
-            OrderRoute::Across(source, target) => {
-                let order = &orders[0];
-                self.trace_across((source, target), order, first, (result.timestamp, status), window);
+            TransferRoute::CrossShard(source, target) => {
+                let request = &requests[0];
+                self.trace_cross_shard((source, target), request, first, (result.timestamp, status), window);
             }
         }
     }
 
-    fn trace_at_home(
+    fn trace_local(
         &mut self,
         shard: u32,
-        orders: &[AskedTransfer],
+        requests: &[SubmittedTransfer],
         first: usize,
-        told: &[(Stamp, Status)],
+        results: &[(Timestamp, Status)],
         window: (u64, u64),
     ) {
         // Refused by an earlier attempt, nobody knows when: it changed no balance.
-        if told.iter().any(|(_, status)| *status == Status::IdAlreadyFailed) {
-            return self.story.mark("a lost refusal was found again as `id_already_failed`");
+        if results.iter().any(|(_, status)| *status == Status::IdAlreadyFailed) {
+            return self.run_trace.cover("a lost refusal was found again as `id_already_failed`");
         }
         // Posted by an earlier attempt, whose answer was lost. A chain says so once, and stops there.
-        let known = told.iter().position(|(_, status)| *status == Status::Exists);
-        let (last, expected) = match known {
-            Some(place) => {
-                self.story.mark("a lost answer was found again as `exists`");
-                let behind = u64::try_from(orders.len() - 1 - place).unwrap_or(0);
-                let last = Stamp::new(told[place].0.get() + behind);
-                (last, vec![Status::Created; orders.len()])
+        let existing_index = results.iter().position(|(_, status)| *status == Status::Exists);
+        let (last, expected) = match existing_index {
+            Some(index) => {
+                self.run_trace.cover("a lost answer was found again as `exists`");
+                let following = u64::try_from(requests.len() - 1 - index).unwrap_or(0);
+                let last = Timestamp::new(results[index].0.get() + following);
+                (last, vec![Status::Created; requests.len()])
             }
-            None => (told[told.len() - 1].0, told.iter().map(|(_, status)| *status).collect()),
+            None => (results[results.len() - 1].0, results.iter().map(|(_, status)| *status).collect()),
         };
         let posted = expected.iter().all(|status| *status == Status::Created);
-        if orders.len() > 1 {
-            self.story.mark(if posted { "a chain was posted" } else { "a chain was refused" });
+        if requests.len() > 1 {
+            self.run_trace.cover(if posted { "a chain was posted" } else { "a chain was refused" });
         }
-        for (member, order) in orders.iter().enumerate() {
-            let behind = u64::try_from(orders.len() - 1 - member).unwrap_or(0);
-            let stamp = Stamp::new(last.get() - behind);
+        for (member, request) in requests.iter().enumerate() {
+            let following = u64::try_from(requests.len() - 1 - member).unwrap_or(0);
+            let timestamp = Timestamp::new(last.get() - following);
             if expected[member] == Status::Created {
-                self.trail.posted[first + member] = Some(stamp);
+                self.trail.posted[first + member] = Some(timestamp);
             }
-            let reserves = order.transfer.flags.contains(TransferFlags::PENDING);
-            self.story.mark(match (posted, reserves) {
+            let reserves = request.transfer.flags.contains(TransferFlags::PENDING);
+            self.run_trace.cover(match (posted, reserves) {
                 (true, true) => "money was reserved",
                 (true, false) => "money moved",
                 (false, _) => "a transfer was refused",
             });
         }
-        let transfers = orders.iter().map(|order| order.transfer).collect();
+        let transfers = requests.iter().map(|request| request.transfer).collect();
         self.add(
             shard,
-            TrailEvent { stamp: last, transfers, expected, window: Some(window), is_mark: false },
+            TrailEvent { timestamp: last, transfers, expected, window: Some(window), is_marker: false },
         );
     }
 
     /// A transfer from shard to shard, by the records of its steps.
-    fn trace_across(
+    fn trace_cross_shard(
         &mut self,
         (source, target): (u32, u32),
-        order: &AskedTransfer,
-        place: usize,
-        (told_at, told): (Stamp, Status),
+        request: &SubmittedTransfer,
+        index: usize,
+        (client_timestamp, client_status): (Timestamp, Status),
         window: (u64, u64),
     ) {
-        let asked = order.transfer;
-        let hold = self.records.get(&(source, asked.id)).filter(|record| record.is_transfer());
+        let requested = request.transfer;
+        let hold = self.records.get(&(source, requested.id)).filter(|record| record.is_transfer());
         let is_reserved = hold.is_some_and(|hold| hold.flags.contains(TransferFlags::PENDING));
-        if !asked.flags.contains(TransferFlags::PENDING) && !is_reserved {
-            return self.trace_payment((source, target), order, place, (told_at, told), window);
+        if !requested.flags.contains(TransferFlags::PENDING) && !is_reserved {
+            return self.trace_payment((source, target), request, index, (client_timestamp, client_status), window);
         }
-        let clearing = clearing(source, target, &asked);
+        let clearing = clearing(source, target, &requested);
         let hold = Transfer {
             credit_account_id: clearing,
-            flags: asked.flags.with(TransferFlags::PENDING),
-            ..asked
+            flags: requested.flags.with(TransferFlags::PENDING),
+            ..requested
         };
         let record = |tracer: &Self, shard, id| tracer.records.get(&(shard, id)).copied();
-        let leg_record = record(self, target, step_id(asked.id, Step::Leg));
-        let alone = |stamp, transfer, status, window| TrailEvent {
-            stamp,
+        let leg_record = record(self, target, step_id(requested.id, Step::Leg));
+        let single_event = |timestamp, transfer, status, window| TrailEvent {
+            timestamp,
             transfers: vec![transfer],
             expected: vec![status],
             window,
-            is_mark: false,
+            is_marker: false,
         };
-        let Some(held) = record(self, source, asked.id).filter(Transfer::is_transfer) else {
-            if leg_record.is_some() || matches!(told, Status::Created | Status::Exists) {
-                return self.fail(&asked, "it was posted, and nothing was reserved for it");
+        let Some(held) = record(self, source, requested.id).filter(Transfer::is_transfer) else {
+            if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
+                return self.fail(&requested, "it was posted, and nothing was reserved for it");
             }
-            self.story.mark("a transfer between shards was refused by the payer's");
-            if told != Status::IdAlreadyFailed {
-                self.add(source, alone(told_at, hold, told, Some(window)));
+            self.run_trace.cover("a transfer between shards was refused by the payer's");
+            if client_status != Status::IdAlreadyFailed {
+                self.add(source, single_event(client_timestamp, hold, client_status, Some(window)));
             }
             return;
         };
-        self.add(source, alone(held.timestamp, hold, Status::Created, Some(window)));
+        self.add(source, single_event(held.timestamp, hold, Status::Created, Some(window)));
         let Some(leg_record) = leg_record else {
-            return self.fail(&asked, "it was reserved, and never decided");
+            return self.fail(&requested, "it was reserved, and never decided");
         };
         let leg = Transfer {
-            id: step_id(asked.id, Step::Leg),
+            id: step_id(requested.id, Step::Leg),
             debit_account_id: clearing,
             timeout: TimeoutSeconds::ZERO,
-            ..asked
+            ..requested
         };
         if leg_record.is_transfer() {
-            self.add(target, alone(leg_record.timestamp, leg, Status::Created, Some(window)));
-            if !matches!(told, Status::Created | Status::Exists) || told_at != held.timestamp {
-                self.fail(&asked, &format!("it was posted, and its client heard {told}"));
+            self.add(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
+            if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != held.timestamp {
+                self.fail(&requested, &format!("it was posted, and its client heard {client_status}"));
             }
-            self.trail.posted[place] = Some(held.timestamp);
+            self.trail.posted[index] = Some(held.timestamp);
         } else {
-            let kept = u16::try_from(leg_record.user_data_32).ok().and_then(Status::from_number);
-            let why = kept.unwrap_or(Status::IdAlreadyFailed);
-            let refused = alone(leg_record.timestamp, leg, why, None);
-            self.add(target, TrailEvent { is_mark: true, ..refused });
-            if told != why && told != Status::IdAlreadyFailed {
-                self.fail(&asked, &format!("its payee's shard said {why}, and its client heard {told}"));
+            let stored_status = u16::try_from(leg_record.user_data_32).ok().and_then(Status::from_number);
+            let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
+            let rejected = single_event(leg_record.timestamp, leg, rejection_status, None);
+            self.add(target, TrailEvent { is_marker: true, ..rejected });
+            if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
+                self.fail(&requested, &format!("its payee's shard said {rejection_status}, and its client heard {client_status}"));
             }
-            self.story.mark("a transfer between shards was refused by the payee's");
+            self.run_trace.cover("a transfer between shards was refused by the payee's");
         }
-        self.trace_settling((source, target), &asked, leg_record.is_transfer(), window);
+        self.trace_settlement((source, target), &requested, leg_record.is_transfer(), window);
     }
 
     /// A payment from shard to shard that has one record on each side.
     fn trace_payment(
         &mut self,
         (source, target): (u32, u32),
-        order: &AskedTransfer,
-        place: usize,
-        (told_at, told): (Stamp, Status),
+        request: &SubmittedTransfer,
+        index: usize,
+        (client_timestamp, client_status): (Timestamp, Status),
         window: (u64, u64),
     ) {
-        let asked = order.transfer;
-        let clearing = clearing(source, target, &asked);
+        let requested = request.transfer;
+        let clearing = clearing(source, target, &requested);
         let (outgoing, incoming) = (
-            Transfer { credit_account_id: clearing, ..asked },
-            Transfer { debit_account_id: clearing, ..asked },
+            Transfer { credit_account_id: clearing, ..requested },
+            Transfer { debit_account_id: clearing, ..requested },
         );
-        let [paid, arrived] = [source, target].map(|shard| self.records.get(&(shard, asked.id)).copied());
-        let alone = |stamp, transfer, status, window| TrailEvent {
-            stamp,
+        let [paid, arrived] = [source, target].map(|shard| self.records.get(&(shard, requested.id)).copied());
+        let single_event = |timestamp, transfer, status, window| TrailEvent {
+            timestamp,
             transfers: vec![transfer],
             expected: vec![status],
             window,
-            is_mark: false,
+            is_marker: false,
         };
-        let (payer, amount) = (asked.debit_account_id, asked.amount.get());
+        let (payer, amount) = (requested.debit_account_id, requested.amount.get());
         let mut sent = SentPayment { payer, amount, window, posted: None };
         match (paid.filter(Transfer::is_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_transfer() => {
-                if [paid.amount, arrived.amount] != [asked.amount; 2] {
-                    return self.fail(&asked, "the two sides did not settle alike");
+                if [paid.amount, arrived.amount] != [requested.amount; 2] {
+                    return self.fail(&requested, "the two sides did not settle alike");
                 }
-                if !matches!(told, Status::Created | Status::Exists) || told_at != paid.timestamp {
-                    self.fail(&asked, &format!("it was posted, and its client heard {told}"));
+                if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != paid.timestamp {
+                    self.fail(&requested, &format!("it was posted, and its client heard {client_status}"));
                 }
                 sent.posted = Some(paid.timestamp);
-                self.trail.posted[place] = sent.posted;
-                self.add(source, alone(paid.timestamp, outgoing, Status::Created, Some(window)));
-                self.add(target, alone(arrived.timestamp, incoming, Status::Created, Some(window)));
-                self.story.mark("a transfer between shards was settled");
+                self.trail.posted[index] = sent.posted;
+                self.add(source, single_event(paid.timestamp, outgoing, Status::Created, Some(window)));
+                self.add(target, single_event(arrived.timestamp, incoming, Status::Created, Some(window)));
+                self.run_trace.cover("a transfer between shards was settled");
             }
-            (Some(_), _) => return self.fail(&asked, "the payer has paid, and the payee does not have it"),
+            (Some(_), _) => return self.fail(&requested, "the payer has paid, and the payee does not have it"),
             (None, Some(arrived)) if arrived.is_transfer() => {
-                return self.fail(&asked, "the payee has it, and the payer did not pay");
+                return self.fail(&requested, "the payee has it, and the payer did not pay");
             }
-            (None, Some(mark)) => {
-                let kept = u16::try_from(mark.user_data_32).ok().and_then(Status::from_number);
-                let why = kept.unwrap_or(Status::IdAlreadyFailed);
-                let refused = alone(mark.timestamp, incoming, why, None);
-                self.add(target, TrailEvent { is_mark: true, ..refused });
-                if told != why && told != Status::IdAlreadyFailed {
-                    let words = format!("its payee's shard said {why}, and its client heard {told}");
-                    self.fail(&asked, &words);
+            (None, Some(marker)) => {
+                let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
+                let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
+                let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
+                self.add(target, TrailEvent { is_marker: true, ..rejected });
+                if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
+                    let message = format!("its payee's shard said {rejection_status}, and its client heard {client_status}");
+                    self.fail(&requested, &message);
                 }
                 if paid.is_none() {
-                    self.fail(&asked, "it was refused, and is still reserved");
+                    self.fail(&requested, "it was refused, and is still reserved");
                 }
-                self.story.mark("a transfer between shards was refused by the payee's");
+                self.run_trace.cover("a transfer between shards was refused by the payee's");
             }
             (None, None) => {
-                if matches!(told, Status::Created | Status::Exists) {
-                    return self.fail(&asked, "it was posted, and there is no record of it");
+                if matches!(client_status, Status::Created | Status::Exists) {
+                    return self.fail(&requested, "it was posted, and there is no record of it");
                 }
-                self.story.mark("a transfer between shards was refused by the payer's");
-                if told != Status::IdAlreadyFailed {
-                    self.add(source, alone(told_at, outgoing, told, Some(window)));
+                self.run_trace.cover("a transfer between shards was refused by the payer's");
+                if client_status != Status::IdAlreadyFailed {
+                    self.add(source, single_event(client_timestamp, outgoing, client_status, Some(window)));
                 }
                 return;
             }
@@ -423,20 +423,20 @@ impl Tracer<'_> {
     }
 
     /// How both sides of a transfer from shard to shard came to their end.
-    fn trace_settling(
+    fn trace_settlement(
         &mut self,
         (source, target): (u32, u32),
-        asked: &Transfer,
+        requested: &Transfer,
         moved: bool,
         window: (u64, u64),
     ) {
-        let settle = self.records.get(&(source, step_id(asked.id, Step::Settle))).copied();
-        let leg_end = self.records.get(&(target, step_id(asked.id, Step::LegEnd))).copied();
-        let reserves = asked.flags.contains(TransferFlags::PENDING);
-        let lapses = !asked.timeout.is_zero();
-        let end = |posts: bool, step: Step, of: TransferId, amount| Transfer {
-            id: step_id(asked.id, step),
-            pending_id: of,
+        let settle = self.records.get(&(source, step_id(requested.id, Step::Settle))).copied();
+        let leg_end = self.records.get(&(target, step_id(requested.id, Step::LegEnd))).copied();
+        let reserves = requested.flags.contains(TransferFlags::PENDING);
+        let expires = !requested.timeout.is_zero();
+        let resolution = |posts: bool, step: Step, pending_id: TransferId, amount| Transfer {
+            id: step_id(requested.id, step),
+            pending_id,
             amount,
             flags: if posts {
                 TransferFlags::POST_PENDING_TRANSFER
@@ -447,54 +447,54 @@ impl Tracer<'_> {
         };
         let posts = |record: &Transfer| record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let event = |record: &Transfer, transfer, window| TrailEvent {
-            stamp: record.timestamp,
+            timestamp: record.timestamp,
             transfers: vec![transfer],
             expected: vec![Status::Created],
             window,
-            is_mark: false,
+            is_marker: false,
         };
         match settle {
             Some(record) => {
                 if reserves && moved {
-                    return self.fail(asked, "what only reserves was settled by the cluster");
+                    return self.fail(requested, "what only reserves was settled by the cluster");
                 }
-                if posts(&record) != moved || (moved && record.amount != asked.amount) {
-                    return self.fail(asked, "the two sides did not settle alike");
+                if posts(&record) != moved || (moved && record.amount != requested.amount) {
+                    return self.fail(requested, "the two sides did not settle alike");
                 }
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
-                let settle = end(moved, Step::Settle, asked.id, amount);
+                let settle = resolution(moved, Step::Settle, requested.id, amount);
                 self.add(source, event(&record, settle, moved.then_some(window)));
-                self.story.mark("a transfer between shards was settled");
+                self.run_trace.cover("a transfer between shards was settled");
             }
             None if moved && !reserves => {
-                return self.fail(asked, "the payee has it, and the payer did not pay");
+                return self.fail(requested, "the payee has it, and the payer did not pay");
             }
-            None if !moved && !lapses => return self.fail(asked, "it was refused, and is still reserved"),
+            None if !moved && !expires => return self.fail(requested, "it was refused, and is still reserved"),
             None => {}
         }
         match leg_end {
             None if moved && reserves => {
-                self.fail(asked, "a reservation between shards never ended at the payee");
+                self.fail(requested, "a reservation between shards never ended at the payee");
             }
             None => {}
             Some(_) if !moved || !reserves => {
-                self.fail(asked, "a leg that reserved nothing has an end");
+                self.fail(requested, "a leg that reserved nothing has an end");
             }
             Some(record) => {
-                let ended = self.ended_by.get(&asked.id).map(|place| &self.history.orders[*place]);
+                let resolver = self.resolved_by.get(&requested.id).map(|index| &self.history.transfers[*index]);
                 let posted =
-                    ended.filter(|order| order.transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
-                let amount = posted.map(|order| order.transfer.amount);
+                    resolver.filter(|request| request.transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
+                let amount = posted.map(|request| request.transfer.amount);
                 if posts(&record) != posted.is_some() || amount.is_some_and(|amount| amount != record.amount)
                 {
-                    self.fail(asked, "its reservation ended one way here and another way there");
+                    self.fail(requested, "its reservation ended one way here and another way there");
                 }
-                let asked_ms = ended.map(|order| order.asked_ms);
-                let window = ended.and_then(|order| Some((asked_ms?, order.answer?.0)));
-                let of = step_id(asked.id, Step::Leg);
+                let requested_ms = resolver.map(|request| request.requested_ms);
+                let window = resolver.and_then(|request| Some((requested_ms?, request.response?.0)));
+                let pending_id = step_id(requested.id, Step::Leg);
                 let amount = amount.unwrap_or(fen_book::Amount::ZERO);
-                self.add(target, event(&record, end(posted.is_some(), Step::LegEnd, of, amount), window));
-                self.story.mark(if ended.is_some() {
+                self.add(target, event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window));
+                self.run_trace.cover(if resolver.is_some() {
                     "a reservation between shards was ended"
                 } else {
                     "a reservation between shards lapsed"

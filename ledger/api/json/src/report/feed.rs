@@ -5,21 +5,21 @@
 
 use crate::loans::LOAN_OPS;
 use crate::receivables::write_receivable;
-use crate::reply::JsonAnswer as _;
+use crate::reply::JsonResponse as _;
 use crate::write_text;
 use data_encoding::HEXLOWER;
 use fen_book::BusinessDate;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::batches::{BatchOrder, Decision};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAct, LoanOrder, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOrder, Reschedule};
 use fen_book::non_money::{Applied, NonMoneyRecord};
 use fen_ledger::Change;
 use fen_terms::Day;
 use std::fmt::Write as _;
 
 /// Appends formatted text; writing to a string has no way to fail.
-macro_rules! put {
+macro_rules! append {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
@@ -34,7 +34,7 @@ pub fn change(out: &mut String, position: &str, change: &Change) {
     };
     out.push_str("{\"position\":");
     write_text(out, position);
-    put!(out, ",\"change\":\"{kind}\",\"{field}\":");
+    append!(out, ",\"change\":\"{kind}\",\"{field}\":");
     match change {
         Change::Opened(account) => account.write(out),
         Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => record.write(out),
@@ -45,7 +45,7 @@ pub fn change(out: &mut String, position: &str, change: &Change) {
 
 /// A command that was applied, as an object: when, by the names that `fen exec` takes it by, and whole in `encoded`.
 pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
-    put!(
+    append!(
         out,
         "{{\"timestamp\":{},\"ledger\":{},\"code\":{}",
         non_money.stamp,
@@ -54,11 +54,11 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
     );
     match non_money.applied() {
         Ok(Applied::Limit(change)) => {
-            put!(out, ",\"op\":\"set_limits\",\"account_id\":\"{}\"", change.account_id);
-            put!(out, ",\"limit\":\"{}\"", change.limit);
+            append!(out, ",\"op\":\"set_limits\",\"account_id\":\"{}\"", change.account_id);
+            append!(out, ",\"limit\":\"{}\"", change.limit);
         }
         Ok(Applied::Loans(LoanCommand::PutProduct(product))) => {
-            put!(out, ",\"op\":\"put_product\",\"id\":\"{}\",\"stopped\":{}", product.id, product.is_stopped);
+            append!(out, ",\"op\":\"put_product\",\"id\":\"{}\",\"stopped\":{}", product.id, product.is_stopped);
         }
         Ok(Applied::Loans(LoanCommand::DayEnd { through, .. })) => {
             out.push_str(",\"op\":\"day_end\"");
@@ -67,12 +67,12 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
         }
         Ok(Applied::Loans(LoanCommand::Orders(orders))) => {
             for order in &orders {
-                put!(out, ",\"product_id\":\"{}\"", non_money.product_id);
-                write_order(out, order);
+                append!(out, ",\"product_id\":\"{}\"", non_money.product_id);
+                write_loan_command(out, order);
             }
         }
         Ok(Applied::Agreements(AgreementCommand::PutProduct(product))) => {
-            put!(out, ",\"op\":\"put_deposit_product\",\"id\":\"{}\"", product.id);
+            append!(out, ",\"op\":\"put_deposit_product\",\"id\":\"{}\"", product.id);
         }
         Ok(Applied::Agreements(AgreementCommand::Orders(orders))) => {
             for order in &orders {
@@ -85,7 +85,7 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
             write_text(out, &name);
         }
         // It is JSON already.
-        Ok(Applied::Grants(grants)) => put!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
+        Ok(Applied::Grants(grants)) => append!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
         // Loans with their decisions are told as one and the other. What is of a newer release, its bytes tell.
         Ok(Applied::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
     }
@@ -96,122 +96,122 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
 
 fn write_date(out: &mut String, name: &str, date: BusinessDate) {
     if let Some(day) = Day::from_number(date.get()) {
-        put!(out, ",\"{name}\":\"{day}\"");
+        append!(out, ",\"{name}\":\"{day}\"");
     }
 }
 
 fn write_agreement(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
-    if let AgreementAct::Receivable(receivable) = &order.act {
+    if let AgreementAction::Receivable(receivable) = &order.act {
         out.push(',');
         write_receivable(out, order.account_id, receivable);
         write_date(out, "effective_on", day);
         return;
     }
     let op = match &order.act {
-        AgreementAct::OpenDeposit { .. } => "open_deposit",
-        AgreementAct::CloseDeposit => "close_deposit",
-        AgreementAct::SetRule(_) => "set_rule",
-        AgreementAct::EndRule => "end_rule",
-        AgreementAct::Hold { .. } => "hold",
-        AgreementAct::Release { .. } => "release",
-        AgreementAct::Decide(_) => "record_decision",
-        AgreementAct::WithdrawConsent { .. } => "withdraw_consent",
-        AgreementAct::ValueTransfer { .. } => "value_transfer",
-        AgreementAct::SetSweep(_) => "set_sweep",
-        AgreementAct::EndSweep => "end_sweep",
-        AgreementAct::Reactivate => "reactivate_deposit",
-        AgreementAct::SetCustomer(_) => "set_customer",
-        AgreementAct::ClosePeriod { .. } => "close_period",
-        AgreementAct::ReopenPeriod { .. } => "reopen_period",
-        AgreementAct::Receivable(_) => "receivable",
+        AgreementAction::OpenDeposit { .. } => "open_deposit",
+        AgreementAction::CloseDeposit => "close_deposit",
+        AgreementAction::SetRule(_) => "set_rule",
+        AgreementAction::EndRule => "end_rule",
+        AgreementAction::Hold { .. } => "hold",
+        AgreementAction::Release { .. } => "release",
+        AgreementAction::Decide(_) => "record_decision",
+        AgreementAction::WithdrawConsent { .. } => "withdraw_consent",
+        AgreementAction::ValueTransfer { .. } => "value_transfer",
+        AgreementAction::SetSweep(_) => "set_sweep",
+        AgreementAction::EndSweep => "end_sweep",
+        AgreementAction::Reactivate => "reactivate_deposit",
+        AgreementAction::SetCustomer(_) => "set_customer",
+        AgreementAction::ClosePeriod { .. } => "close_period",
+        AgreementAction::ReopenPeriod { .. } => "reopen_period",
+        AgreementAction::Receivable(_) => "receivable",
     };
-    put!(out, ",\"op\":\"{op}\",\"account_id\":\"{}\"", order.account_id);
+    append!(out, ",\"op\":\"{op}\",\"account_id\":\"{}\"", order.account_id);
     match &order.act {
-        AgreementAct::OpenDeposit { product_id, .. } => put!(out, ",\"product_id\":\"{product_id}\""),
-        AgreementAct::Hold { reference, .. } => put!(out, ",\"reference\":\"{reference}\""),
-        AgreementAct::Release { reference, left, by } => {
-            put!(out, ",\"reference\":\"{reference}\",\"left\":\"{left}\"");
+        AgreementAction::OpenDeposit { product_id, .. } => append!(out, ",\"product_id\":\"{product_id}\""),
+        AgreementAction::Hold { reference, .. } => append!(out, ",\"reference\":\"{reference}\""),
+        AgreementAction::Release { reference, left: remaining, by } => {
+            append!(out, ",\"reference\":\"{reference}\",\"left\":\"{remaining}\"");
             if let Some(by) = by {
-                put!(out, ",\"by\":\"{by}\"");
+                append!(out, ",\"by\":\"{by}\"");
             }
         }
-        AgreementAct::Decide(decision) => {
-            put!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
-            put!(out, ",\"score\":\"{}\",\"hash\":\"{}\"", decision.score, HEXLOWER.encode(&decision.hash));
+        AgreementAction::Decide(decision) => {
+            append!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
+            append!(out, ",\"score\":\"{}\",\"hash\":\"{}\"", decision.score, HEXLOWER.encode(&decision.hash));
         }
-        AgreementAct::WithdrawConsent { consent } => put!(out, ",\"consent\":\"{consent}\""),
-        AgreementAct::ValueTransfer { transfer_id, value_on, correction } => {
-            put!(out, ",\"transfer_id\":\"{transfer_id}\",\"value_on\":\"{value_on}\"");
+        AgreementAction::WithdrawConsent { consent } => append!(out, ",\"consent\":\"{consent}\""),
+        AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
+            append!(out, ",\"transfer_id\":\"{transfer_id}\",\"value_on\":\"{value_on}\"");
             if let Some(correction) = correction {
-                put!(out, ",\"interest\":\"{}\",\"tax\":\"{}\"", correction.interest, correction.tax);
+                append!(out, ",\"interest\":\"{}\",\"tax\":\"{}\"", correction.interest, correction.tax);
             }
         }
-        AgreementAct::SetCustomer(record) => {
-            put!(out, ",\"state\":\"{}\",\"reference\":\"{}\"", record.state, record.reference);
+        AgreementAction::SetCustomer(record) => {
+            append!(out, ",\"state\":\"{}\",\"reference\":\"{}\"", record.state, record.reference);
         }
-        AgreementAct::SetSweep(sweep) => {
-            put!(out, ",\"to\":\"{}\"", sweep.to);
+        AgreementAction::SetSweep(sweep) => {
+            append!(out, ",\"to\":\"{}\"", sweep.to);
             for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
                 if let Some(amount) = amount {
-                    put!(out, ",\"{name}\":\"{amount}\"");
+                    append!(out, ",\"{name}\":\"{amount}\"");
                 }
             }
         }
-        AgreementAct::ClosePeriod { through } => put!(out, ",\"through\":\"{through}\""),
-        AgreementAct::ReopenPeriod { from } => put!(out, ",\"from\":\"{from}\""),
-        AgreementAct::CloseDeposit
-        | AgreementAct::SetRule(_)
-        | AgreementAct::EndRule
-        | AgreementAct::EndSweep
-        | AgreementAct::Reactivate
-        | AgreementAct::Receivable(_) => {}
+        AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
+        AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
+        AgreementAction::CloseDeposit
+        | AgreementAction::SetRule(_)
+        | AgreementAction::EndRule
+        | AgreementAction::EndSweep
+        | AgreementAction::Reactivate
+        | AgreementAction::Receivable(_) => {}
     }
     write_date(out, "effective_on", day);
 }
 
-fn write_order(out: &mut String, order: &LoanOrder) {
-    let place = usize::from(order.act.number()).checked_sub(1);
-    let op = place.and_then(|place| LOAN_OPS.get(place)).copied().unwrap_or_default();
-    put!(out, ",\"op\":\"{op}\",\"id\":\"{}\",\"loan_id\":\"{}\"", order.id, order.loan_id);
+fn write_loan_command(out: &mut String, order: &LoanOrder) {
+    let index = usize::from(order.act.number()).checked_sub(1);
+    let op = index.and_then(|index| LOAN_OPS.get(index)).copied().unwrap_or_default();
+    append!(out, ",\"op\":\"{op}\",\"id\":\"{}\",\"loan_id\":\"{}\"", order.id, order.loan_id);
     write_date(out, "effective_on", order.effective_on);
     if let Some(account_id) = order.act.account() {
-        put!(out, ",\"account_id\":\"{account_id}\"");
+        append!(out, ",\"account_id\":\"{account_id}\"");
     }
     if let Some(amount) = order.act.amount() {
-        put!(out, ",\"amount\":\"{amount}\"");
+        append!(out, ",\"amount\":\"{amount}\"");
     }
     if let Some(event_id) = order.act.event() {
-        put!(out, ",\"event_id\":\"{event_id}\"");
+        append!(out, ",\"event_id\":\"{event_id}\"");
     }
     match &order.act {
-        LoanAct::Charge { kind, due_on, .. } => {
-            put!(out, ",\"kind\":\"{}\"", kind.name());
+        LoanAction::Charge { kind, due_on, .. } => {
+            append!(out, ",\"kind\":\"{}\"", kind.name());
             write_date(out, "due_on", *due_on);
         }
-        LoanAct::Waive { forgive: Some((kind, _)), .. } => put!(out, ",\"kind\":\"{}\"", kind.name()),
-        LoanAct::Reschedule(change) => write_change(out, change),
-        LoanAct::Sell { owner } => put!(out, ",\"owner\":\"{owner}\""),
-        LoanAct::OpenLine(_)
-        | LoanAct::Disburse(_)
-        | LoanAct::Repay { .. }
-        | LoanAct::Prepay { .. }
-        | LoanAct::Waive { forgive: None, .. }
-        | LoanAct::Reverse { .. }
-        | LoanAct::Chargeback { .. }
-        | LoanAct::Refund { .. }
-        | LoanAct::ChargeOff
-        | LoanAct::WriteOff
-        | LoanAct::Recover { .. } => {}
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
+        LoanAction::Reschedule(change) => write_reschedule(out, change),
+        LoanAction::Sell { owner } => append!(out, ",\"owner\":\"{owner}\""),
+        LoanAction::OpenLine(_)
+        | LoanAction::Disburse(_)
+        | LoanAction::Repay { .. }
+        | LoanAction::Prepay { .. }
+        | LoanAction::Waive { forgive: None, .. }
+        | LoanAction::Reverse { .. }
+        | LoanAction::Chargeback { .. }
+        | LoanAction::Refund { .. }
+        | LoanAction::ChargeOff
+        | LoanAction::WriteOff
+        | LoanAction::Recover { .. } => {}
     }
 }
 
-fn write_change(out: &mut String, change: &Reschedule) {
+fn write_reschedule(out: &mut String, change: &Reschedule) {
     if let Some((from, to)) = change.shift {
         write_date(out, "from", from);
         write_date(out, "to", to);
     }
     if let Some(periods) = change.periods {
-        put!(out, ",\"periods\":{periods}");
+        append!(out, ",\"periods\":{periods}");
     }
     if let Some(first_due_on) = change.first_due_on {
         write_date(out, "first_due_on", first_due_on);
@@ -222,14 +222,14 @@ fn write_change(out: &mut String, change: &Reschedule) {
 }
 
 fn write_file(out: &mut String, order: &BatchOrder) {
-    put!(out, ",\"op\":\"batch\",\"file\":\"{:032x}\",\"order\":", order.key());
+    append!(out, ",\"op\":\"batch\",\"file\":\"{:032x}\",\"order\":", order.key());
     match order {
         BatchOrder::Enter(file) => {
             out.push_str("\"enter\",\"message_id\":");
             write_text(out, &file.message_id);
             out.push_str(",\"initiator\":");
             write_text(out, &file.initiator);
-            put!(out, ",\"items\":{},\"sum\":\"{}\"", file.items, file.sum);
+            append!(out, ",\"items\":{},\"sum\":\"{}\"", file.items, file.sum);
         }
         BatchOrder::Release { by, .. } | BatchOrder::Cancel { by, .. } => {
             let is_release = matches!(order, BatchOrder::Release { .. });
@@ -237,21 +237,21 @@ fn write_file(out: &mut String, order: &BatchOrder) {
             write_text(out, by);
         }
         BatchOrder::Report { progress, .. } => {
-            put!(out, "\"report\",\"taken\":{},\"refused\":{}", progress.taken, progress.refused);
+            append!(out, "\"report\",\"taken\":{},\"refused\":{}", progress.taken, progress.refused);
         }
         BatchOrder::Decide { decision, .. } => {
-            let word = match decision {
+            let decision_name = match decision {
                 Decision::Post => "post",
                 Decision::Void => "void",
             };
-            put!(out, "\"decide\",\"decision\":\"{word}\"");
+            append!(out, "\"decide\",\"decision\":\"{decision_name}\"");
         }
-        BatchOrder::Instruct(asked) => {
+        BatchOrder::Instruct(instruction) => {
             out.push_str("\"instruct\",\"name\":");
-            write_text(out, &asked.name);
-            let amount = asked.amount.map_or_else(|| "due".to_owned(), |amount| amount.to_string());
-            put!(out, ",\"amount\":\"{amount}\"");
-            write_date(out, "first_on", asked.first_on);
+            write_text(out, &instruction.name);
+            let amount = instruction.amount.map_or_else(|| "due".to_owned(), |amount| amount.to_string());
+            append!(out, ",\"amount\":\"{amount}\"");
+            write_date(out, "first_on", instruction.first_on);
         }
         BatchOrder::Withdraw { name, by } => {
             out.push_str("\"withdraw\",\"name\":");

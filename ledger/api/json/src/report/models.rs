@@ -1,12 +1,12 @@
 //! How models do, for machines: also what a shard answers, so that the reports of several can be joined.
 
-use crate::answers::{AsAnswer as _, Minor, answers};
+use crate::responses::{ToResponse as _, Minor, responses};
 use data_encoding::HEXLOWER;
 use fen_book::decision::performance::{LoansOfModel, ModelPerformance, MonthOfModel};
 use fen_book::decision::{Score, ScoreScale};
 use std::collections::BTreeMap;
 
-answers! {
+responses! {
     /// A model's decisions and loans in one currency.
     struct ModelReport {
         /// SHA-256 of its file.
@@ -27,7 +27,7 @@ answers! {
     }
 
     /// What a model decided in a month.
-    struct MonthReport of |told: &MonthOfModel| {
+    struct MonthReport of |stats: &MonthOfModel| {
         /// As 2026-03.
         month: String = String::new(),
         approved: u64,
@@ -35,7 +35,7 @@ answers! {
         referred: u64,
         refused: u64,
         /// Cases by the number of their score's band.
-        scores: BTreeMap<i64, u64> = told.scores.clone(),
+        scores: BTreeMap<i64, u64> = stats.scores.clone(),
     }
 
     /// The loans of a band of scores.
@@ -64,11 +64,11 @@ answers! {
 }
 
 impl LoansReport {
-    fn include(&mut self, more: &Self) {
-        self.loans += more.loans;
-        self.drawn.0 += more.drawn.0;
-        self.bad_loans += more.bad_loans;
-        self.bad.0 += more.bad.0;
+    fn merge(&mut self, other: &Self) {
+        self.loans += other.loans;
+        self.drawn.0 += other.drawn.0;
+        self.bad_loans += other.bad_loans;
+        self.bad.0 += other.bad.0;
     }
 }
 
@@ -78,11 +78,11 @@ impl MonthReport {
         self.approved + self.referred + self.refused
     }
 
-    fn include(&mut self, more: &Self) {
-        self.approved += more.approved;
-        self.referred += more.referred;
-        self.refused += more.refused;
-        for (band, count) in &more.scores {
+    fn merge(&mut self, other: &Self) {
+        self.approved += other.approved;
+        self.referred += other.referred;
+        self.refused += other.refused;
+        for (band, count) in &other.scores {
             *self.scores.entry(*band).or_default() += count;
         }
     }
@@ -90,9 +90,9 @@ impl MonthReport {
 
 impl From<&ModelPerformance> for ModelReport {
     fn from(model: &ModelPerformance) -> Self {
-        let month = |((year, month), told): (&(i32, u32), &MonthOfModel)| MonthReport {
+        let month = |((year, month), stats): (&(i32, u32), &MonthOfModel)| MonthReport {
             month: format!("{year}-{month:02}"),
-            ..told.as_answer()
+            ..stats.to_response()
         };
         let months: Vec<MonthReport> = model.months.iter().map(month).collect();
         let mut decided: BTreeMap<i64, u64> = BTreeMap::new();
@@ -119,23 +119,23 @@ impl From<&ModelPerformance> for ModelReport {
 }
 
 impl ModelReport {
-    fn include(&mut self, more: Self) {
-        for month in more.months {
-            match self.months.binary_search_by(|known| known.month.cmp(&month.month)) {
-                Ok(place) => self.months[place].include(&month),
-                Err(place) => self.months.insert(place, month),
+    fn merge(&mut self, other: Self) {
+        for month in other.months {
+            match self.months.binary_search_by(|existing| existing.month.cmp(&month.month)) {
+                Ok(index) => self.months[index].merge(&month),
+                Err(index) => self.months.insert(index, month),
             }
         }
-        for band in more.bands {
-            match self.bands.binary_search_by_key(&band.band, |known| known.band) {
-                Ok(place) => {
-                    self.bands[place].decided += band.decided;
-                    self.bands[place].loans.include(&band.loans);
+        for band in other.bands {
+            match self.bands.binary_search_by_key(&band.band, |existing| existing.band) {
+                Ok(index) => {
+                    self.bands[index].decided += band.decided;
+                    self.bands[index].loans.merge(&band.loans);
                 }
-                Err(place) => self.bands.insert(place, band),
+                Err(index) => self.bands.insert(index, band),
             }
         }
-        self.first_time_borrowers.include(&more.first_time_borrowers);
+        self.first_time_borrowers.merge(&other.first_time_borrowers);
         self.drift = drift(&self.months);
     }
 
@@ -149,9 +149,9 @@ impl ModelReport {
 pub fn join(parts: impl IntoIterator<Item = ModelReport>) -> Vec<ModelReport> {
     let mut all: Vec<ModelReport> = Vec::new();
     for part in parts {
-        let known = all.iter_mut().find(|known| known.model == part.model && known.ledger == part.ledger);
-        match known {
-            Some(known) => known.include(part),
+        let existing = all.iter_mut().find(|existing| existing.model == part.model && existing.ledger == part.ledger);
+        match existing {
+            Some(existing) => existing.merge(part),
             None => all.push(part),
         }
     }
@@ -166,13 +166,13 @@ const DRIFT_CASES_MIN: u64 = 100;
 fn drift(months: &[MonthReport]) -> Option<String> {
     let (last, before) = months.split_last()?;
     let mut bands: BTreeMap<i64, [u64; 2]> = BTreeMap::new();
-    for (place, (band, count)) in before
+    for (sample, (band, count)) in before
         .iter()
         .flat_map(|month| &month.scores)
         .map(|score| (0, score))
         .chain(last.scores.iter().map(|score| (1, score)))
     {
-        bands.entry(*band).or_default()[place] += count;
+        bands.entry(*band).or_default()[sample] += count;
     }
     let sums = [0, 1].map(|side: usize| bands.values().map(|counts| counts[side]).sum::<u64>());
     if sums.iter().any(|sum| *sum < DRIFT_CASES_MIN) {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn scores_drift_when_others_ask_than_before() {
+    fn drift_measures_a_change_in_applicants() {
         let before = month("2026-02", &[(1, 100), (2, 100)]);
         assert_eq!(drift(&[before.clone(), month("2026-03", &[(1, 50), (2, 50)])]).unwrap(), "0.000");
         // By hand: (0.7 - 0.5) ln(0.7 / 0.5) + (0.3 - 0.5) ln(0.3 / 0.5), with half a case more in each band.
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reports_of_shards_are_joined() {
+    fn shard_reports_are_merged() {
         let report = |band, months: Vec<MonthReport>| ModelReport {
             model: "0f".to_owned(),
             ledger: 156,

@@ -1,13 +1,13 @@
 //! What was searched for, and turnover.
 
-use crate::answers::{AsAnswer as _, Date, Minor, answers};
-use crate::reply::{AccountPaper, TransferPaper, in_json};
+use crate::responses::{ToResponse as _, Date, Minor, responses};
+use crate::reply::{AccountResponse, TransferResponse, to_json};
 use fen_ledger::{Account, FoundTransfers, Total, Turnover, Turnovers};
 
-answers! {
+responses! {
     /// A page of transfers that were found.
-    struct FoundTransfersPaper {
-        transfers: Vec<TransferPaper>,
+    struct TransferPageResponse {
+        transfers: Vec<TransferResponse>,
         /// The cursor of the next page
         next: Option<String>,
         /// Each piece of history that could not be read
@@ -15,8 +15,8 @@ answers! {
     }
 
     /// A page of accounts that were found.
-    struct FoundAccountsPaper {
-        accounts: Vec<AccountPaper>,
+    struct AccountPageResponse {
+        accounts: Vec<AccountResponse>,
         /// The cursor of the next page
         next: Option<String>,
     }
@@ -33,7 +33,7 @@ answers! {
     }
 
     /// Turnover by ledger and code.
-    struct TurnoversPaper of |found: &Turnovers| {
+    struct TurnoversResponse of |found: &Turnovers| {
         lines: Vec<TurnoverRow>,
         /// Each piece of history that could not be read
         faults: Vec<String>,
@@ -41,21 +41,21 @@ answers! {
 }
 
 /// A page of transfers that were found, the cursor of the next one, and what of history could not be read.
-pub fn found_transfers(found: &FoundTransfers, next: Option<&str>) -> String {
-    in_json(&FoundTransfersPaper {
-        transfers: found.transfers.as_answer(),
+pub fn transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
+    to_json(&TransferPageResponse {
+        transfers: found.transfers.to_response(),
         next: next.map(str::to_owned),
-        faults: found.faults.as_answer(),
+        faults: found.faults.to_response(),
     })
 }
 
 /// A page of accounts that were found, and the cursor of the next one.
-pub fn found_accounts(found: &[Account], next: Option<&str>) -> String {
-    let accounts = found.iter().map(AccountPaper::from).collect();
-    in_json(&FoundAccountsPaper { accounts, next: next.map(str::to_owned) })
+pub fn account_page(found: &[Account], next: Option<&str>) -> String {
+    let accounts = found.iter().map(AccountResponse::from).collect();
+    to_json(&AccountPageResponse { accounts, next: next.map(str::to_owned) })
 }
 
 /// Sums and counts by ledger and code, and what of history could not be read.
 pub fn turnover(found: &Turnovers) -> String {
-    in_json(&TurnoversPaper::from(found))
+    to_json(&TurnoversResponse::from(found))
 }

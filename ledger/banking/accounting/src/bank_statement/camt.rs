@@ -9,7 +9,7 @@ use fen_terms::{Currency, Day};
 
 /// A day, or an instant of one as the bank's clock shows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Moment {
+struct CamtDateTime {
     day: Day,
     /// Seconds of the day, where a time stands there.
     seconds: Option<i64>,
@@ -17,7 +17,7 @@ struct Moment {
     offset: Option<i64>,
 }
 
-impl Moment {
+impl CamtDateTime {
     /// `2026-03-02`, `2026-03-02+01:00` or `2026-03-02T09:00:00.5+01:00`.
     fn parse(text: &str) -> Option<Self> {
         let day = Day::parse(text.get(..10)?)?;
@@ -25,7 +25,7 @@ impl Moment {
         let time = text.get(10..)?.strip_prefix('T');
         let seconds = time
             .and_then(|time| Some(pair(time, 0)? * 3_600 + pair(time, 3)? * 60 + pair(time, 6).unwrap_or(0)));
-        let zone = time.and_then(|time| time.find(['Z', '+', '-']).map(|place| &time[place..]));
+        let zone = time.and_then(|time| time.find(['Z', '+', '-']).map(|index| &time[index..]));
         let offset = zone.and_then(|zone| {
             let sign = if zone.starts_with('-') { -1 } else { 1 };
             if zone == "Z" { Some(0) } else { Some(sign * (pair(zone, 1)? * 3_600 + pair(zone, 4)? * 60)) }
@@ -39,19 +39,19 @@ impl Moment {
 
     /// The day that a clock of this offset shows.
     fn day_at(self, offset: Option<i64>) -> Day {
-        let (Some(seconds), Some(own), Some(there)) = (self.seconds, self.offset, offset) else {
+        let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset) else {
             return self.day;
         };
-        self.day.plus_days((seconds + there - own).div_euclid(86_400)).unwrap_or(self.day)
+        self.day.plus_days((seconds + target_offset - own_offset).div_euclid(86_400)).unwrap_or(self.day)
     }
 }
 
 /// An entry or a balance that is being read.
 #[derive(Default)]
-struct CamtReading {
+struct PartialItem {
     amount: Option<i128>,
     is_debit: bool,
-    on: Option<Moment>,
+    on: Option<CamtDateTime>,
     /// Of a balance: `OPBD`, `CLBD`; of an entry: `BOOK`, `PDNG`.
     code: String,
     /// Of a balance: `ITBD` where it is that of a page.
@@ -62,13 +62,13 @@ struct CamtReading {
     parts: Vec<BankEntry>,
 }
 
-impl CamtReading {
+impl PartialItem {
     fn signed(&self) -> Option<i128> {
         self.amount.map(|amount| if self.is_debit { -amount } else { amount })
     }
 
     /// The payments of an entry that sums up several.
-    fn parts_of(&mut self, amount: i128) -> Vec<BankEntry> {
+    fn take_parts(&mut self, amount: i128) -> Vec<BankEntry> {
         let parts = std::mem::take(&mut self.parts);
         let sum = parts.iter().try_fold(0_i128, |sum, part| sum.checked_add(part.amount));
         if parts.len() < 2 || sum != Some(amount) { Vec::new() } else { parts }
@@ -79,12 +79,12 @@ impl CamtReading {
 #[derive(Default)]
 struct CamtStatement {
     statement: BankStatement,
-    entries: Vec<(Option<Moment>, Option<NotBooked>, BankEntry)>,
-    opening: Option<(Option<Moment>, i128)>,
-    closing: Option<(Option<Moment>, i128)>,
+    entries: Vec<(Option<CamtDateTime>, Option<NotBooked>, BankEntry)>,
+    opening: Option<(Option<CamtDateTime>, i128)>,
+    closing: Option<(Option<CamtDateTime>, i128)>,
     /// When it was made, and the end of the time that it tells of.
-    made: Option<Moment>,
-    until: Option<Moment>,
+    created_at: Option<CamtDateTime>,
+    period_end: Option<CamtDateTime>,
     is_interim: bool,
 }
 
@@ -93,35 +93,35 @@ impl CamtStatement {
     fn last_day(&self, offset: Option<i64>) -> Option<Day> {
         let closing = self.closing.and_then(|(on, _)| on);
         let Some(closing) = closing else {
-            return self.until.or(self.made).map(|moment| moment.day_at(offset));
+            return self.period_end.or(self.created_at).map(|date_time| date_time.day_at(offset));
         };
         // A bank that writes days as instants writes all of them so.
         let mut times =
             self.entries.iter().filter_map(|(on, ..)| *on).filter(|on| on.seconds.is_some()).peekable();
-        let writes_days_so = times.peek().is_some() && times.all(Moment::is_midnight);
-        let is_of_day =
+        let uses_midnight_dates = times.peek().is_some() && times.all(CamtDateTime::is_midnight);
+        let has_entry_on_day =
             self.entries.iter().any(|(on, ..)| on.is_some_and(|on| on.day_at(offset) >= closing.day));
-        let begins_there = self.opening.and_then(|(on, _)| on).is_some_and(|on| on.day >= closing.day);
-        if closing.is_midnight() && !writes_days_so && !is_of_day && !begins_there {
+        let opens_on_day = self.opening.and_then(|(on, _)| on).is_some_and(|on| on.day >= closing.day);
+        if closing.is_midnight() && !uses_midnight_dates && !has_entry_on_day && !opens_on_day {
             return closing.day.plus_days(-1);
         }
         Some(closing.day)
     }
 
     fn finish(self) -> Result<BankStatement, String> {
-        let clock = self.closing.and_then(|(on, _)| on?.offset).or(self.made.and_then(|made| made.offset));
-        let last = self.last_day(clock);
-        let of_entries = || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(clock)).max();
-        let last = last.or_else(of_entries);
+        let utc_offset = self.closing.and_then(|(on, _)| on?.offset).or(self.created_at.and_then(|created_at| created_at.offset));
+        let last = self.last_day(utc_offset);
+        let last_entry_day = || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(utc_offset)).max();
+        let last = last.or_else(last_entry_day);
         let mut statement = self.statement;
-        let unknown = || "an entry without a day, in a statement without one".to_owned();
-        for (on, why, mut entry) in self.entries {
-            entry.booked_on = on.map(|on| on.day_at(clock)).or(last).ok_or_else(unknown)?;
+        let missing_date = || "an entry without a day, in a statement without one".to_owned();
+        for (on, reason, mut entry) in self.entries {
+            entry.booked_on = on.map(|on| on.day_at(utc_offset)).or(last).ok_or_else(missing_date)?;
             for part in &mut entry.parts {
                 part.booked_on = entry.booked_on;
             }
-            match if self.is_interim { Some(NotBooked::Interim) } else { why } {
-                Some(why) => statement.left_out.push((why, entry)),
+            match if self.is_interim { Some(NotBooked::Interim) } else { reason } {
+                Some(reason) => statement.skipped.push((reason, entry)),
                 None => statement.entries.push(entry),
             }
         }
@@ -148,18 +148,18 @@ fn documents(text: &str) -> Vec<&str> {
 /// Where the next element `Document` begins and ends, with whatever prefix.
 fn document(text: &str) -> Option<(usize, usize)> {
     let tag = |from: usize, is_end: bool| {
-        text[from..].match_indices("Document").map(|(place, _)| from + place).find_map(|place| {
-            let begin = text[..place].rfind('<')?;
-            let before = &text[begin + 1..place];
+        text[from..].match_indices("Document").map(|(index, _)| from + index).find_map(|index| {
+            let begin = text[..index].rfind('<')?;
+            let before = &text[begin + 1..index];
             let prefix = if is_end { before.strip_prefix('/')? } else { before };
             let is_name = prefix.is_empty()
                 || prefix.strip_suffix(':').is_some_and(|name| {
                     name.bytes()
-                        .all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, b'_' | b'-' | b'.'))
+                        .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.'))
                 });
-            let behind = text[place + "Document".len()..].chars().next();
-            let ends = behind.is_none_or(|sign| sign == '>' || sign == '/' || sign.is_whitespace());
-            (is_name && ends).then_some((begin, place))
+            let next_char = text[index + "Document".len()..].chars().next();
+            let ends = next_char.is_none_or(|ch| ch == '>' || ch == '/' || ch.is_whitespace());
+            (is_name && ends).then_some((begin, index))
         })
     };
     let (begin, name) = tag(0, false)?;
@@ -184,10 +184,10 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     let mut xml = Xml::new(text.as_bytes());
     let mut path: Vec<String> = Vec::new();
     let mut statement: Option<CamtStatement> = None;
-    let (mut reading, mut part) = (CamtReading::default(), CamtReading::default());
-    let mut made = None;
+    let (mut item, mut part) = (PartialItem::default(), PartialItem::default());
+    let mut created_at = None;
     loop {
-        match xml.next().map_err(|fault| fault.to_string())? {
+        match xml.next().map_err(|error| error.to_string())? {
             Token::End => return Ok(()),
             Token::Open => {
                 let name = xml.name();
@@ -195,35 +195,35 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 match &name[..] {
                     "Stmt" | "Rpt" | "Ntfctn" if statement.is_none() => {
                         let is_interim = name != "Stmt";
-                        statement = Some(CamtStatement { made, is_interim, ..CamtStatement::default() });
+                        statement = Some(CamtStatement { created_at, is_interim, ..CamtStatement::default() });
                     }
-                    "Bal" | "Ntry" => reading = CamtReading::default(),
-                    "TxDtls" => part = CamtReading { is_debit: reading.is_debit, ..CamtReading::default() },
+                    "Bal" | "Ntry" => item = PartialItem::default(),
+                    "TxDtls" => part = PartialItem { is_debit: item.is_debit, ..PartialItem::default() },
                     _ => {}
                 }
                 path.push(name);
             }
             Token::Close => {
                 let at = path.iter().position(|name| matches!(&name[..], "Stmt" | "Rpt" | "Ntfctn"));
-                let within: Vec<&str> =
-                    path[at.map_or(path.len(), |place| place + 1)..].iter().map(String::as_str).collect();
-                let wrong = |what: &str| format!("byte {}: {what}", xml.position());
+                let subpath: Vec<&str> =
+                    path[at.map_or(path.len(), |index| index + 1)..].iter().map(String::as_str).collect();
+                let error_at_position = |message: &str| format!("byte {}: {message}", xml.position());
                 let text = xml.text().trim();
-                if let Some(open) = &mut statement {
+                if let Some(current) = &mut statement {
                     let value = (text, xml.attribute("Ccy"));
-                    let taken = match &within[..] {
-                        ["Ntry", "NtryDtls", "TxDtls", within @ ..] => {
-                            take_payment(open.statement.currency, &mut reading, &mut part, (within, value))
+                    let result = match &subpath[..] {
+                        ["Ntry", "NtryDtls", "TxDtls", subpath @ ..] => {
+                            handle_payment_element(current.statement.currency, &mut item, &mut part, (subpath, value))
                         }
-                        _ => take(open, &mut reading, &within, value),
+                        _ => handle_element(current, &mut item, &subpath, value),
                     };
-                    taken.map_err(|what| wrong(&what))?;
+                    result.map_err(|message| error_at_position(&message))?;
                 } else if path.last().is_some_and(|name| name == "CreDtTm") {
-                    made = Moment::parse(text);
+                    created_at = CamtDateTime::parse(text);
                 }
-                if within.is_empty() && at.is_some() {
+                if subpath.is_empty() && at.is_some() {
                     let read = statement.take().map(CamtStatement::finish).transpose();
-                    statements.extend(read.map_err(|what| wrong(&what))?);
+                    statements.extend(read.map_err(|message| error_at_position(&message))?);
                 }
                 path.pop();
             }
@@ -232,16 +232,16 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
 }
 
 /// Takes an element of one payment behind an entry, which is said of the entry as well.
-fn take_payment(
-    own: Option<Currency>,
-    entry: &mut CamtReading,
-    part: &mut CamtReading,
-    (within, (text, currency)): (&[&str], (&str, Option<&str>)),
+fn handle_payment_element(
+    account_currency: Option<Currency>,
+    entry: &mut PartialItem,
+    part: &mut PartialItem,
+    (subpath, (text, currency)): (&[&str], (&str, Option<&str>)),
 ) -> Result<(), String> {
-    match within {
+    match subpath {
         ["Amt"] | ["AmtDtls", "TxAmt", "Amt"] => {
-            let currency = currency.and_then(Currency::from_code).or(own);
-            if currency == own {
+            let currency = currency.and_then(Currency::from_code).or(account_currency);
+            if currency == account_currency {
                 part.amount = Some(amount(text, currency)?);
             }
         }
@@ -271,53 +271,53 @@ fn take_payment(
 }
 
 /// Takes an element that closes, with its text and currency.
-fn take(
-    open: &mut CamtStatement,
-    reading: &mut CamtReading,
-    within: &[&str],
+fn handle_element(
+    current: &mut CamtStatement,
+    item: &mut PartialItem,
+    subpath: &[&str],
     (text, currency): (&str, Option<&str>),
 ) -> Result<(), String> {
-    let statement = &mut open.statement;
-    match within {
-        ["CreDtTm"] => open.made = Moment::parse(text).or(open.made),
-        ["FrToDt", "ToDtTm" | "ToDt"] => open.until = Moment::parse(text),
+    let statement = &mut current.statement;
+    match subpath {
+        ["CreDtTm"] => current.created_at = CamtDateTime::parse(text).or(current.created_at),
+        ["FrToDt", "ToDtTm" | "ToDt"] => current.period_end = CamtDateTime::parse(text),
         ["StmtPgntn" | "RptPgntn", "LastPgInd"] => statement.has_next_page = matches!(text, "false" | "0"),
         ["Acct", "Id", "IBAN"] | ["Acct", "Id", "Othr", "Id"] => text.clone_into(&mut statement.account),
         ["Acct", "Ccy"] => statement.currency = Currency::from_code(text),
         ["Bal" | "Ntry", "Amt"] => {
             let currency = currency.and_then(Currency::from_code).or(statement.currency);
-            reading.amount = Some(amount(text, currency)?);
+            item.amount = Some(amount(text, currency)?);
             statement.currency = statement.currency.or(currency);
         }
-        ["Bal" | "Ntry", "CdtDbtInd"] => reading.is_debit = text == "DBIT",
+        ["Bal" | "Ntry", "CdtDbtInd"] => item.is_debit = text == "DBIT",
         ["Bal", "Tp", "CdOrPrtry", "Cd"] | ["Ntry", "Sts"] | ["Ntry", "Sts", "Cd"] if !text.is_empty() => {
-            text.clone_into(&mut reading.code);
+            text.clone_into(&mut item.code);
         }
-        ["Bal", "Tp", "SubTp", "Cd"] => text.clone_into(&mut reading.kind),
-        ["Bal", "Dt", _] | ["Ntry", "BookgDt", _] => reading.on = Moment::parse(text),
-        ["Ntry", "ValDt", _] => reading.on = reading.on.or_else(|| Moment::parse(text)),
+        ["Bal", "Tp", "SubTp", "Cd"] => text.clone_into(&mut item.kind),
+        ["Bal", "Dt", _] | ["Ntry", "BookgDt", _] => item.on = CamtDateTime::parse(text),
+        ["Ntry", "ValDt", _] => item.on = item.on.or_else(|| CamtDateTime::parse(text)),
         ["Ntry", "NtryRef" | "AcctSvcrRef"] if !text.is_empty() && text != "NOTPROVIDED" => {
-            reading.references.push(text.to_owned());
+            item.references.push(text.to_owned());
         }
-        ["Ntry", "AddtlNtryInf"] => reading.text.push(text.to_owned()),
+        ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
-            let balance = reading.signed().ok_or("a balance without an amount")?;
-            match &reading.code[..] {
-                "OPBD" | "PRCD" => open.opening = Some((reading.on, balance)),
+            let balance = item.signed().ok_or("a balance without an amount")?;
+            match &item.code[..] {
+                "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
                 "CLBD" => {
-                    statement.has_next_page |= reading.kind == "ITBD";
-                    open.closing = Some((reading.on, balance));
+                    statement.has_next_page |= item.kind == "ITBD";
+                    current.closing = Some((item.on, balance));
                 }
                 _ => {}
             }
         }
         ["Ntry"] => {
-            let amount = reading.signed().ok_or("an entry without an amount")?;
-            let why = (!reading.code.is_empty() && reading.code != "BOOK").then_some(NotBooked::Expected);
-            let (references, text) = (std::mem::take(&mut reading.references), reading.text.join(" "));
-            let parts = reading.parts_of(amount);
+            let amount = item.signed().ok_or("an entry without an amount")?;
+            let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(NotBooked::Expected);
+            let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
+            let parts = item.take_parts(amount);
             let entry = BankEntry { booked_on: Day::MIN, amount, references, text, parts };
-            open.entries.push((reading.on, why, entry));
+            current.entries.push((item.on, reason, entry));
         }
         _ => {}
     }

@@ -9,11 +9,11 @@ use fen_terms::day::days_in_month;
 use fen_terms::{Currency, Day};
 
 /// Fields that can follow a text: no minute of a time has such a number, or they have a letter.
-const BEHIND_TEXT: [&str; 13] =
+const TAGS_AFTER_TEXT: [&str; 13] =
     ["61", "86", "60F", "60M", "62F", "62M", "64", "65", "90C", "90D", "NS", "940", "942"];
 
 /// Fields before the first entry of a statement.
-const HEAD: [&str; 9] = ["20", "21", "25", "25P", "28", "28C", "13", "13D", "34F"];
+const HEADER_TAGS: [&str; 9] = ["20", "21", "25", "25P", "28", "28C", "13", "13D", "34F"];
 
 /// A field with the line on which it begins.
 struct SwiftField<'t> {
@@ -31,13 +31,13 @@ pub(super) fn is_message(text: &str) -> bool {
 
 /// A line without what stands around the message: control characters, and `{1:...}{4:` before it.
 fn content(line: &str) -> &str {
-    let line = line.trim_matches(|sign: char| sign.is_control() || sign == '\u{feff}');
+    let line = line.trim_matches(|ch: char| ch.is_control() || ch == '\u{feff}');
     if line.starts_with('{') { line.rsplit_once("{4:").map_or("", |(_, rest)| rest) } else { line }
 }
 
 fn tag(line: &str) -> Option<(&str, &str)> {
     let (tag, value) = line.strip_prefix(':')?.split_once(':')?;
-    (BEHIND_TEXT.contains(&tag) || HEAD.contains(&tag)).then_some((tag, value))
+    (TAGS_AFTER_TEXT.contains(&tag) || HEADER_TAGS.contains(&tag)).then_some((tag, value))
 }
 
 /// The fields of all messages.
@@ -45,20 +45,20 @@ fn fields(text: &str) -> Vec<SwiftField<'_>> {
     let lines: Vec<&str> = text.lines().flat_map(|line| line.split('\r')).map(content).collect();
     let mut fields: Vec<SwiftField<'_>> = Vec::new();
     // What the field before is, as long as a text of it may go on.
-    let mut goes_on: Option<&str> = None;
-    for (place, line) in lines.iter().enumerate() {
-        let is_text = matches!(goes_on, Some("61" | "86" | "NS"));
+    let mut open_tag: Option<&str> = None;
+    for (index, line) in lines.iter().enumerate() {
+        let is_text = matches!(open_tag, Some("61" | "86" | "NS"));
         let begins_message = || {
-            let next = lines[place + 1..].iter().find(|line| !line.is_empty()).and_then(|line| tag(line));
-            next.is_some_and(|(tag, _)| HEAD.contains(&tag) || tag.starts_with("60"))
+            let next = lines[index + 1..].iter().find(|line| !line.is_empty()).and_then(|line| tag(line));
+            next.is_some_and(|(tag, _)| HEADER_TAGS.contains(&tag) || tag.starts_with("60"))
         };
         let found = tag(line)
-            .filter(|(tag, _)| !is_text || BEHIND_TEXT.contains(tag) || *tag == "20" && begins_message());
+            .filter(|(tag, _)| !is_text || TAGS_AFTER_TEXT.contains(tag) || *tag == "20" && begins_message());
         if let Some((tag, value)) = found {
-            goes_on = Some(tag);
-            fields.push(SwiftField { line: place + 1, tag, value: value.trim_end().to_owned() });
+            open_tag = Some(tag);
+            fields.push(SwiftField { line: index + 1, tag, value: value.trim_end().to_owned() });
         } else if line.trim() == "-" || line.starts_with("-}") {
-            goes_on = None;
+            open_tag = None;
         } else if let Some(field) = fields.last_mut().filter(|_| is_text && !line.is_empty()) {
             field.value.push('\n');
             field.value.push_str(line.trim_end());
@@ -76,34 +76,34 @@ struct SwiftMessage {
     statement: BankStatement,
     entries: Vec<(bool, DatedEntry)>,
     /// Whether it says when it was made, or from which amount on it tells entries, as interim reports do.
-    has_times: bool,
+    has_interim_fields: bool,
 }
 
 impl SwiftMessage {
     /// The statement, once all of it was read; nothing where the message has none.
     fn finish(self) -> Result<Option<BankStatement>, String> {
-        let Self { mut statement, entries, has_times } = self;
-        let is_interim = has_times && statement.opening.is_none() && statement.closing.is_none();
+        let Self { mut statement, entries, has_interim_fields } = self;
+        let is_interim = has_interim_fields && statement.opening.is_none() && statement.closing.is_none();
         let day = statement.closing.or(statement.opening).map(|(day, _)| day);
         let day = day.or(entries.iter().find_map(|(_, (day, _))| *day));
-        for (is_booked, (own, entry)) in entries {
-            let booked_on = own.or(day).ok_or("an entry without a day, in a statement without one")?;
+        for (is_booked, (entry_day, entry)) in entries {
+            let booked_on = entry_day.or(day).ok_or("an entry without a day, in a statement without one")?;
             let entry = BankEntry { booked_on, ..entry };
             match (is_interim, is_booked) {
-                (true, _) => statement.left_out.push((NotBooked::Interim, entry)),
-                (false, false) => statement.left_out.push((NotBooked::Expected, entry)),
+                (true, _) => statement.skipped.push((NotBooked::Interim, entry)),
+                (false, false) => statement.skipped.push((NotBooked::Expected, entry)),
                 (false, true) => statement.entries.push(entry),
             }
         }
-        statement.breaks_off = statement.opening.is_some() && statement.closing.is_none();
-        let has_something = statement.closing.is_some()
+        statement.is_truncated = statement.opening.is_some() && statement.closing.is_none();
+        let has_content = statement.closing.is_some()
             || statement.opening.is_some()
             || !statement.entries.is_empty()
-            || !statement.left_out.is_empty();
-        Ok(has_something.then_some(statement))
+            || !statement.skipped.is_empty();
+        Ok(has_content.then_some(statement))
     }
 
-    fn take(&mut self, field: &SwiftField<'_>) -> Result<(), String> {
+    fn handle_field(&mut self, field: &SwiftField<'_>) -> Result<(), String> {
         let (statement, value) = (&mut self.statement, &field.value);
         match field.tag {
             "25" | "25P" => {
@@ -124,13 +124,13 @@ impl SwiftMessage {
                 statement.closing = Some((day.unwrap_or(Day::MIN), balance));
                 statement.has_next_page = field.tag == "62M";
             }
-            "13" | "13D" | "34F" | "90C" | "90D" => self.has_times = true,
+            "13" | "13D" | "34F" | "90C" | "90D" => self.has_interim_fields = true,
             "86" => {
                 if let Some((_, (_, entry))) = self.entries.last_mut().filter(|_| statement.closing.is_none())
                 {
                     let (text, references) = details(&value.replace('\n', ""));
-                    let between = if entry.text.is_empty() || text.is_empty() { "" } else { " " };
-                    entry.text = format!("{}{between}{text}", entry.text);
+                    let separator = if entry.text.is_empty() || text.is_empty() { "" } else { " " };
+                    entry.text = format!("{}{separator}{text}", entry.text);
                     entry.references.extend(references);
                 }
             }
@@ -150,7 +150,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
             (_, None) => return Err(format!("line {}: a statement begins with the field :20:", field.line)),
             (_, Some(message)) => {
-                message.take(&field).map_err(|what| format!("line {}: {what}", field.line))?;
+                message.handle_field(&field).map_err(|reason| format!("line {}: {reason}", field.line))?;
             }
         }
     }
@@ -163,11 +163,11 @@ fn day(text: &str) -> Option<Day> {
     let part = |from: usize| text.get(from..from + 2)?.parse::<u32>().ok();
     let year = i32::try_from(part(0)?).ok()?;
     // As SWIFT reads two digits of a year.
-    on(if year < 80 { 2_000 + year } else { 1_900 + year }, part(2)?, part(4)?)
+    clamped_date(if year < 80 { 2_000 + year } else { 1_900 + year }, part(2)?, part(4)?)
 }
 
 /// A day of a month, or the month's last where it has not so many.
-fn on(year: i32, month: u32, day: u32) -> Option<Day> {
+fn clamped_date(year: i32, month: u32, day: u32) -> Option<Day> {
     let is_day = (1..=12).contains(&month) && (1..=31).contains(&day);
     is_day.then(|| Day::from_ymd(year, month, day.min(days_in_month(year, month)))).flatten()
 }
@@ -175,16 +175,16 @@ fn on(year: i32, month: u32, day: u32) -> Option<Day> {
 /// `C260302EUR1234,56`.
 fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String> {
     let value = value.lines().next().unwrap_or_default().trim();
-    let read = || {
+    let parse = || {
         let sign = match value.get(..1)? {
             "C" => 1,
             "D" => -1,
             _ => return None,
         };
         let rest = value.get(7..)?;
-        let letters =
-            rest.get(..3).filter(|letters| letters.bytes().all(|letter| letter.is_ascii_uppercase()));
-        let currency = letters.map(Currency::from_code);
+        let code =
+            rest.get(..3).filter(|code| code.bytes().all(|ch| ch.is_ascii_uppercase()));
+        let currency = code.map(Currency::from_code);
         // Letters that are no currency: an old one, or the file is damaged.
         if currency == Some(None) {
             return None;
@@ -193,39 +193,39 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
             sign,
             currency.flatten(),
             day(value.get(1..7)?),
-            if letters.is_some() { &rest[3..] } else { rest },
+            if code.is_some() { &rest[3..] } else { rest },
         ))
     };
-    let (sign, currency, day, figure) =
-        read().ok_or_else(|| format!("'{value}' is no balance like C260302EUR1234,56"))?;
-    Ok((currency, day, sign * amount(figure, currency)?))
+    let (sign, currency, day, amount_text) =
+        parse().ok_or_else(|| format!("'{value}' is no balance like C260302EUR1234,56"))?;
+    Ok((currency, day, sign * amount(amount_text, currency)?))
 }
 
 /// `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE`, and a line of details. Says whether it is booked, and on what day.
 fn entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
     let (first, details) = value.split_once('\n').unwrap_or((value, ""));
-    let read = entry_line(first, currency);
+    let parsed = entry_line(first, currency);
     // Some programs break a line wherever it is full.
-    let read = read.or_else(|fault| {
+    let parsed = parsed.or_else(|error| {
         let (second, details) = details.split_once('\n').unwrap_or((details, ""));
         entry_line(&format!("{first}{second}"), currency)
             .map(|(is_booked, (day, entry))| {
                 (is_booked, (day, BankEntry { text: details.replace('\n', " "), ..entry }))
             })
-            .map_err(|_| fault)
+            .map_err(|_| error)
     })?;
-    let (is_booked, (day, entry)) = read;
+    let (is_booked, (day, entry)) = parsed;
     let text = if entry.text.is_empty() { details.replace('\n', " ") } else { entry.text };
     Ok((is_booked, (day, BankEntry { text, ..entry })))
 }
 
 fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
-    let wrong = || format!("'{line}' is no entry like 2603020302D1000,00NTRFREFERENCE");
-    let valued_on = line.get(..6).and_then(day);
-    let rest = line.get(6..).ok_or_else(wrong)?;
+    let invalid = || format!("'{line}' is no entry like 2603020302D1000,00NTRFREFERENCE");
+    let value_date = line.get(..6).and_then(day);
+    let rest = line.get(6..).ok_or_else(invalid)?;
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
     let rest = booked.map_or(rest, |_| &rest[4..]).trim_start();
-    let booked_on = booked.and_then(|digits| booked_near(valued_on?, digits)).or(valued_on);
+    let booked_on = booked.and_then(|digits| nearest_booking_date(value_date?, digits)).or(value_date);
     // A reversed credit takes money away again; an expected one has not come yet.
     let marks = [
         ("RC", -1, true),
@@ -236,22 +236,22 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
         ("D", -1, true),
     ];
     let found = marks.into_iter().find(|(mark, ..)| rest.starts_with(mark));
-    let (mark, sign, is_booked) = found.ok_or_else(wrong)?;
+    let (mark, sign, is_booked) = found.ok_or_else(invalid)?;
     let rest = &rest[mark.len()..];
     // The third letter of the currency may stand before the amount.
-    let rest = rest.strip_prefix(|letter: char| letter.is_ascii_uppercase()).unwrap_or(rest).trim_start();
-    let is_figure = |(place, sign): (usize, char)| {
-        sign.is_ascii_digit() || matches!(sign, ',' | '.') || place == 0 && sign == '-'
+    let rest = rest.strip_prefix(|ch: char| ch.is_ascii_uppercase()).unwrap_or(rest).trim_start();
+    let is_amount_char = |(index, sign): (usize, char)| {
+        sign.is_ascii_digit() || matches!(sign, ',' | '.') || index == 0 && sign == '-'
     };
-    let end = rest.char_indices().find(|found| !is_figure(*found)).map_or(rest.len(), |(end, _)| end);
-    let (figure, rest) = rest.split_at(end);
-    if !figure.contains(|sign: char| sign.is_ascii_digit()) {
-        return Err(wrong());
+    let end = rest.char_indices().find(|found| !is_amount_char(*found)).map_or(rest.len(), |(end, _)| end);
+    let (amount_text, rest) = rest.split_at(end);
+    if !amount_text.contains(|sign: char| sign.is_ascii_digit()) {
+        return Err(invalid());
     }
-    let references = rest.get(4..).unwrap_or_default().split("//").filter_map(stated);
+    let references = rest.get(4..).unwrap_or_default().split("//").filter_map(parse_reference);
     let entry = BankEntry {
         booked_on: Day::MIN,
-        amount: sign * amount(figure, currency)?,
+        amount: sign * amount(amount_text, currency)?,
         references: references.collect(),
         text: String::new(),
         parts: Vec::new(),
@@ -261,10 +261,10 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
 
 /// What stands with an entry, and the references in it. German banks part it: `166?00CREDIT?20EREF+4711?21SVWZ+Invoice?32NAME`.
 fn details(text: &str) -> (String, Vec<String>) {
-    let is_parted = text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
-    if !is_parted {
+    let has_subfields = text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
+    if !has_subfields {
         let reference = text.split_once("/EREF/").and_then(|(_, rest)| rest.split('/').next());
-        return (text.to_owned(), reference.and_then(stated).into_iter().collect());
+        return (text.to_owned(), reference.and_then(parse_reference).into_iter().collect());
     }
     let (mut kind, mut purpose, mut name) = (String::new(), String::new(), String::new());
     for part in text.split('?').skip(1) {
@@ -276,32 +276,32 @@ fn details(text: &str) -> (String, Vec<String>) {
             _ => {}
         }
     }
-    let reference = |word: &str| {
-        let (_, rest) = purpose.split_once(word)?;
+    let reference = |keyword: &str| {
+        let (_, rest) = purpose.split_once(keyword)?;
         // Up to the next word of four letters and a plus.
-        let mut words = rest.match_indices('+').filter_map(|(plus, _)| plus.checked_sub(4));
-        let end = words.find(|from| {
+        let mut keyword_starts = rest.match_indices('+').filter_map(|(plus, _)| plus.checked_sub(4));
+        let end = keyword_starts.find(|from| {
             rest.get(*from..from + 4)
-                .is_some_and(|word| word.bytes().all(|letter| letter.is_ascii_uppercase()))
+                .is_some_and(|keyword| keyword.bytes().all(|ch| ch.is_ascii_uppercase()))
         });
-        stated(&rest[..end.unwrap_or(rest.len())])
+        parse_reference(&rest[..end.unwrap_or(rest.len())])
     };
     let references = ["EREF+", "KREF+"].into_iter().filter_map(reference).collect();
-    let told = [kind, purpose, name].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>();
-    (told.join(" "), references)
+    let text_parts = [kind, purpose, name].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>();
+    (text_parts.join(" "), references)
 }
 
 /// A reference, if it is one.
-fn stated(reference: &str) -> Option<String> {
+fn parse_reference(reference: &str) -> Option<String> {
     let reference = reference.trim();
     (!reference.is_empty() && reference != "NOTPROVIDED" && reference != "NONREF")
         .then(|| reference.to_owned())
 }
 
 /// The day of `MMDD` that lies nearest to a value date: its year is not written.
-fn booked_near(valued_on: Day, digits: &str) -> Option<Day> {
-    let (year, _, _) = valued_on.ymd();
+fn nearest_booking_date(value_date: Day, digits: &str) -> Option<Day> {
+    let (year, _, _) = value_date.ymd();
     let (month, day) = (digits.get(..2)?.parse().ok()?, digits.get(2..)?.parse().ok()?);
-    let days = [year - 1, year, year + 1].into_iter().filter_map(|year| on(year, month, day));
-    days.min_by_key(|day| valued_on.days_until(*day).abs())
+    let days = [year - 1, year, year + 1].into_iter().filter_map(|year| clamped_date(year, month, day));
+    days.min_by_key(|day| value_date.days_until(*day).abs())
 }

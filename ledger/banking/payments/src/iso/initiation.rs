@@ -10,18 +10,18 @@
 //! **Limits.** Those of the XML reader. What is wrong with one item is in the item; what breaks the schema refuses
 //! the file.
 
-use super::shape::{Age, CREDIT_TRANSFER, DIRECT_DEBIT, ElementLevel, Shape, Tag};
-use super::xml::{Token, Within, Xml};
-use crate::figure::{self, shown};
-use crate::item::{Act, Block, FilePiece, Format, Head, Item, ItemSource, Sum, Texts};
-use crate::reason::{FileFault, ItemFault, Reason};
+use super::schema::{SchemaVersion, CREDIT_TRANSFER, DIRECT_DEBIT, ElementLevel, ContentModel, Tag};
+use super::xml::{Token, Fragment, Xml};
+use crate::values::{self, excerpt};
+use crate::item::{Operation, Block, FileElement, Format, FileHeader, Item, ItemSource, Sum, Texts};
+use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::Rules;
 use fen_book::batches::Acceptance;
 use fen_terms::{Currency, Day};
 use std::io::Read;
 
 /// The proprietary authorisation that asks for all items or none.
-const WHOLE: &str = "ALL-OR-NOTHING";
+const ALL_OR_NOTHING: &str = "ALL-OR-NOTHING";
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:";
 
@@ -32,40 +32,40 @@ const TEXT_MAX: usize = 140;
 const LINES_MAX: usize = 64;
 
 /// Items stand in a block, in a message, in the root.
-const DEPTH_OF_ITEMS: usize = 3;
+const ITEM_DEPTH: usize = 3;
 
 /// What a block says of its items.
 #[derive(Clone, Default, PartialEq, Debug)]
-struct Common {
-    account: Option<Result<u128, ItemFault>>,
+struct BlockDefaults {
+    account: Option<Result<u128, ItemError>>,
     on: Option<Day>,
     purpose: String,
-    product: Option<Result<u128, ItemFault>>,
-    fault: Option<ItemFault>,
+    product: Option<Result<u128, ItemError>>,
+    error: Option<ItemError>,
 }
 
 /// What an item says of itself.
 #[derive(Default)]
 struct ItemDraft {
     item: Item,
-    account: Option<Result<u128, ItemFault>>,
+    account: Option<Result<u128, ItemError>>,
     purpose: String,
-    product: Option<Result<u128, ItemFault>>,
-    stated: [String; 4],
+    product: Option<Result<u128, ItemError>>,
+    loan_terms: [String; 4],
     texts: Texts,
     /// What the amount's currency is, or why it is none.
-    currency: Option<Result<Currency, ItemFault>>,
+    currency: Option<Result<Currency, ItemError>>,
 }
 
 /// Where a reader is between two items: all that the next one is read with.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) struct Between {
+pub(super) struct ResumeState {
     format: Format,
     prefix: String,
     names: Vec<String>,
     levels: Vec<ElementLevel>,
     block: Block,
-    common: Common,
+    block_defaults: BlockDefaults,
 }
 
 /// See the module's words.
@@ -80,12 +80,12 @@ pub struct InitiationFile<'a, R> {
     names: Vec<String>,
     /// Whose parts are being read: an account, a purpose, a party.
     owner: Tag,
-    head: Option<Box<Head>>,
+    header: Option<Box<FileHeader>>,
     block: Block,
-    common: Common,
+    block_defaults: BlockDefaults,
     draft: Option<ItemDraft>,
     /// A block that is not told yet, because its own parts are still being read.
-    is_block_untold: bool,
+    is_block_pending: bool,
     is_in_block: bool,
     items: u64,
 }
@@ -95,10 +95,10 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     ///
     /// # Errors
     /// Where the file is no XML, or another message than this release knows.
-    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileFault> {
+    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
         let mut xml = Xml::new(file);
         if xml.next()? != Token::Open {
-            return Err(xml.wrong("there is no message in the file"));
+            return Err(xml.format_error("there is no message in the file"));
         }
         let (prefix, local) =
             xml.name().split_once(':').map_or(("", xml.name()), |(prefix, local)| (prefix, local));
@@ -113,13 +113,13 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Some("pain.008.001.10") => Format::DirectDebit(10),
             Some(_) | None => {
                 let message = namespace.strip_prefix(NAMESPACE).unwrap_or(namespace);
-                return Err(xml.wrong(format!("the message is '{}'", shown(message))).help(
+                return Err(xml.format_error(format!("the message is '{}'", excerpt(message))).help(
                     "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
                 ));
             }
         };
         if local != "Document" {
-            return Err(xml.wrong(format!("the root is <{}>, not <Document>", shown(local))));
+            return Err(xml.format_error(format!("the root is <{}>, not <Document>", excerpt(local))));
         }
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}:") };
         let names = vec![xml.name().to_owned()];
@@ -128,94 +128,94 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             xml,
             rules,
             format,
-            levels: vec![ElementLevel::new(Shape::Parts(parts), Tag::None)],
+            levels: vec![ElementLevel::new(ContentModel::Sequence(parts), Tag::None)],
             prefix,
             names,
             owner: Tag::None,
-            head: None,
+            header: None,
             block: Block::default(),
-            common: Common::default(),
+            block_defaults: BlockDefaults::default(),
             draft: None,
-            is_block_untold: false,
+            is_block_pending: false,
             is_in_block: false,
             items: 0,
         })
     }
 
     /// Where it is, if that is between two items and at the end of the bytes that it was given.
-    pub(super) fn stands_between(&self) -> Option<Between> {
-        let is_there = self.xml.has_ended()
+    pub(super) fn resume_state(&self) -> Option<ResumeState> {
+        let is_between_items = self.xml.has_ended()
             && self.xml.text().trim().is_empty()
-            && self.levels.len() == DEPTH_OF_ITEMS
+            && self.levels.len() == ITEM_DEPTH
             && self.is_in_block
-            && !self.is_block_untold;
-        is_there.then(|| Between {
+            && !self.is_block_pending;
+        is_between_items.then(|| ResumeState {
             format: self.format,
             prefix: self.prefix.clone(),
             names: self.names.clone(),
             levels: self.levels.clone(),
             block: self.block.clone(),
-            common: self.common.clone(),
+            block_defaults: self.block_defaults.clone(),
         })
     }
 
-    fn age(&self) -> Age {
+    fn schema_version(&self) -> SchemaVersion {
         match self.format {
-            Format::CreditTransfer(3) | Format::DirectDebit(2) => Age::First,
-            Format::CreditTransfer(11) | Format::DirectDebit(10) => Age::Last,
-            Format::CreditTransfer(_) | Format::DirectDebit(_) | Format::Csv | Format::Ndjson => Age::Second,
+            Format::CreditTransfer(3) | Format::DirectDebit(2) => SchemaVersion::First,
+            Format::CreditTransfer(11) | Format::DirectDebit(10) => SchemaVersion::Latest,
+            Format::CreditTransfer(_) | Format::DirectDebit(_) | Format::Csv | Format::Ndjson => SchemaVersion::Second,
         }
     }
 
-    fn wrong(&self, what: impl Into<String>) -> FileFault {
-        let mut fault = self.xml.wrong(what);
+    fn format_error(&self, message: impl Into<String>) -> FileError {
+        let mut error = self.xml.format_error(message);
         if self.is_in_block {
-            fault.place =
-                format!("{}, block '{}', item {}", fault.place, shown(&self.block.id), self.items + 1);
+            error.location =
+                format!("{}, block '{}', item {}", error.location, excerpt(&self.block.id), self.items + 1);
         }
-        fault
+        error
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
-    fn opened(&mut self) -> Result<Option<FilePiece>, FileFault> {
-        let age = self.age();
+    fn on_open(&mut self) -> Result<Option<FileElement>, FileError> {
+        let schema_version = self.schema_version();
         let level =
-            self.levels.last_mut().ok_or_else(|| FileFault::format("", "there is a second message"))?;
-        let has_text = !matches!(level.shape, Shape::Any) && !self.xml.text().trim().is_empty();
-        let part = if matches!(level.shape, Shape::Any) {
-            level.open("", age)
+            self.levels.last_mut().ok_or_else(|| FileError::format("", "there is a second message"))?;
+        let has_text = !matches!(level.content, ContentModel::Any) && !self.xml.text().trim().is_empty();
+        let part = if matches!(level.content, ContentModel::Any) {
+            level.open("", schema_version)
         } else {
             let name = self.xml.name().strip_prefix(self.prefix.as_str()).unwrap_or(self.xml.name());
-            level.open(name, age)
+            level.open(name, schema_version)
         };
-        let mut part = part.map_err(|what| self.wrong(what))?;
+        let mut part = part.map_err(|message| self.format_error(message))?;
         if matches!(self.levels.last(), Some(ElementLevel { tag: Tag::Debtor | Tag::Creditor, .. }))
             && self.xml.name().strip_prefix(self.prefix.as_str()) == Some("Nm")
         {
             part.tag = Tag::OwnName;
         }
         if has_text {
-            return Err(self.wrong("there is text between the elements"));
+            return Err(self.format_error("there is text between the elements"));
         }
         let depth = self.levels.len();
-        if depth < DEPTH_OF_ITEMS {
+        if depth < ITEM_DEPTH {
             self.names.truncate(depth);
             self.names.push(self.xml.name().to_owned());
         }
-        self.levels.push(ElementLevel::new(part.shape, part.tag));
+        self.levels.push(ElementLevel::new(part.content, part.tag));
         match part.tag {
-            Tag::GroupHeader => self.head = Some(Box::default()),
+            Tag::GroupHeader => self.header = Some(Box::default()),
             Tag::Block => {
-                (self.block, self.common) = (Block::default(), Common::default());
-                (self.is_block_untold, self.is_in_block) = (true, true);
+                (self.block, self.block_defaults) = (Block::default(), BlockDefaults::default());
+                (self.is_block_pending, self.is_in_block) = (true, true);
             }
             Tag::Item => {
                 (self.draft, self.owner) = (Some(ItemDraft::default()), Tag::None);
-                if std::mem::take(&mut self.is_block_untold) {
-                    return Ok(Some(FilePiece::Block(Box::new(self.block.clone()))));
+                if std::mem::take(&mut self.is_block_pending) {
+                    return Ok(Some(FileElement::Block(Box::new(self.block.clone()))));
                 }
             }
-            Tag::Amount => self.amount_opens(),
+            Tag::Amount => self.on_amount_open(),
             Tag::Initiator
             | Tag::DebtorAccount
             | Tag::CreditorAccount
@@ -228,26 +228,26 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         Ok(None)
     }
 
-    fn closed(&mut self) -> Result<Option<FilePiece>, FileFault> {
+    fn on_close(&mut self) -> Result<Option<FileElement>, FileError> {
         let Some(level) = self.levels.pop() else { return Ok(None) };
-        level.close(self.age()).map_err(|what| self.wrong(what))?;
-        match level.shape {
-            Shape::Any if level.tag == Tag::OwnName => self.name(),
-            Shape::Any => {}
-            Shape::Text(most) => {
+        level.close(self.schema_version()).map_err(|message| self.format_error(message))?;
+        match level.content {
+            ContentModel::Any if level.tag == Tag::OwnName => self.name(),
+            ContentModel::Any => {}
+            ContentModel::Text(max_chars) => {
                 let text = self.text_buffer();
                 let count = text.chars().count();
-                if count == 0 || count > most {
-                    let name = shown(self.xml.name());
+                if count == 0 || count > max_chars {
+                    let name = excerpt(self.xml.name());
                     return Err(
-                        self.wrong(format!("<{name}> has {count} characters, it must have 1 to {most}"))
+                        self.format_error(format!("<{name}> has {count} characters, it must have 1 to {max_chars}"))
                     );
                 }
                 self.leaf(level.tag, &text)?;
             }
-            Shape::Parts(_) | Shape::Choice(_) => {
+            ContentModel::Sequence(_) | ContentModel::Choice(_) => {
                 if !self.xml.text().trim().is_empty() {
-                    return Err(self.wrong("there is text between the elements"));
+                    return Err(self.format_error("there is text between the elements"));
                 }
                 return Ok(self.composite(level.tag));
             }
@@ -272,17 +272,17 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
-    fn composite(&mut self, tag: Tag) -> Option<FilePiece> {
+    fn composite(&mut self, tag: Tag) -> Option<FileElement> {
         match tag {
-            Tag::GroupHeader => self.head.take().map(FilePiece::Head),
+            Tag::GroupHeader => self.header.take().map(FileElement::Header),
             Tag::Block => {
                 self.is_in_block = false;
                 None
             }
             Tag::EquivalentAmount => {
                 let item = &mut self.draft.as_mut()?.item;
-                (item.claimed, item.amount) = (item.control(), 0);
-                item.note(ItemFault::new(
+                (item.declared_amount, item.amount) = (item.control_sum(), 0);
+                item.record_error(ItemError::new(
                     Reason::CurrencyNotAllowed,
                     "an equivalent amount asks for an exchange, which is not done here",
                 ));
@@ -291,97 +291,97 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Tag::Item => {
                 self.items += 1;
                 let draft = self.draft.take()?;
-                Some(FilePiece::Item(self.finish(draft)))
+                Some(FileElement::Item(self.finish(draft)))
             }
             _ => None,
         }
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
-    fn leaf(&mut self, tag: Tag, text: &str) -> Result<(), FileFault> {
+    fn leaf(&mut self, tag: Tag, text: &str) -> Result<(), FileError> {
         match tag {
-            Tag::MessageId => text.clone_into(&mut self.head_mut().message_id),
+            Tag::MessageId => text.clone_into(&mut self.header_mut().message_id),
             Tag::Created => {
-                if !is_instant(text) {
-                    return Err(self.wrong(format!("'{}' is not an instant", shown(text))));
+                if !is_date_time(text) {
+                    return Err(self.format_error(format!("'{}' is not an instant", excerpt(text))));
                 }
-                text.clone_into(&mut self.head_mut().created);
+                text.clone_into(&mut self.header_mut().created);
             }
-            Tag::Authorisation if text == WHOLE => self.head_mut().acceptance = Acceptance::Whole,
+            Tag::Authorisation if text == ALL_OR_NOTHING => self.header_mut().acceptance = Acceptance::Whole,
             Tag::Count => {
                 let count: u64 = text
                     .parse()
-                    .map_err(|_| self.wrong(format!("'{}' is not a number of items", shown(text))))?;
+                    .map_err(|_| self.format_error(format!("'{}' is not a number of items", excerpt(text))))?;
                 if self.is_in_block {
                     self.block.items = Some(count);
                 } else {
-                    self.head_mut().items = Some(count);
+                    self.header_mut().items = Some(count);
                 }
             }
             Tag::Sum => {
                 let sum = Sum::parse(text).ok_or_else(|| {
-                    self.wrong(format!("'{}' is not a sum", shown(text)))
+                    self.format_error(format!("'{}' is not a sum", excerpt(text)))
                         .help("write the sum of the amounts with a point, such as 20500.50")
                 })?;
-                if self.is_in_block { self.block.sum = Some(sum) } else { self.head_mut().sum = Some(sum) }
+                if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
-            Tag::PartyName if self.owner == Tag::Initiator => text.clone_into(&mut self.head_mut().initiator),
-            Tag::PartyId if self.owner == Tag::Initiator && self.head_mut().initiator.is_empty() => {
-                text.clone_into(&mut self.head_mut().initiator);
+            Tag::PartyName if self.owner == Tag::Initiator => text.clone_into(&mut self.header_mut().initiator),
+            Tag::PartyId if self.owner == Tag::Initiator && self.header_mut().initiator.is_empty() => {
+                text.clone_into(&mut self.header_mut().initiator);
             }
             Tag::BlockId => text.clone_into(&mut self.block.id),
             Tag::Method => self.method(text)?,
             Tag::OnDay | Tag::OnInstant => {
-                let day = if tag == Tag::OnDay { dated(text) } else { self.rules.day_of_instant(text) };
-                self.common.on = Some(day.ok_or_else(|| {
-                    let mut fault = self.wrong(format!("'{}' is not a date", shown(text)));
-                    fault.reason = Reason::DateInvalid;
-                    fault
+                let day = if tag == Tag::OnDay { parse_date(text) } else { self.rules.day_of_instant(text) };
+                self.block_defaults.on = Some(day.ok_or_else(|| {
+                    let mut error = self.format_error(format!("'{}' is not a date", excerpt(text)));
+                    error.reason = Reason::DateInvalid;
+                    error
                 })?);
             }
-            _ => self.leaf_of_item(tag, text),
+            _ => self.item_leaf(tag, text),
         }
         Ok(())
     }
 
-    fn method(&mut self, text: &str) -> Result<(), FileFault> {
+    fn method(&mut self, text: &str) -> Result<(), FileError> {
         match (self.format, text) {
             (Format::CreditTransfer(_), "TRF" | "TRA") | (Format::DirectDebit(_), "DD") => {}
             (Format::CreditTransfer(_), "CHK") => {
-                self.common.fault =
-                    Some(ItemFault::new(Reason::OperationInvalid, "cheques are not paid from files"));
+                self.block_defaults.error =
+                    Some(ItemError::new(Reason::OperationInvalid, "cheques are not paid from files"));
             }
-            _ => return Err(self.wrong(format!("'{}' is not a payment method of this message", shown(text)))),
+            _ => return Err(self.format_error(format!("'{}' is not a payment method of this message", excerpt(text)))),
         }
         Ok(())
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
-    fn leaf_of_item(&mut self, tag: Tag, text: &str) {
+    fn item_leaf(&mut self, tag: Tag, text: &str) {
         match tag {
             Tag::Iban => {
-                let account = figure::iban_account(text);
-                self.account(account.or_else(|fault| figure::typed_iban(text).ok_or(fault)), text);
+                let account = values::iban_account(text);
+                self.account(account.or_else(|error| values::lenient_iban(text).ok_or(error)), text);
             }
             Tag::AccountOther => {
                 let id = self.rules.id(text).ok_or_else(|| {
-                    ItemFault::new(
+                    ItemError::new(
                         Reason::AccountIncorrect,
-                        format!("'{}' is not an account's id", shown(text)),
+                        format!("'{}' is not an account's id", excerpt(text)),
                     )
                 });
-                let name = if figure::id(text).is_some() { "" } else { text };
+                let name = if values::id(text).is_some() { "" } else { text };
                 self.account(id, name);
             }
             Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => self.purpose(text),
             Tag::Proprietary if self.owner == Tag::LocalInstrument => {
                 // Community instruments such as CORE are no products; a loan that needs one says so.
                 let product = self.rules.id(text).ok_or_else(|| {
-                    ItemFault::new(Reason::Narrative, format!("'{}' is not a product's id", shown(text)))
+                    ItemError::new(Reason::Narrative, format!("'{}' is not a product's id", excerpt(text)))
                 });
                 match &mut self.draft {
                     Some(draft) => draft.product = Some(product),
-                    None => self.common.product = Some(product),
+                    None => self.block_defaults.product = Some(product),
                 }
             }
             _ => {
@@ -396,124 +396,124 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     /// A purpose of the item counts before its category purpose, and both before the block's.
     fn purpose(&mut self, text: &str) {
         let is_loan = matches!(text, "LOAN" | "LOAR");
-        let place = match &mut self.draft {
+        let target = match &mut self.draft {
             Some(draft) => &mut draft.purpose,
-            None => &mut self.common.purpose,
+            None => &mut self.block_defaults.purpose,
         };
-        if place.is_empty() || is_loan {
-            text.clone_into(place);
+        if target.is_empty() || is_loan {
+            text.clone_into(target);
         }
     }
 
-    fn account(&mut self, account: Result<u128, ItemFault>, name: &str) {
-        let wanted = match self.format {
+    fn account(&mut self, account: Result<u128, ItemError>, name: &str) {
+        let account_tags = match self.format {
             Format::CreditTransfer(_) => (Tag::CreditorAccount, Tag::DebtorAccount),
             Format::DirectDebit(_) | Format::Csv | Format::Ndjson => {
                 (Tag::DebtorAccount, Tag::CreditorAccount)
             }
         };
         match &mut self.draft {
-            Some(draft) if self.owner == wanted.0 => {
-                let is_debtor = wanted.0 == Tag::DebtorAccount;
+            Some(draft) if self.owner == account_tags.0 => {
+                let is_debtor = account_tags.0 == Tag::DebtorAccount;
                 let texts = &mut draft.texts;
                 let party = if is_debtor { &mut texts.debtor } else { &mut texts.creditor };
                 name.clone_into(&mut party.account);
                 draft.account = Some(account);
             }
-            None if self.owner == wanted.1 => {
+            None if self.owner == account_tags.1 => {
                 name.clone_into(&mut self.block.party.account);
-                self.common.account = Some(account);
+                self.block_defaults.account = Some(account);
             }
             Some(_) | None => {}
         }
     }
 
-    fn amount_opens(&mut self) {
-        let currency = figure::currency(self.xml.attribute("Ccy").unwrap_or_default());
+    fn on_amount_open(&mut self) {
+        let currency = values::currency(self.xml.attribute("Ccy").unwrap_or_default());
         let Some(draft) = &mut self.draft else { return };
         draft.item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
         draft.currency = Some(currency);
     }
 
-    fn head_mut(&mut self) -> &mut Head {
-        self.head.get_or_insert_default()
+    fn header_mut(&mut self) -> &mut FileHeader {
+        self.header.get_or_insert_default()
     }
 
     /// The item as its own words and its block's make it.
     fn finish(&self, draft: ItemDraft) -> Item {
-        let ItemDraft { mut item, account, purpose, product, stated, mut texts, .. } = draft;
-        if let Some(fault) = &self.common.fault {
-            item.note(fault.clone());
+        let ItemDraft { mut item, account, purpose, product, loan_terms, mut texts, .. } = draft;
+        if let Some(error) = &self.block_defaults.error {
+            item.record_error(error.clone());
         }
-        item.on = self.common.on;
-        let purpose = if purpose.is_empty() { &self.common.purpose } else { &purpose };
-        item.act = match purpose.as_str() {
-            "LOAN" => Act::Disburse,
-            "LOAR" => Act::Repay,
-            _ => Act::Transfer,
+        item.on = self.block_defaults.on;
+        let purpose = if purpose.is_empty() { &self.block_defaults.purpose } else { &purpose };
+        item.operation = match purpose.as_str() {
+            "LOAN" => Operation::Disburse,
+            "LOAR" => Operation::Repay,
+            _ => Operation::Transfer,
         };
-        if item.act != Act::Transfer {
+        if item.operation != Operation::Transfer {
             // There it names the loan.
             texts.reference.clear();
         }
         item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
-        let missing = || Err(ItemFault::new(Reason::AccountIncorrect, "no account is named"));
-        let own = account.unwrap_or_else(missing);
-        let blocks = self.common.account.clone().unwrap_or_else(missing);
+        let missing = || Err(ItemError::new(Reason::AccountIncorrect, "no account is named"));
+        let item_account = account.unwrap_or_else(missing);
+        let block_account = self.block_defaults.account.clone().unwrap_or_else(missing);
         let (debit, credit) = match self.format {
-            Format::CreditTransfer(_) => (blocks, own),
-            Format::DirectDebit(_) | Format::Csv | Format::Ndjson => (own, blocks),
+            Format::CreditTransfer(_) => (block_account, item_account),
+            Format::DirectDebit(_) | Format::Csv | Format::Ndjson => (item_account, block_account),
         };
         // A disbursement comes out of its product and a repayment goes there, whatever account stands beside.
-        for (side, place, is_needed) in [
-            (debit, &mut item.debit, item.act != Act::Disburse),
-            (credit, &mut item.credit, item.act != Act::Repay),
+        for (side, target, is_needed) in [
+            (debit, &mut item.debit, item.operation != Operation::Disburse),
+            (credit, &mut item.credit, item.operation != Operation::Repay),
         ] {
             match side {
-                Ok(account) => *place = account,
-                Err(fault) if is_needed => {
-                    item.fault.get_or_insert_with(|| Box::new(fault));
+                Ok(account) => *target = account,
+                Err(error) if is_needed => {
+                    item.error.get_or_insert_with(|| Box::new(error));
                 }
                 Err(_) => {}
             }
         }
-        if item.act == Act::Disburse {
-            match product.or_else(|| self.common.product.clone()) {
+        if item.operation == Operation::Disburse {
+            match product.or_else(|| self.block_defaults.product.clone()) {
                 Some(Ok(product)) => item.product_id = product,
-                Some(Err(fault)) => item.note(fault),
+                Some(Err(error)) => item.record_error(error),
                 None => item.product_id = self.rules.id(self.rules.default_of("product_id")).unwrap_or(0),
             }
-            match crate::rows::stated(&stated.each_ref().map(String::as_str), None) {
+            match crate::rows::parse_terms(&loan_terms.each_ref().map(String::as_str), None) {
                 Ok(terms) => item.terms = terms,
-                Err(fault) => item.note(fault),
+                Err(error) => item.record_error(error),
             }
         }
         item
     }
 }
 
-impl<'a, R: Read> InitiationFile<'a, Within<R>> {
+impl<'a, R: Read> InitiationFile<'a, Fragment<R>> {
     /// Reads on between two items, where so many were read, at byte `at` of the file.
-    pub(super) fn go_on(
-        (file, at): (R, u64),
+    pub(super) fn resume(
+        (file, offset): (R, u64),
         rules: &'a Rules,
-        between: Between,
+        state: ResumeState,
         items: u64,
-    ) -> Result<Self, FileFault> {
-        let Between { format, prefix, names, levels, block, common } = between;
+    ) -> Result<Self, FileError> {
+        let ResumeState { format, prefix, names, levels, block, block_defaults } = state;
         Ok(Self {
-            xml: Xml::within(&names, file, at)?,
+            xml: Xml::resume_at(&names, file, offset)?,
             rules,
             format,
             levels,
             prefix,
             names,
             owner: Tag::None,
-            head: None,
+            header: None,
             block,
-            common,
+            block_defaults,
             draft: None,
-            is_block_untold: false,
+            is_block_pending: false,
             is_in_block: true,
             items,
         })
@@ -528,7 +528,7 @@ impl ItemDraft {
             Tag::EndToEndId => text.clone_into(&mut self.item.end_to_end_id),
             Tag::Amount => {
                 if let Some(currency) = &self.currency {
-                    self.item.take_amount(text, currency);
+                    self.item.parse_amount(text, currency);
                 }
             }
             Tag::Reference => {
@@ -539,10 +539,10 @@ impl ItemDraft {
                 self.texts.remittance.push(text.to_owned());
             }
             Tag::Remittance => {
-                for (name, value) in text.split_whitespace().filter_map(|word| word.split_once('=')) {
+                for (name, value) in text.split_whitespace().filter_map(|pair| pair.split_once('=')) {
                     let names = ["periods", "annual_rate", "daily_rate", "first_due_on"];
-                    if let Some(place) = names.iter().position(|known| *known == name) {
-                        value.clone_into(&mut self.stated[place]);
+                    if let Some(index) = names.iter().position(|candidate| *candidate == name) {
+                        value.clone_into(&mut self.loan_terms[index]);
                     }
                 }
             }
@@ -552,44 +552,44 @@ impl ItemDraft {
 }
 
 /// A date as schemas have it: with or without a zone, which does not change the day.
-fn dated(text: &str) -> Option<Day> {
+fn parse_date(text: &str) -> Option<Day> {
     let (day, zone) = text.split_at_checked(10)?;
     let is_zone = matches!(zone, "" | "Z") || zone.strip_prefix(['+', '-']).is_some_and(is_offset);
     Day::parse(day).filter(|_| is_zone)
 }
 
 fn is_offset(text: &str) -> bool {
-    is_clock(text, &[13, 59]) || text == "14:00"
+    is_clock_time(text, &[13, 59]) || text == "14:00"
 }
 
 /// Whether a text is an instant as schemas have it: `2026-12-18T08:00:00`, with or without fractions and a zone.
-fn is_instant(text: &str) -> bool {
+fn is_date_time(text: &str) -> bool {
     let Some((day, time)) = text.split_once('T') else { return false };
     let (time, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
     let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
     let is_zone = matches!(zone, "" | "Z") || is_offset(zone.trim_start_matches(['+', '-']));
     let is_fraction = !fraction.is_empty() && fraction.bytes().all(|byte| byte.is_ascii_digit());
-    Day::parse(day).is_some() && is_clock(time, &[23, 59, 59]) && is_fraction && is_zone
+    Day::parse(day).is_some() && is_clock_time(time, &[23, 59, 59]) && is_fraction && is_zone
 }
 
 /// Pairs of digits with colons between, none above its highest.
-fn is_clock(text: &str, highest: &[u8]) -> bool {
+fn is_clock_time(text: &str, limits: &[u8]) -> bool {
     let is_pair = |pair: &str| pair.len() == 2 && pair.bytes().all(|byte| byte.is_ascii_digit());
     let fits =
-        |(pair, highest): (&str, &u8)| is_pair(pair) && pair.parse().is_ok_and(|pair: u8| pair <= *highest);
-    text.split(':').count() == highest.len() && text.split(':').zip(highest).all(fits)
+        |(pair, limits): (&str, &u8)| is_pair(pair) && pair.parse().is_ok_and(|pair: u8| pair <= *limits);
+    text.split(':').count() == limits.len() && text.split(':').zip(limits).all(fits)
 }
 
 impl<R: Read> ItemSource for InitiationFile<'_, R> {
-    fn next_piece(&mut self) -> Result<Option<FilePiece>, FileFault> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
-            let piece = match self.xml.next()? {
-                Token::Open => self.opened()?,
-                Token::Close => self.closed()?,
+            let record = match self.xml.next()? {
+                Token::Open => self.on_open()?,
+                Token::Close => self.on_close()?,
                 Token::End => return Ok(None),
             };
-            if piece.is_some() {
-                return Ok(piece);
+            if record.is_some() {
+                return Ok(record);
             }
         }
     }

@@ -5,7 +5,7 @@
 //! (addresses, taxes, regulatory reporting) is passed over within the limits.
 
 pub mod initiation;
-pub mod portions;
-pub mod print;
-mod shape;
+pub mod parallel;
+pub mod writer;
+mod schema;
 pub mod xml;

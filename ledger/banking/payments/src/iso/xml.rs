@@ -6,8 +6,8 @@
 //! [`DEPTH_MAX`]; tags, texts and comments longer than [`TOKEN_BYTES_MAX`]; bytes that are no XML. What a file may cost in
 //! memory does not depend on what is in it.
 
-use crate::parser_bounds::{Gauge, Since};
-use crate::reason::FileFault;
+use crate::parser_bounds::{TokenLimiter, TokenBytes};
+use crate::reason::FileError;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
@@ -34,8 +34,8 @@ pub enum Token {
 
 /// See the module's words.
 pub struct Xml<R> {
-    reader: Reader<BufReader<Gauge<R>>>,
-    since: Since,
+    reader: Reader<BufReader<TokenLimiter<R>>>,
+    token_bytes: TokenBytes,
     buffer: Vec<u8>,
     name: String,
     attributes: Vec<(String, String)>,
@@ -49,13 +49,13 @@ pub struct Xml<R> {
 }
 
 /// A piece of a document, behind the tags that were open where it begins.
-pub(crate) type Within<R> = Chain<Cursor<Vec<u8>>, R>;
+pub(crate) type Fragment<R> = Chain<Cursor<Vec<u8>>, R>;
 
-impl<R: Read> Xml<Within<R>> {
+impl<R: Read> Xml<Fragment<R>> {
     /// Reads on at byte `at` of a document, inside of these elements.
-    pub(crate) fn within(names: &[String], file: R, at: u64) -> Result<Self, FileFault> {
+    pub(crate) fn resume_at(names: &[String], file: R, offset: u64) -> Result<Self, FileError> {
         let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
-        let base = at.wrapping_sub(u64::try_from(tags.len()).unwrap_or(0));
+        let base = offset.wrapping_sub(u64::try_from(tags.len()).unwrap_or(0));
         let mut xml = Self::new(Cursor::new(tags.into_bytes()).chain(file));
         xml.base = base;
         for _tag in names {
@@ -68,15 +68,15 @@ impl<R: Read> Xml<Within<R>> {
 impl<R: Read> Xml<R> {
     /// Begins to read a document.
     pub fn new(file: R) -> Self {
-        let (gauge, since) = Gauge::new(file, TOKEN_BYTES_MAX);
-        let mut reader = Reader::from_reader(BufReader::with_capacity(64 << 10, gauge));
+        let (limiter, token_bytes) = TokenLimiter::new(file, TOKEN_BYTES_MAX);
+        let mut reader = Reader::from_reader(BufReader::with_capacity(64 << 10, limiter));
         let config = reader.config_mut();
         config.expand_empty_elements = true;
         config.check_comments = true;
         config.check_end_names = true;
         Self {
             reader,
-            since,
+            token_bytes,
             buffer: Vec::new(),
             name: String::new(),
             attributes: Vec::new(),
@@ -106,7 +106,7 @@ impl<R: Read> Xml<R> {
 
     /// Its attribute, by its full name.
     pub fn attribute(&self, name: &str) -> Option<&str> {
-        self.attributes.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
     /// What stood before this tag, since the last one.
@@ -114,8 +114,8 @@ impl<R: Read> Xml<R> {
         &self.text
     }
 
-    pub(crate) fn wrong(&self, what: impl Into<String>) -> FileFault {
-        FileFault::format(format!("byte {}", self.position()), what)
+    pub(crate) fn format_error(&self, message: impl Into<String>) -> FileError {
+        FileError::format(format!("byte {}", self.position()), message)
     }
 
     /// Goes on to the next tag.
@@ -123,7 +123,7 @@ impl<R: Read> Xml<R> {
     /// # Errors
     /// Where the bytes are no XML, or beyond the limits.
     #[allow(clippy::should_implement_trait, reason = "a document that cannot be read on ends with a fault")]
-    pub fn next(&mut self) -> Result<Token, FileFault> {
+    pub fn next(&mut self) -> Result<Token, FileError> {
         self.text.clear();
         loop {
             self.buffer.clear();
@@ -140,12 +140,12 @@ impl<R: Read> Xml<R> {
                         has_ended: &mut self.has_ended,
                         is_first: !std::mem::replace(&mut self.is_started, true),
                     };
-                    state.take(event).map_err(|what| FileFault::format(format!("byte {position}"), what))
+                    state.handle(event).map_err(|message| FileError::format(format!("byte {position}"), message))
                 }
-                Err(error) => Err(self.wrong(format!("not well-formed XML: {error}"))),
+                Err(error) => Err(self.format_error(format!("not well-formed XML: {error}"))),
             };
             self.buffer = buffer;
-            self.since.reset();
+            self.token_bytes.reset();
             if let Some(token) = step? {
                 return Ok(token);
             }
@@ -165,7 +165,7 @@ struct EventState<'a> {
 }
 
 impl EventState<'_> {
-    fn take(&mut self, event: Event<'_>) -> Result<Option<Token>, String> {
+    fn handle(&mut self, event: Event<'_>) -> Result<Option<Token>, String> {
         match event {
             Event::Start(start) => {
                 self.open(&start)?;
@@ -231,7 +231,7 @@ impl EventState<'_> {
     }
 
     fn push(&mut self, text: &str) -> Result<(), String> {
-        if let Some(character) = text.chars().find(|character| !is_xml(*character)) {
+        if let Some(character) = text.chars().find(|character| !is_xml_char(*character)) {
             return Err(format!("the character {} is none of XML's", character.escape_default()));
         }
         if *self.depth == 0 && !text.trim_matches(['\u{feff}', ' ', '\n', '\r', '\t']).is_empty() {
@@ -255,13 +255,13 @@ fn predefined(name: &str) -> Result<char, String> {
         _ => {
             return Err(format!(
                 "the entity &{}; is not known: only XML's own five are",
-                crate::figure::shown(name)
+                crate::values::excerpt(name)
             ));
         }
     })
 }
 
 /// Whether XML 1.0 knows the character.
-pub(crate) fn is_xml(character: char) -> bool {
+pub(crate) fn is_xml_char(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
 }

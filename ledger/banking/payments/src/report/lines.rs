@@ -1,11 +1,11 @@
 //! Items' outcomes as CSV or NDJSON, a line each, in the order of the file.
 
-use super::{ReportFault, ReportPiece, side_by_side};
-use crate::figure::{currency_code, money, print_id};
-use crate::file_folder::Filed;
+use super::{ReportError, ReportElement, for_each_with_outcome};
+use crate::values::{currency_code, money, format_id};
+use crate::file_store::StoredFile;
 use crate::ids::FileIds;
 use crate::item::{DUE, Item};
-use crate::outcome::{Outcome, Word};
+use crate::outcome::{Outcome, IsoStatus};
 use crate::plan::LOAN;
 use crate::reason::Reason;
 use fen_tabular::as_text_cell;
@@ -14,7 +14,7 @@ use std::io::Write;
 
 /// The form of the lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LineForm {
+pub enum LineFormat {
     /// Columns under a header.
     Csv,
     /// A JSON object each.
@@ -29,24 +29,24 @@ const HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id
 /// See [`ReportFault`].
 pub fn write(
     out: &mut impl Write,
-    filed: &Filed,
+    stored_file: &StoredFile,
     is_cancelled: bool,
-    form: LineForm,
-) -> Result<(), ReportFault> {
-    if form == LineForm::Csv {
+    format: LineFormat,
+) -> Result<(), ReportError> {
+    if format == LineFormat::Csv {
         out.write_all(HEADER.as_bytes())?;
     }
     let mut block = String::new();
-    side_by_side(filed, is_cancelled, |told| {
-        match told {
-            ReportPiece::Block(next) => block = next.id,
-            ReportPiece::Item(position, mut item, outcome) => {
-                if item.opens_unnamed_loan() && outcome.status.word() == Word::Settled {
-                    item.loan_id = FileIds::further(filed.names.item(&item, position), LOAN);
+    for_each_with_outcome(stored_file, is_cancelled, |element| {
+        match element {
+            ReportElement::Block(next) => block = next.id,
+            ReportElement::Item(position, mut item, outcome) => {
+                if item.opens_unnamed_loan() && outcome.status.iso_status() == IsoStatus::Settled {
+                    item.loan_id = FileIds::derived(stored_file.ids.item(&item, position), LOAN);
                 }
-                match form {
-                    LineForm::Csv => csv(out, position + 1, &block, &item, &outcome)?,
-                    LineForm::Ndjson => ndjson(out, position + 1, &block, &item, &outcome)?,
+                match format {
+                    LineFormat::Csv => csv(out, position + 1, &block, &item, &outcome)?,
+                    LineFormat::Ndjson => ndjson(out, position + 1, &block, &item, &outcome)?,
                 }
             }
         }
@@ -57,9 +57,9 @@ pub fn write(
 }
 
 /// What answers: the item's own fault in words, or the book's status.
-fn answer<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
-    match &item.fault {
-        Some(fault) if outcome.is_final() => &fault.what,
+fn result_text<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
+    match &item.error {
+        Some(error) if outcome.is_final() => &error.message,
         Some(_) | None => outcome.status.name(),
     }
 }
@@ -78,18 +78,18 @@ fn csv(
     write!(
         out,
         ",{},{},{},{},{},{},{},{},{},",
-        item.act.name(),
-        print_id(item.debit),
-        print_id(item.credit),
-        print_id(item.loan_id),
+        item.operation.name(),
+        format_id(item.debit),
+        format_id(item.credit),
+        format_id(item.loan_id),
         amount(item),
         currency_code(item.ledger),
         money(outcome.moved, item.ledger),
-        outcome.status.word().code(),
+        outcome.status.iso_status().code(),
         outcome.status.reason().map_or("", |reason| reason.code()),
     )?;
-    cell(out, answer(item, outcome))?;
-    writeln!(out, ",{}", outcome.stamp)
+    cell(out, result_text(item, outcome))?;
+    writeln!(out, ",{}", outcome.timestamp)
 }
 
 fn amount(item: &Item) -> String {
@@ -117,17 +117,17 @@ fn ndjson(
         "position": position,
         "block": block,
         "id": item.end_to_end_id,
-        "act": item.act.name(),
-        "debit_account": print_id(item.debit),
-        "credit_account": print_id(item.credit),
-        "loan_id": print_id(item.loan_id),
+        "act": item.operation.name(),
+        "debit_account": format_id(item.debit),
+        "credit_account": format_id(item.credit),
+        "loan_id": format_id(item.loan_id),
         "amount": amount(item),
         "currency": currency_code(item.ledger),
         "moved": money(outcome.moved, item.ledger),
-        "status": outcome.status.word().code(),
+        "status": outcome.status.iso_status().code(),
         "reason": outcome.status.reason().map(Reason::code),
-        "answer": answer(item, outcome),
-        "timestamp": outcome.stamp.get(),
+        "answer": result_text(item, outcome),
+        "timestamp": outcome.timestamp.get(),
     });
     writeln!(out, "{line}")
 }

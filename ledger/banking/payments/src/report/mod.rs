@@ -5,43 +5,43 @@ pub mod lines;
 pub mod statement;
 pub mod status_report;
 
-use crate::file_folder::{DeskFault, Filed};
-use crate::item::{Block, FilePiece, Item};
+use crate::file_store::{FileStoreError, StoredFile};
+use crate::item::{Block, FileElement, Item};
 use crate::item_outcomes::Spool;
-use crate::outcome::{Outcome, Word};
+use crate::outcome::{Outcome, IsoStatus};
 use std::io;
 use uuid::Uuid;
 
 /// Why a report could not be made.
 #[derive(Debug)]
-pub enum ReportFault {
+pub enum ReportError {
     /// File or outcomes can't be read.
-    Desk(DeskFault),
+    Storage(FileStoreError),
     /// The report can't be written.
-    Written(io::Error),
+    Write(io::Error),
 }
 
-impl From<DeskFault> for ReportFault {
-    fn from(fault: DeskFault) -> Self {
-        Self::Desk(fault)
+impl From<FileStoreError> for ReportError {
+    fn from(error: FileStoreError) -> Self {
+        Self::Storage(error)
     }
 }
 
-impl From<crate::reason::FileFault> for ReportFault {
-    fn from(fault: crate::reason::FileFault) -> Self {
-        Self::Desk(fault.into())
+impl From<crate::reason::FileError> for ReportError {
+    fn from(error: crate::reason::FileError) -> Self {
+        Self::Storage(error.into())
     }
 }
 
-impl From<io::Error> for ReportFault {
-    fn from(fault: io::Error) -> Self {
-        Self::Written(fault)
+impl From<io::Error> for ReportError {
+    fn from(error: io::Error) -> Self {
+        Self::Write(error)
     }
 }
 
 /// What stands in a file, beside what its items came to.
 #[derive(Debug)]
-pub(crate) enum ReportPiece {
+pub(crate) enum ReportElement {
     /// A block begins.
     Block(Block),
     /// An item and its outcome.
@@ -49,24 +49,24 @@ pub(crate) enum ReportPiece {
 }
 
 /// Reads file and outcomes side by side.
-pub(crate) fn side_by_side(
-    filed: &Filed,
+pub(crate) fn for_each_with_outcome(
+    stored_file: &StoredFile,
     is_cancelled: bool,
-    mut tell: impl FnMut(ReportPiece) -> Result<(), ReportFault>,
-) -> Result<(), ReportFault> {
-    let mut spool: Spool = filed.spool()?;
-    let mut source = filed.source()?;
+    mut visit: impl FnMut(ReportElement) -> Result<(), ReportError>,
+) -> Result<(), ReportError> {
+    let mut spool: Spool = stored_file.spool()?;
+    let mut source = stored_file.source()?;
     let mut position = 0;
-    while let Some(piece) = source.next_piece()? {
-        match piece {
-            FilePiece::Head(_) => {}
-            FilePiece::Block(block) => tell(ReportPiece::Block(*block))?,
-            FilePiece::Item(item) => {
+    while let Some(element) = source.next_element()? {
+        match element {
+            FileElement::Header(_) => {}
+            FileElement::Block(block) => visit(ReportElement::Block(*block))?,
+            FileElement::Item(item) => {
                 let mut outcome = spool.get(position)?;
                 if is_cancelled && !outcome.is_final() {
-                    outcome = Outcome::refused(crate::reason::Reason::Cancelled);
+                    outcome = Outcome::rejected(crate::reason::Reason::Cancelled);
                 }
-                tell(ReportPiece::Item(position, item, outcome))?;
+                visit(ReportElement::Item(position, item, outcome))?;
                 position += 1;
             }
         }
@@ -75,12 +75,12 @@ pub(crate) fn side_by_side(
 }
 
 /// How many items there are of each word, and what they come to as control sums.
-pub(crate) type StatusTally = [(u64, u128); Word::ALL.len()];
+pub(crate) type StatusTally = [(u64, u128); IsoStatus::ALL.len()];
 
 /// What banks call the whole of so many items of each word, by the definitions of ISO 20022's external code sets: `PART` is
 /// that some are accepted and others are not yet, or never; `ACSP` that all are accepted for execution, and not all settled.
 /// `is_accepted` says that what is pending is accepted: it is reserved, and being posted.
-pub(crate) fn group_word(tally: &StatusTally, is_accepted: bool) -> &'static str {
+pub(crate) fn group_status(tally: &StatusTally, is_accepted: bool) -> &'static str {
     let counts = tally.map(|(count, _)| count);
     match counts {
         [0, 0, 0, _] => "RJCT",
@@ -93,14 +93,14 @@ pub(crate) fn group_word(tally: &StatusTally, is_accepted: bool) -> &'static str
 }
 
 /// An id of 31 characters for one message: when it was made, and a hash of what it is about.
-pub(crate) fn message_id(what: &str, created: &str) -> String {
+pub(crate) fn message_id(subject: &str, created: &str) -> String {
     let instant: String = created.chars().filter(char::is_ascii_digit).take(14).collect();
-    format!("{instant}-{}", short_hash(&format!("{what} {created}")))
+    format!("{instant}-{}", short_hash(&format!("{subject} {created}")))
 }
 
 /// Sixteen digits that follow from a text.
-pub(crate) fn short_hash(what: &str) -> String {
-    Uuid::new_v5(&Uuid::NAMESPACE_OID, what.as_bytes()).simple().to_string().chars().take(16).collect()
+pub(crate) fn short_hash(text: &str) -> String {
+    Uuid::new_v5(&Uuid::NAMESPACE_OID, text.as_bytes()).simple().to_string().chars().take(16).collect()
 }
 
 #[cfg(test)]
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_called_what_the_standard_calls_it() {
+    fn group_status_follows_iso_20022() {
         // Pending, settled, changed, rejected.
         let cases = [
             ([3, 0, 0, 0], "PDNG"),
@@ -121,9 +121,9 @@ mod tests {
             ([1, 2, 0, 0], "PART"),
             ([1, 1, 0, 1], "PART"),
         ];
-        for (counts, word) in cases {
-            assert_eq!(group_word(&counts.map(|count| (count, 0)), false), word, "{counts:?}");
+        for (counts, expected) in cases {
+            assert_eq!(group_status(&counts.map(|count| (count, 0)), false), expected, "{counts:?}");
         }
-        assert_eq!(group_word(&[2, 1, 0, 0].map(|count| (count, 0)), true), "ACSP");
+        assert_eq!(group_status(&[2, 1, 0, 0].map(|count| (count, 0)), true), "ACSP");
     }
 }

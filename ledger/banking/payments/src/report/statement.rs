@@ -14,9 +14,9 @@
 
 use super::entry::{account_id, entry};
 use super::{message_id, short_hash};
-use crate::figure::currency_code;
-use crate::iso::print::Print;
-use crate::texts::{Writings, Written};
+use crate::values::currency_code;
+use crate::iso::writer::XmlWriter;
+use crate::texts::{RemittanceStore, RemittanceInfo};
 use fen_ledger::{Account, Balances, BusinessDate, Period, Statement, StatementLine};
 use fen_terms::Day;
 use std::collections::HashMap;
@@ -54,11 +54,11 @@ pub struct StatementRequest<'a> {
 
 /// What a statement tells beside the books.
 #[derive(Debug)]
-pub struct Beside {
+pub struct StatementContext {
     /// The bank's day, which is not closed yet.
     pub today: Day,
     /// What payers wrote.
-    pub writings: Writings,
+    pub payment_details: RemittanceStore,
 }
 
 /// A page of an account's statement, oldest entry first, and the cursor of the next one; nothing where there is no such
@@ -67,20 +67,20 @@ pub type Pages<'a, E> = dyn FnMut(Option<&str>) -> Result<Option<(Statement, Opt
 
 /// Why there is no statement.
 #[derive(Debug)]
-pub enum StatementFault<E> {
+pub enum StatementError<E> {
     /// There is no such account.
     NotFound,
     /// History is damaged, in words.
-    Damaged(String),
+    Corrupt(String),
     /// The books could not be asked.
-    Books(E),
+    Ledger(E),
     /// The statement can't be written.
-    Written(io::Error),
+    Write(io::Error),
 }
 
-impl<E> From<io::Error> for StatementFault<E> {
-    fn from(fault: io::Error) -> Self {
-        Self::Written(fault)
+impl<E> From<io::Error> for StatementError<E> {
+    fn from(error: io::Error) -> Self {
+        Self::Write(error)
     }
 }
 
@@ -97,94 +97,94 @@ struct SideTotals {
 /// See [`StatementFault`].
 pub fn write<E>(
     out: impl Write,
-    asked: &StatementRequest<'_>,
+    request: &StatementRequest<'_>,
     pages: &mut Pages<'_, E>,
-) -> Result<(), StatementFault<E>> {
-    let today = asked.days.1.plus_days(1).unwrap_or(asked.days.1);
-    write_beside(out, asked, &mut Beside { today, writings: Writings::new(HashMap::new()) }, pages)
+) -> Result<(), StatementError<E>> {
+    let today = request.days.1.plus_days(1).unwrap_or(request.days.1);
+    write_with_context(out, request, &mut StatementContext { today, payment_details: RemittanceStore::new(HashMap::new()) }, pages)
 }
 
 /// Writes the message; page after page, so that memory does not grow with the entries.
 ///
 /// # Errors
 /// See [`StatementFault`]. A statement that would be incomplete is not written.
-pub fn write_beside<E>(
+pub fn write_with_context<E>(
     out: impl Write,
-    asked: &StatementRequest<'_>,
-    beside: &mut Beside,
+    request: &StatementRequest<'_>,
+    context: &mut StatementContext,
     pages: &mut Pages<'_, E>,
-) -> Result<(), StatementFault<E>> {
+) -> Result<(), StatementError<E>> {
     let (mut credits, mut debits) = (SideTotals::default(), SideTotals::default());
-    let (mut iban, mut looked_up) = (String::new(), 0);
-    let read = each_entry(pages, u64::MAX, |line, credit, amount| {
+    let (mut iban, mut lookups) = (String::new(), 0);
+    let scanned = for_each_entry(pages, u64::MAX, |line, credit, amount| {
         let side = if credit { &mut credits } else { &mut debits };
         (side.count, side.sum) = (side.count + 1, side.sum.saturating_add(amount));
-        if iban.is_empty() && looked_up < LOOKED_UP_MAX {
-            looked_up += 1;
-            iban = beside.writings.of(line).map(|written| own_account(written, credit)).unwrap_or_default();
+        if iban.is_empty() && lookups < IBAN_LOOKUPS_MAX {
+            lookups += 1;
+            iban = context.payment_details.for_line(line).map(|details| own_account(details, credit)).unwrap_or_default();
         }
         Ok(())
     })?;
-    let (account, ledger) = (&read.account, read.account.ledger.get());
-    let is_statement = asked.kind == Kind::Statement;
+    let (account, ledger) = (&scanned.account, scanned.account.ledger.get());
+    let is_statement = request.kind == Kind::Statement;
     let (message, body) =
         if is_statement { ("BkToCstmrStmt", "Stmt") } else { ("BkToCstmrDbtCdtNtfctn", "Ntfctn") };
-    let (from, asked_to) = asked.days;
-    let is_closed = asked_to < beside.today;
-    let to = if is_closed { asked_to } else { beside.today };
-    let id = statement_id(asked, (from.min(to), to, is_closed), &read);
-    let mut print = Print::message(out, asked.kind.name(), message)?;
-    print.open("GrpHdr")?;
-    print.text("MsgId", &message_id(&id, asked.created))?;
-    print.text("CreDtTm", asked.created)?;
-    print.close()?;
-    print.open(body)?;
-    print.text("Id", &id)?;
-    print.text("CreDtTm", asked.created)?;
-    print.open("FrToDt")?;
-    print.text("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
-    print.text("ToDtTm", &format!("{to}T23:59:59"))?;
-    print.close()?;
-    print.open("Acct")?;
-    account_id(&mut print, account.id, &iban)?;
-    print.text("Ccy", currency_code(ledger))?;
-    print.close()?;
+    let (from, requested_to) = request.days;
+    let is_closed = requested_to < context.today;
+    let to = if is_closed { requested_to } else { context.today };
+    let id = statement_id(request, (from.min(to), to, is_closed), &scanned);
+    let mut writer = XmlWriter::message(out, request.kind.name(), message)?;
+    writer.open("GrpHdr")?;
+    writer.text("MsgId", &message_id(&id, request.created))?;
+    writer.text("CreDtTm", request.created)?;
+    writer.close()?;
+    writer.open(body)?;
+    writer.text("Id", &id)?;
+    writer.text("CreDtTm", request.created)?;
+    writer.open("FrToDt")?;
+    writer.text("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
+    writer.text("ToDtTm", &format!("{to}T23:59:59"))?;
+    writer.close()?;
+    writer.open("Acct")?;
+    account_id(&mut writer, account.id, &iban)?;
+    writer.text("Ccy", currency_code(ledger))?;
+    writer.close()?;
     if is_statement {
-        balance(&mut print, ("OPBD", from.min(to)), &read.opening, ledger)?;
-        balance(&mut print, (if is_closed { "CLBD" } else { "ITBD" }, to), &read.closing, ledger)?;
+        balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening, ledger)?;
+        balance(&mut writer, (if is_closed { "CLBD" } else { "ITBD" }, to), &scanned.closing, ledger)?;
     }
-    summary(&mut print, (credits, debits), ledger)?;
-    each_entry(pages, read.lines, |line, credit, amount| {
-        let written = beside.writings.of(line);
-        entry(&mut print, line, (credit, amount, ledger), written.as_ref()).map_err(StatementFault::from)
+    summary(&mut writer, (credits, debits), ledger)?;
+    for_each_entry(pages, scanned.lines, |line, credit, amount| {
+        let details = context.payment_details.for_line(line);
+        entry(&mut writer, line, (credit, amount, ledger), details.as_ref()).map_err(StatementError::from)
     })?;
-    print.end()?;
+    writer.end()?;
     Ok(())
 }
 
 /// Entries whose payers are asked what they call this account.
-const LOOKED_UP_MAX: u32 = 64;
+const IBAN_LOOKUPS_MAX: u32 = 64;
 
 /// The account as the other party to the payment named it.
-fn own_account(written: Written, is_credit: bool) -> String {
-    let texts = written.texts;
+fn own_account(details: RemittanceInfo, is_credit: bool) -> String {
+    let texts = details.texts;
     if is_credit { texts.creditor.account } else { texts.debtor.account }
 }
 
 /// Names this very statement: 34 characters, its period in front for people.
 fn statement_id(
-    asked: &StatementRequest<'_>,
+    request: &StatementRequest<'_>,
     (from, to, is_closed): (Day, Day, bool),
-    read: &StatementAccount,
+    scanned: &StatementAccount,
 ) -> String {
-    let StatementAccount { account, opening, closing, lines } = read;
+    let StatementAccount { account, opening, closing, lines } = scanned;
     let digits = |day: Day| day.to_string().replace('-', "");
-    let what = format!(
+    let subject = format!(
         "{} {} {from} {to} {is_closed} {lines} {opening:?} {closing:?}",
-        asked.kind.name(),
+        request.kind.name(),
         account.id
     );
-    format!("{}-{}-{}", digits(from), digits(to), short_hash(&what))
+    format!("{}-{}-{}", digits(from), digits(to), short_hash(&subject))
 }
 
 /// What was read of an account.
@@ -199,94 +199,94 @@ struct StatementAccount {
 
 /// Goes through pages, as far as so many entries, and tells each that moves the balance: whether it is a credit, and how
 /// much.
-fn each_entry<E>(
+fn for_each_entry<E>(
     pages: &mut Pages<'_, E>,
     lines_max: u64,
-    mut tell: impl FnMut(&StatementLine, bool, u128) -> Result<(), StatementFault<E>>,
-) -> Result<StatementAccount, StatementFault<E>> {
-    let mut read: Option<StatementAccount> = None;
+    mut visit: impl FnMut(&StatementLine, bool, u128) -> Result<(), StatementError<E>>,
+) -> Result<StatementAccount, StatementError<E>> {
+    let mut scanned: Option<StatementAccount> = None;
     let mut cursor: Option<String> = None;
     loop {
-        let asked = pages(cursor.as_deref()).map_err(StatementFault::Books)?;
-        let (page, next) = asked.ok_or(StatementFault::NotFound)?;
-        if let Some(fault) = page.faults.first() {
-            return Err(StatementFault::Damaged(fault.to_string()));
+        let response = pages(cursor.as_deref()).map_err(StatementError::Ledger)?;
+        let (page, next) = response.ok_or(StatementError::NotFound)?;
+        if let Some(error) = page.faults.first() {
+            return Err(StatementError::Corrupt(error.to_string()));
         }
-        let mut so_far = if let Some(read) = read.take() {
-            read
+        let mut progress = if let Some(scanned) = scanned.take() {
+            scanned
         } else {
             let opening = balances(page.opening)?;
             StatementAccount { account: page.account, opening, closing: opening, lines: 0 }
         };
         for line in &page.lines {
-            if so_far.lines == lines_max {
-                return Ok(so_far);
+            if progress.lines == lines_max {
+                return Ok(progress);
             }
-            so_far.lines += 1;
-            let before = so_far.closing;
+            progress.lines += 1;
+            let before = progress.closing;
             let credit = line.balances.credits_posted.saturating_sub(before.credits_posted).get();
             let debit = line.balances.debits_posted.saturating_sub(before.debits_posted).get();
             if credit > 0 {
-                tell(line, true, credit)?;
+                visit(line, true, credit)?;
             }
             if debit > 0 {
-                tell(line, false, debit)?;
+                visit(line, false, debit)?;
             }
-            so_far.closing = line.balances;
+            progress.closing = line.balances;
         }
         if next.is_none() {
-            return Ok(so_far);
+            return Ok(progress);
         }
-        (read, cursor) = (Some(so_far), next);
+        (scanned, cursor) = (Some(progress), next);
     }
 }
 
-fn balances<E>(told: Option<Balances>) -> Result<Balances, StatementFault<E>> {
-    told.ok_or_else(|| {
-        StatementFault::Damaged("the piece of history that tells the balance is damaged".to_owned())
+fn balances<E>(reported: Option<Balances>) -> Result<Balances, StatementError<E>> {
+    reported.ok_or_else(|| {
+        StatementError::Corrupt("the piece of history that tells the balance is damaged".to_owned())
     })
 }
 
 fn balance<W: Write>(
-    print: &mut Print<W>,
-    (kind, on): (&str, Day),
+    writer: &mut XmlWriter<W>,
+    (kind, date): (&str, Day),
     balances: &Balances,
     ledger: u32,
 ) -> io::Result<()> {
     let (credits, debits) = (balances.credits_posted.get(), balances.debits_posted.get());
-    print.open("Bal")?;
-    print.nested(&["Tp", "CdOrPrtry", "Cd"], kind)?;
-    print.amount("Amt", credits.abs_diff(debits), ledger)?;
-    print.text("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
-    print.nested(&["Dt", "Dt"], &on.to_string())?;
-    print.close()
+    writer.open("Bal")?;
+    writer.nested(&["Tp", "CdOrPrtry", "Cd"], kind)?;
+    writer.amount("Amt", credits.abs_diff(debits), ledger)?;
+    writer.text("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
+    writer.nested(&["Dt", "Dt"], &date.to_string())?;
+    writer.close()
 }
 
 fn summary<W: Write>(
-    print: &mut Print<W>,
+    writer: &mut XmlWriter<W>,
     (credits, debits): (SideTotals, SideTotals),
     ledger: u32,
 ) -> io::Result<()> {
-    let money = |sum| crate::figure::money(sum, ledger);
-    print.open("TxsSummry")?;
-    print.open("TtlNtries")?;
-    print.text("NbOfNtries", &(credits.count + debits.count).to_string())?;
-    print.text("Sum", &money(credits.sum.saturating_add(debits.sum)))?;
-    print.open("TtlNetNtry")?;
-    print.text("Amt", &money(credits.sum.abs_diff(debits.sum)))?;
-    print.text("CdtDbtInd", if credits.sum >= debits.sum { "CRDT" } else { "DBIT" })?;
-    print.close()?;
-    print.close()?;
+    let money = |sum| crate::values::money(sum, ledger);
+    writer.open("TxsSummry")?;
+    writer.open("TtlNtries")?;
+    writer.text("NbOfNtries", &(credits.count + debits.count).to_string())?;
+    writer.text("Sum", &money(credits.sum.saturating_add(debits.sum)))?;
+    writer.open("TtlNetNtry")?;
+    writer.text("Amt", &money(credits.sum.abs_diff(debits.sum)))?;
+    writer.text("CdtDbtInd", if credits.sum >= debits.sum { "CRDT" } else { "DBIT" })?;
+    writer.close()?;
+    writer.close()?;
     for (name, side) in [("TtlCdtNtries", credits), ("TtlDbtNtries", debits)] {
-        print.open(name)?;
-        print.text("NbOfNtries", &side.count.to_string())?;
-        print.text("Sum", &money(side.sum))?;
-        print.close()?;
+        writer.open(name)?;
+        writer.text("NbOfNtries", &side.count.to_string())?;
+        writer.text("Sum", &money(side.sum))?;
+        writer.close()?;
     }
-    print.close()
+    writer.close()
 }
 
 /// The entries of some days, by the day on which they were booked.
-pub fn booked(first: Day, last: Day) -> Period {
+pub fn booking_period(first: Day, last: Day) -> Period {
     Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) }
 }

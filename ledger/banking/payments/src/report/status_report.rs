@@ -5,13 +5,13 @@
 //! items' own, and for what was paid `AcctSvcrRef`, under which the account's statement has the entry.
 //! **Sums** count every item as the file states it, those that are refused too.
 
-use super::{ReportFault, ReportPiece, StatusTally, group_word, message_id, side_by_side};
-use crate::figure::{currency_code, money, print_id};
-use crate::file_folder::Filed;
-use crate::iso::print::Print;
-use crate::item::{Act, DUE, Head, Item, Sum};
-use crate::outcome::{ItemStatus, Outcome, Word};
-use crate::reason::{FileFault, Reason};
+use super::{ReportError, ReportElement, StatusTally, group_status, message_id, for_each_with_outcome};
+use crate::values::{currency_code, money, format_id};
+use crate::file_store::StoredFile;
+use crate::iso::writer::XmlWriter;
+use crate::item::{Operation, DUE, FileHeader, Item, Sum};
+use crate::outcome::{ItemStatus, Outcome, IsoStatus};
+use crate::reason::{FileError, Reason};
 use fen_book::batches::{BatchEntry, BatchState};
 use std::io::Write;
 
@@ -19,33 +19,33 @@ use std::io::Write;
 pub const NAME: &str = "pain.002.001.12";
 
 /// The longest additional information, in characters.
-const WORDS_MAX: usize = 105;
+const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
 
 /// About a file that was refused as a whole, or is held until somebody confirms that it pays twice (`AM05`). `created` is the instant
 /// of the answer, in ISO 8601.
 ///
 /// # Errors
 /// Where `out` can't be written.
-pub fn refused(
+pub fn write_rejection(
     out: impl Write,
-    (head, format): (&Head, &str),
-    fault: &FileFault,
+    (head, format): (&FileHeader, &str),
+    error: &FileError,
     created: &str,
 ) -> std::io::Result<()> {
-    let mut print = begin(out, &format!("{} {fault}", head.message_id), created)?;
-    print.open("OrgnlGrpInfAndSts")?;
-    print.text("OrgnlMsgId", if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id })?;
-    print.text("OrgnlMsgNmId", format)?;
-    print.maybe("OrgnlCreDtTm", &head.created)?;
+    let mut writer = begin(out, &format!("{} {error}", head.message_id), created)?;
+    writer.open("OrgnlGrpInfAndSts")?;
+    writer.text("OrgnlMsgId", if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id })?;
+    writer.text("OrgnlMsgNmId", format)?;
+    writer.optional_text("OrgnlCreDtTm", &head.created)?;
     if let Some(items) = head.items {
-        print.text("OrgnlNbOfTxs", &items.to_string())?;
+        writer.text("OrgnlNbOfTxs", &items.to_string())?;
     }
     if let Some(sum) = head.sum {
-        print.text("OrgnlCtrlSum", &sum.to_string())?;
+        writer.text("OrgnlCtrlSum", &sum.to_string())?;
     }
-    print.text("GrpSts", if fault.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
-    reason(&mut print, fault.reason.code(), &fault.to_string())?;
-    print.end()?;
+    writer.text("GrpSts", if error.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
+    reason(&mut writer, error.reason.code(), &error.to_string())?;
+    writer.end()?;
     Ok(())
 }
 
@@ -53,80 +53,80 @@ pub fn refused(
 ///
 /// # Errors
 /// See [`ReportFault`].
-pub fn write(out: impl Write, entry: &BatchEntry, filed: &Filed, created: &str) -> Result<(), ReportFault> {
+pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, created: &str) -> Result<(), ReportError> {
     let is_cancelled = entry.state == BatchState::Cancelled;
     // All of it is reserved, and what is not posted yet will be.
     let is_accepted = entry.state == BatchState::Posts;
-    let (head, groups) = tallies(filed, is_cancelled)?;
-    let mut whole = StatusTally::default();
+    let (head, groups) = tallies(stored_file, is_cancelled)?;
+    let mut file_tally = StatusTally::default();
     for tally in &groups {
-        for (sum, part) in whole.iter_mut().zip(tally) {
+        for (sum, part) in file_tally.iter_mut().zip(tally) {
             *sum = (sum.0 + part.0, sum.1.saturating_add(part.1));
         }
     }
-    let about = format!("{:032x} {}", entry.file.key, entry.changed_at);
-    let mut print = begin(out, &about, created)?;
-    print.open("OrgnlGrpInfAndSts")?;
-    print.text("OrgnlMsgId", &entry.file.message_id)?;
-    print.text("OrgnlMsgNmId", &entry.file.format)?;
-    print.maybe("OrgnlCreDtTm", &head.created)?;
-    print.text("OrgnlNbOfTxs", &entry.file.items.to_string())?;
-    print.text("OrgnlCtrlSum", &total(&whole).to_string())?;
-    print.text("GrpSts", group_word(&whole, is_accepted))?;
-    per_status(&mut print, &whole, is_accepted)?;
-    print.close()?;
+    let subject = format!("{:032x} {}", entry.file.key, entry.changed_at);
+    let mut writer = begin(out, &subject, created)?;
+    writer.open("OrgnlGrpInfAndSts")?;
+    writer.text("OrgnlMsgId", &entry.file.message_id)?;
+    writer.text("OrgnlMsgNmId", &entry.file.format)?;
+    writer.optional_text("OrgnlCreDtTm", &head.created)?;
+    writer.text("OrgnlNbOfTxs", &entry.file.items.to_string())?;
+    writer.text("OrgnlCtrlSum", &total(&file_tally).to_string())?;
+    writer.text("GrpSts", group_status(&file_tally, is_accepted))?;
+    per_status(&mut writer, &file_tally, is_accepted)?;
+    writer.close()?;
     let mut groups = groups.into_iter();
     let mut is_open = false;
-    side_by_side(filed, is_cancelled, |told| {
-        match told {
-            ReportPiece::Block(block) => {
+    for_each_with_outcome(stored_file, is_cancelled, |element| {
+        match element {
+            ReportElement::Block(block) => {
                 if std::mem::replace(&mut is_open, true) {
-                    print.close()?;
+                    writer.close()?;
                 }
                 let tally = groups.next().unwrap_or_default();
-                print.open("OrgnlPmtInfAndSts")?;
-                print.text("OrgnlPmtInfId", if block.id.is_empty() { "NOTPROVIDED" } else { &block.id })?;
-                print.text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
-                print.text("OrgnlCtrlSum", &total(&tally).to_string())?;
-                print.text("PmtInfSts", group_word(&tally, is_accepted))?;
-                per_status(&mut print, &tally, is_accepted)?;
+                writer.open("OrgnlPmtInfAndSts")?;
+                writer.text("OrgnlPmtInfId", if block.id.is_empty() { "NOTPROVIDED" } else { &block.id })?;
+                writer.text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
+                writer.text("OrgnlCtrlSum", &total(&tally).to_string())?;
+                writer.text("PmtInfSts", group_status(&tally, is_accepted))?;
+                per_status(&mut writer, &tally, is_accepted)?;
             }
-            ReportPiece::Item(position, item, outcome) => {
+            ReportElement::Item(position, item, outcome) => {
                 // What is collected in parts is posted under ids of its own.
-                let is_whole = item.act != Act::Repay || !filed.rules.collect.goes_on();
-                let id = is_whole.then(|| filed.names.item(&item, position));
-                self::item(&mut print, &item, &outcome, (id, is_accepted))?;
+                let is_single_posting = item.operation != Operation::Repay || !stored_file.rules.collect.allows_partial_or_retry();
+                let id = is_single_posting.then(|| stored_file.ids.item(&item, position));
+                self::item(&mut writer, &item, &outcome, (id, is_accepted))?;
             }
         }
         Ok(())
     })?;
-    print.end()?;
+    writer.end()?;
     Ok(())
 }
 
 /// What the file says of itself, and for each block how many items came to what.
-fn tallies(filed: &Filed, is_cancelled: bool) -> Result<(Head, Vec<StatusTally>), ReportFault> {
+fn tallies(stored_file: &StoredFile, is_cancelled: bool) -> Result<(FileHeader, Vec<StatusTally>), ReportError> {
     let mut groups: Vec<StatusTally> = Vec::new();
-    side_by_side(filed, is_cancelled, |told| {
-        match told {
-            ReportPiece::Block(_) => groups.push(StatusTally::default()),
-            ReportPiece::Item(_, item, outcome) => {
-                let word = outcome.status.word();
-                let place = Word::ALL.iter().position(|known| *known == word).unwrap_or(0);
+    for_each_with_outcome(stored_file, is_cancelled, |element| {
+        match element {
+            ReportElement::Block(_) => groups.push(StatusTally::default()),
+            ReportElement::Item(_, item, outcome) => {
+                let status = outcome.status.iso_status();
+                let index = IsoStatus::ALL.iter().position(|known| *known == status).unwrap_or(0);
                 let sum = match item.amount {
                     DUE => Sum::of(outcome.moved, item.ledger).unwrap_or_default(),
-                    _ => item.control(),
+                    _ => item.control_sum(),
                 };
-                if let Some((count, total)) = groups.last_mut().and_then(|tally| tally.get_mut(place)) {
+                if let Some((count, total)) = groups.last_mut().and_then(|tally| tally.get_mut(index)) {
                     (*count, *total) = (*count + 1, total.saturating_add(sum.0));
                 }
             }
         }
         Ok(())
     })?;
-    let head = match filed.source()?.next_piece()? {
-        Some(crate::item::FilePiece::Head(head)) => *head,
-        Some(_) | None => Head::default(),
+    let head = match stored_file.source()?.next_element()? {
+        Some(crate::item::FileElement::Header(head)) => *head,
+        Some(_) | None => FileHeader::default(),
     };
     Ok((head, groups))
 }
@@ -136,99 +136,99 @@ fn total(tally: &StatusTally) -> Sum {
     Sum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
 }
 
-fn begin<W: Write>(out: W, about: &str, created: &str) -> std::io::Result<Print<W>> {
-    let mut print = Print::message(out, NAME, "CstmrPmtStsRpt")?;
-    print.open("GrpHdr")?;
-    print.text("MsgId", &message_id(about, created))?;
-    print.text("CreDtTm", created)?;
-    print.close()?;
-    Ok(print)
+fn begin<W: Write>(out: W, subject: &str, created: &str) -> std::io::Result<XmlWriter<W>> {
+    let mut writer = XmlWriter::message(out, NAME, "CstmrPmtStsRpt")?;
+    writer.open("GrpHdr")?;
+    writer.text("MsgId", &message_id(subject, created))?;
+    writer.text("CreDtTm", created)?;
+    writer.close()?;
+    Ok(writer)
 }
 
 /// What banks call an item, or all items of a word.
-fn code(word: Word, is_accepted: bool) -> &'static str {
-    if word == Word::Pending && is_accepted { "ACSP" } else { word.code() }
+fn code(status: IsoStatus, is_accepted: bool) -> &'static str {
+    if status == IsoStatus::Pending && is_accepted { "ACSP" } else { status.code() }
 }
 
-fn per_status<W: Write>(print: &mut Print<W>, tally: &StatusTally, is_accepted: bool) -> std::io::Result<()> {
-    for (word, (count, sum)) in Word::ALL.into_iter().zip(tally).filter(|(_, (count, _))| *count > 0) {
-        print.open("NbOfTxsPerSts")?;
-        print.text("DtldNbOfTxs", &count.to_string())?;
-        print.text("DtldSts", code(word, is_accepted))?;
-        print.text("DtldCtrlSum", &Sum(*sum).to_string())?;
-        print.close()?;
+fn per_status<W: Write>(writer: &mut XmlWriter<W>, tally: &StatusTally, is_accepted: bool) -> std::io::Result<()> {
+    for (status, (count, sum)) in IsoStatus::ALL.into_iter().zip(tally).filter(|(_, (count, _))| *count > 0) {
+        writer.open("NbOfTxsPerSts")?;
+        writer.text("DtldNbOfTxs", &count.to_string())?;
+        writer.text("DtldSts", code(status, is_accepted))?;
+        writer.text("DtldCtrlSum", &Sum(*sum).to_string())?;
+        writer.close()?;
     }
     Ok(())
 }
 
 fn item<W: Write>(
-    print: &mut Print<W>,
+    writer: &mut XmlWriter<W>,
     item: &Item,
     outcome: &Outcome,
     (id, is_accepted): (Option<u128>, bool),
 ) -> std::io::Result<()> {
-    let word = outcome.status.word();
-    print.open("TxInfAndSts")?;
-    print.maybe("OrgnlInstrId", &item.instruction_id)?;
-    print.maybe("OrgnlEndToEndId", &item.end_to_end_id)?;
-    print.text("TxSts", code(word, is_accepted))?;
-    if let Some(why) = outcome.status.reason() {
-        let words = match &item.fault {
-            Some(fault) => fault.what.clone(),
-            None if is_part(outcome) => part_taken(item, outcome),
+    let status = outcome.status.iso_status();
+    writer.open("TxInfAndSts")?;
+    writer.optional_text("OrgnlInstrId", &item.instruction_id)?;
+    writer.optional_text("OrgnlEndToEndId", &item.end_to_end_id)?;
+    writer.text("TxSts", code(status, is_accepted))?;
+    if let Some(status_reason) = outcome.status.reason() {
+        let info = match &item.error {
+            Some(error) => error.message.clone(),
+            None if is_partial(outcome) => partial_collection_info(item, outcome),
             None => outcome.status.name().to_owned(),
         };
-        reason(print, why.code(), &words)?;
+        reason(writer, status_reason.code(), &info)?;
     }
-    let is_booked = word == Word::Settled && outcome.status != ItemStatus::NothingDue;
+    let is_booked = status == IsoStatus::Settled && outcome.status != ItemStatus::NothingDue;
     if let Some(id) = id.filter(|_| is_booked) {
-        print.text("AcctSvcrRef", &print_id(id))?;
+        writer.text("AcctSvcrRef", &format_id(id))?;
     }
-    amounts(print, item, outcome)?;
-    print.close()
+    amounts(writer, item, outcome)?;
+    writer.close()
 }
 
 /// Whether less was taken than was asked for.
-fn is_part(outcome: &Outcome) -> bool {
+fn is_partial(outcome: &Outcome) -> bool {
     matches!(outcome.status, ItemStatus::Short | ItemStatus::Partly) && outcome.moved > 0
 }
 
-fn part_taken(item: &Item, outcome: &Outcome) -> String {
-    let taken = money(outcome.moved, item.ledger);
+fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
+    let collected = money(outcome.moved, item.ledger);
     let rest =
         if outcome.status == ItemStatus::Short { "the rest is asked for again" } else { "no more was there" };
     let currency = currency_code(item.ledger);
     if item.amount == DUE {
-        return format!("taken: {taken} {currency} of what was due; {rest}");
+        return format!("taken: {collected} {currency} of what was due; {rest}");
     }
-    format!("taken: {taken} of {} {currency}; {rest}", money(item.amount, item.ledger))
+    format!("taken: {collected} of {} {currency}; {rest}", money(item.amount, item.ledger))
 }
 
 /// What was asked for (`InstdAmt`), and where only a part of it was taken, how much moved (`IntrBkSttlmAmt`).
-fn amounts<W: Write>(print: &mut Print<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
-    let asked_for = if item.amount == DUE { outcome.moved } else { item.amount };
-    if asked_for == 0 && item.claimed == Sum::default() && item.amount != DUE {
+fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
+    let requested = if item.amount == DUE { outcome.moved } else { item.amount };
+    if requested == 0 && item.declared_amount == Sum::default() && item.amount != DUE {
         return Ok(());
     }
-    print.open("OrgnlTxRef")?;
-    if is_part(outcome) {
-        print.amount("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
+    writer.open("OrgnlTxRef")?;
+    if is_partial(outcome) {
+        writer.amount("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
     }
-    print.open("Amt")?;
-    if asked_for == 0 && item.amount != DUE {
+    writer.open("Amt")?;
+    if requested == 0 && item.amount != DUE {
         // As it is written, whatever is wrong with it.
-        print.amount_of("InstdAmt", item.claimed, item.ledger)?;
+        writer.raw_amount("InstdAmt", item.declared_amount, item.ledger)?;
     } else {
-        print.amount("InstdAmt", asked_for, item.ledger)?;
+        writer.amount("InstdAmt", requested, item.ledger)?;
     }
-    print.close()?;
-    print.close()
+    writer.close()?;
+    writer.close()
 }
 
-fn reason<W: Write>(print: &mut Print<W>, code: &str, words: &str) -> std::io::Result<()> {
-    print.open("StsRsnInf")?;
-    print.nested(&["Rsn", "Cd"], code)?;
-    let words: String = words.chars().take(WORDS_MAX).collect();
-    print.maybe("AddtlInf", &words)?;
-    print.close()
+fn reason<W: Write>(writer: &mut XmlWriter<W>, code: &str, info: &str) -> std::io::Result<()> {
+    writer.open("StsRsnInf")?;
+    writer.nested(&["Rsn", "Cd"], code)?;
+    let info: String = info.chars().take(ADDITIONAL_INFO_CHARACTERS_MAX).collect();
+    writer.optional_text("AddtlInf", &info)?;
+    writer.close()
 }

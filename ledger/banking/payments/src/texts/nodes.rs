@@ -3,12 +3,12 @@
 //! The nodes keep bytes by a file's key, and know nothing of them: here they are the two files of its store, one behind the other,
 //! and the length of the first. They are read in pages.
 
-use super::store::{Bytes, Store};
-use super::{HAS_LOANS, NAMES};
-use crate::books::BooksFault;
+use super::store::{ByteSource, Store};
+use super::{HAS_LOANS, FILE_NAMES};
+use crate::ledger::LedgerError;
 use crate::encrypted;
 use crate::ids::FileIds;
-use fen_connection::{TextNodes, TextsPiece};
+use fen_connection::{TextNodes, TextsChunk};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::fs;
@@ -17,48 +17,48 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The longest piece that is sent.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// Bytes that are read at once, and how many times so many are kept.
 const PAGE_BYTES: usize = 64 << 10;
 const PAGES_MAX: usize = 32;
 
 /// Says in a file's folder that all nodes have its texts.
-const SHARED: &str = "texts.shared";
+const REPLICATED_MARKER: &str = "texts.shared";
 
 /// Gives the texts of a file to all nodes, unless they have them; names those that don't take them.
-pub(crate) fn share(
-    folder: &Path,
+pub(crate) fn replicate(
+    directory: &Path,
     key: u128,
     nodes: &dyn TextNodes,
-) -> io::Result<Result<Vec<String>, BooksFault>> {
-    let [texts, index] = NAMES.map(|name| folder.join(name));
-    if folder.join(SHARED).exists() || !texts.exists() || !index.exists() {
+) -> io::Result<Result<Vec<String>, LedgerError>> {
+    let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
+    if directory.join(REPLICATED_MARKER).exists() || !texts.exists() || !index.exists() {
         return Ok(Ok(Vec::new()));
     }
     let [texts, index] = [encrypted::open(&texts)?, encrypted::open(&index)?];
-    let (length, rest) = (texts.size(), index.size());
+    let (length, index_length) = (texts.size(), index.size());
     let tail = length.to_le_bytes();
     let mut bytes =
-        BufReader::with_capacity(PIECE_BYTES, texts.from(0).chain(index.from(0)).chain(&tail[..]));
-    let size = length + rest + 8;
+        BufReader::with_capacity(CHUNK_BYTES, texts.reader_at(0).chain(index.reader_at(0)).chain(&tail[..]));
+    let size = length + index_length + 8;
     let (mut offset, mut missing) = (0, Vec::new());
     while offset < size {
-        let mut content = Vec::with_capacity(PIECE_BYTES);
-        bytes.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut content)?;
+        let mut content = Vec::with_capacity(CHUNK_BYTES);
+        bytes.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut content)?;
         if content.is_empty() {
             return Err(io::Error::other("the texts of the file have become shorter"));
         }
         let next = offset + content.len() as u64;
-        let has_loans = folder.join(HAS_LOANS).exists();
-        match nodes.keep(TextsPiece { key, has_loans, offset, content, size }) {
-            Ok(told) => missing = told,
-            Err(fault) => return Ok(Err(fault.into())),
+        let has_loans = directory.join(HAS_LOANS).exists();
+        match nodes.store(TextsChunk { key, has_loans, offset, content, size }) {
+            Ok(failed_nodes) => missing = failed_nodes,
+            Err(error) => return Ok(Err(error.into())),
         }
         offset = next;
     }
     if missing.is_empty() {
-        fs::write(folder.join(SHARED), b"")?;
+        fs::write(directory.join(REPLICATED_MARKER), b"")?;
     }
     Ok(Ok(missing))
 }
@@ -67,16 +67,16 @@ pub(crate) fn share(
 /// there was something.
 pub(crate) fn erase_on_nodes(
     nodes: &Arc<dyn TextNodes>,
-    names: FileIds,
+    file_ids: FileIds,
     payment: Option<u128>,
-) -> Result<(Vec<String>, bool), BooksFault> {
-    let there = nodes.read(names.key(), 0, 0)?.1 > 0;
-    let Some(payment) = payment else { return Ok((nodes.erase(names.key(), None)?, there)) };
-    let unreadable = |error: io::Error| BooksFault::Other(error.to_string());
-    let spans = open_on_nodes(nodes, names).map(|store| store.spans(payment)).transpose();
-    let (spans, mut missing) = (spans.map_err(unreadable)?.unwrap_or_default(), Vec::new());
-    for part in &spans {
-        missing.extend(nodes.erase(names.key(), Some(*part))?);
+) -> Result<(Vec<String>, bool), LedgerError> {
+    let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
+    let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
+    let read_error = |error: io::Error| LedgerError::Other(error.to_string());
+    let spans = open_on_nodes(nodes, file_ids).map(|store| store.spans(payment)).transpose();
+    let (spans, mut missing) = (spans.map_err(read_error)?.unwrap_or_default(), Vec::new());
+    for span in &spans {
+        missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
     }
     missing.sort_unstable();
     missing.dedup();
@@ -84,14 +84,14 @@ pub(crate) fn erase_on_nodes(
 }
 
 /// The store of a file that the nodes have.
-pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, names: FileIds) -> Option<Store> {
-    let key = names.key();
+pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Option<Store> {
+    let key = file_ids.key();
     let (_, size) = nodes.read(key, 0, 0).ok()?;
     let (tail, _) = nodes.read(key, size.checked_sub(8)?, 8).ok()?;
     let length = u64::from_le_bytes(tail.try_into().ok()?);
     let part = |from, to| NodeTextPart { nodes: Arc::clone(nodes), key, from, to, pages: RefCell::default() };
     let parts = [part(0, length), part(length, size - 8)];
-    if length > size - 8 { None } else { Store::new(parts.map(Bytes::Nodes), names).ok() }
+    if length > size - 8 { None } else { Store::new(parts.map(ByteSource::Nodes), file_ids).ok() }
 }
 
 /// A part of what the nodes keep of a file.
@@ -109,14 +109,14 @@ impl NodeTextPart {
         self.to - self.from
     }
 
-    pub(super) fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-        let (number, within) = (at / PAGE_BYTES as u64, at % PAGE_BYTES as u64);
-        let known = self.pages.borrow_mut().remove(&number);
-        let page = match known {
+    pub(super) fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let (number, page_offset) = (offset / PAGE_BYTES as u64, offset % PAGE_BYTES as u64);
+        let cached = self.pages.borrow_mut().remove(&number);
+        let page = match cached {
             Some(page) => page,
             None => self.page(number)?,
         };
-        let rest = page.get(usize::try_from(within).unwrap_or(usize::MAX)..).unwrap_or_default();
+        let rest = page.get(usize::try_from(page_offset).unwrap_or(usize::MAX)..).unwrap_or_default();
         let size = rest.len().min(buffer.len());
         buffer[..size].copy_from_slice(&rest[..size]);
         let mut pages = self.pages.borrow_mut();

@@ -3,123 +3,123 @@
 //! There is no index of words: it would be one more place from which a payment's texts had to be erased. A walk reads so much at once
 //! and says where the next one begins; the texts of a day's payments are passed in some hundredths of a second.
 
-use super::store::{BytesFrom, Store};
-use super::writings::Writings;
-use super::{BLOCK, TextRecord, Written, length, read_whole, record};
+use super::store::{OffsetReader, Store};
+use super::lookup::RemittanceStore;
+use super::{BLOCK, TextRecord, RemittanceInfo, length, try_read_exact, decode_record};
 use regex::bytes::{Regex, RegexBuilder};
 use std::io::{self, BufReader, Read as _};
 
 /// Bytes that one walk reads, and payments that it finds, at most.
-const WALK_BYTES: u64 = 32 << 20;
-const FOUND_MAX: usize = 50;
+const SCAN_BYTES_MAX: u64 = 32 << 20;
+const RESULTS_MAX: usize = 50;
 /// Words that are looked for; more are passed by.
-const WORDS_MAX: usize = 8;
+const TERMS_MAX: usize = 8;
 
 /// What is looked for: words that all stand in the texts of a payment, in any order, in capitals or not.
 #[derive(Clone, Debug)]
-pub struct Words(Vec<Regex>);
+pub struct SearchTerms(Vec<Regex>);
 
-impl Words {
+impl SearchTerms {
     /// `None` where there is no word.
-    pub fn of(text: &str) -> Option<Self> {
-        let word = |word: &str| RegexBuilder::new(&regex::escape(word)).case_insensitive(true).build().ok();
-        let words: Vec<Regex> = text.split_whitespace().take(WORDS_MAX).filter_map(word).collect();
-        (!words.is_empty()).then_some(Self(words))
+    pub fn parse(text: &str) -> Option<Self> {
+        let term = |term: &str| RegexBuilder::new(&regex::escape(term)).case_insensitive(true).build().ok();
+        let terms: Vec<Regex> = text.split_whitespace().take(TERMS_MAX).filter_map(term).collect();
+        (!terms.is_empty()).then_some(Self(terms))
     }
 
     /// Which of them stand here, a bit for each.
-    fn met(&self, bytes: &[u8]) -> u32 {
-        let met = |(place, word): (usize, &Regex)| u32::from(word.is_match(bytes)) << place;
-        self.0.iter().enumerate().map(met).sum()
+    fn match_mask(&self, bytes: &[u8]) -> u32 {
+        let bit = |(index, pattern): (usize, &Regex)| u32::from(pattern.is_match(bytes)) << index;
+        self.0.iter().enumerate().map(bit).sum()
     }
 
-    fn all(&self) -> u32 {
+    fn full_mask(&self) -> u32 {
         (1 << self.0.len()) - 1
     }
 }
 
 /// Where a walk goes on: a file by its key, and a place in its texts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Further {
+pub struct SearchCursor {
     /// The file.
     pub key: u128,
     /// From where on.
-    pub at: u64,
+    pub offset: u64,
 }
 
 /// Payments that were found by what was written.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct FoundTexts {
+pub struct TextSearchPage {
     /// Each with the id under which the books know it, if it was made.
-    pub payments: Vec<(u128, Written)>,
+    pub payments: Vec<(u128, RemittanceInfo)>,
     /// Where the next walk begins; nothing at the end.
-    pub next: Option<Further>,
+    pub next: Option<SearchCursor>,
 }
 
-impl Writings {
+impl RemittanceStore {
     /// Looks through the texts of these files, in this order, from a place on.
-    pub fn search(&mut self, words: &Words, files: &[u128], from: Option<Further>) -> FoundTexts {
-        let (mut found, mut room) = (FoundTexts::default(), WALK_BYTES);
-        let begun = from.and_then(|from| files.iter().position(|key| *key == from.key)).unwrap_or(0);
-        for key in files.iter().skip(begun) {
-            let at = from.filter(|from| from.key == *key).map_or(0, |from| from.at);
-            if room == 0 || found.payments.len() >= FOUND_MAX {
-                found.next = Some(Further { key: *key, at });
+    pub fn search(&mut self, terms: &SearchTerms, files: &[u128], from: Option<SearchCursor>) -> TextSearchPage {
+        let (mut results, mut budget_bytes) = (TextSearchPage::default(), SCAN_BYTES_MAX);
+        let start = from.and_then(|from| files.iter().position(|key| *key == from.key)).unwrap_or(0);
+        for key in files.iter().skip(start) {
+            let offset = from.filter(|from| from.key == *key).map_or(0, |from| from.offset);
+            if budget_bytes == 0 || results.payments.len() >= RESULTS_MAX {
+                results.next = Some(SearchCursor { key: *key, offset });
                 break;
             }
             if !self.has(*key) {
                 continue;
             }
             // A file whose texts cannot be read is passed by, as in a statement.
-            let walked =
-                self.in_file(*key, |store| store.walk(words, at, &mut room, &mut found.payments).map(Some));
-            if let Some(Some(at)) = walked {
-                found.next = Some(Further { key: *key, at });
+            let scanned =
+                self.in_file(*key, |store| store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some));
+            if let Some(Some(offset)) = scanned {
+                results.next = Some(SearchCursor { key: *key, offset });
                 break;
             }
         }
-        found
+        results
     }
 }
 
 impl Store {
     /// Looks at the records from a place on; where it stopped, if that was not the end.
-    fn walk(
+    fn scan(
         &mut self,
-        words: &Words,
+        terms: &SearchTerms,
         from: u64,
-        room: &mut u64,
-        found: &mut Vec<(u128, Written)>,
+        budget_bytes: &mut u64,
+        results: &mut Vec<(u128, RemittanceInfo)>,
     ) -> io::Result<Option<u64>> {
-        let mut at = from.max(self.first);
-        let (mut items, mut bytes, mut of_block) = (Vec::new(), Vec::new(), 0);
-        let mut records = BufReader::with_capacity(256 << 10, BytesFrom(&self.texts, at));
+        let mut offset = from.max(self.first_offset);
+        let (mut items, mut bytes, mut block_matches) = (Vec::new(), Vec::new(), 0);
+        let mut records = BufReader::with_capacity(256 << 10, OffsetReader(&self.texts, offset));
         let stopped = loop {
-            let mut head = [0; 8];
-            if !read_whole(&mut records, &mut head)? {
+            let mut header = [0; 8];
+            if !try_read_exact(&mut records, &mut header)? {
                 break None;
             }
-            if *room == 0 || found.len() + items.len() >= FOUND_MAX {
-                break Some(at);
+            if *budget_bytes == 0 || results.len() + items.len() >= RESULTS_MAX {
+                break Some(offset);
             }
-            bytes.resize(length(head)?, 0);
+            bytes.resize(length(header)?, 0);
             records.read_exact(&mut bytes)?;
-            let met = words.met(&bytes);
+            let matched = terms.match_mask(&bytes);
             if bytes.first() == Some(&BLOCK) {
-                of_block = met;
-            } else if met | of_block == words.all()
-                && let Some(TextRecord::Item(item)) = record(&bytes)
+                block_matches = matched;
+            } else if matched | block_matches == terms.full_mask()
+                && let Some(TextRecord::Item(item)) = decode_record(&bytes)
             {
                 items.push(item);
             }
             let size = 8 + bytes.len() as u64;
-            at += size;
-            *room = room.saturating_sub(size);
+            offset += size;
+            *budget_bytes = budget_bytes.saturating_sub(size);
         };
         drop(records);
         for item in items {
-            let id = item.id(self.names);
-            found.push((id, self.with_block(item)?));
+            let id = item.id(self.file_ids);
+            results.push((id, self.with_block(item)?));
         }
         Ok(stopped)
     }

@@ -2,8 +2,8 @@
 
 use super::nodes::NodeTextPart;
 use super::{
-    ENTRY, ItemRecord, NAMES, RUN, TextRecord, Written, first_record, length, of_loan, read_whole, record,
-    upper,
+    ENTRY_BYTES, ItemRecord, FILE_NAMES, RUN_ENTRIES, TextRecord, RemittanceInfo, first_record_offset, length, loan_index_key, try_read_exact, decode_record,
+    upper_half,
 };
 use crate::encrypted;
 use crate::ids::FileIds;
@@ -16,16 +16,16 @@ use std::path::Path;
 
 /// Bytes that are read at places: of a file here, or of what the nodes of a cluster keep.
 #[derive(Debug)]
-pub(super) enum Bytes {
+pub(super) enum ByteSource {
     File(FileContent),
     Nodes(NodeTextPart),
 }
 
-impl Bytes {
-    fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+impl ByteSource {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         match self {
-            Self::File(file) => file.read_at(buffer, at),
-            Self::Nodes(part) => part.read_at(buffer, at),
+            Self::File(file) => file.read_at(buffer, offset),
+            Self::Nodes(part) => part.read_at(buffer, offset),
         }
     }
 
@@ -38,9 +38,9 @@ impl Bytes {
 }
 
 /// Reads from a place on.
-pub(super) struct BytesFrom<'a>(pub(super) &'a Bytes, pub(super) u64);
+pub(super) struct OffsetReader<'a>(pub(super) &'a ByteSource, pub(super) u64);
 
-impl Read for BytesFrom<'_> {
+impl Read for OffsetReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let size = self.0.read_at(buffer, self.1)?;
         self.1 += u64::try_from(size).unwrap_or_default();
@@ -51,32 +51,32 @@ impl Read for BytesFrom<'_> {
 /// The store of one file, open for look-ups.
 #[derive(Debug)]
 pub(crate) struct Store {
-    pub(super) texts: Bytes,
-    index: Bytes,
-    pub(super) names: FileIds,
+    pub(super) texts: ByteSource,
+    index: ByteSource,
+    pub(super) file_ids: FileIds,
     /// Where the first record begins.
-    pub(super) first: u64,
+    pub(super) first_offset: u64,
     /// Behind the record that was read last: most likely the next one that is asked for.
-    next: u64,
+    next_offset: u64,
     /// The block that was read last, and where it is.
-    block: Option<(u64, Written)>,
+    block: Option<(u64, RemittanceInfo)>,
 }
 
 impl Store {
     /// Of a file that lies here.
-    pub(crate) fn open(folder: &Path, names: FileIds) -> io::Result<Self> {
-        let [texts, index] = NAMES.map(|name| encrypted::open(&folder.join(name)));
-        Self::new([Bytes::File(texts?), Bytes::File(index?)], names)
+    pub(crate) fn open(directory: &Path, file_ids: FileIds) -> io::Result<Self> {
+        let [texts, index] = FILE_NAMES.map(|name| encrypted::open(&directory.join(name)));
+        Self::new([ByteSource::File(texts?), ByteSource::File(index?)], file_ids)
     }
 
-    pub(super) fn new([texts, index]: [Bytes; 2], names: FileIds) -> io::Result<Self> {
-        let first = first_record(&mut BytesFrom(&texts, 0))?;
-        Ok(Self { texts, index, names, first, next: first, block: None })
+    pub(super) fn new([texts, index]: [ByteSource; 2], file_ids: FileIds) -> io::Result<Self> {
+        let first_offset = first_record_offset(&mut OffsetReader(&texts, 0))?;
+        Ok(Self { texts, index, file_ids, first_offset, next_offset: first_offset, block: None })
     }
 
     /// What was written about a payment; nothing where it is another file's, or was erased.
-    pub(crate) fn find(&mut self, wanted: u128) -> io::Result<Option<Written>> {
-        match self.item(wanted)? {
+    pub(crate) fn find(&mut self, payment_id: u128) -> io::Result<Option<RemittanceInfo>> {
+        match self.item(payment_id)? {
             Some(item) => self.with_block(item).map(Some),
             None => Ok(None),
         }
@@ -84,11 +84,11 @@ impl Store {
 
     /// What was written about a repayment of a loan that was taken in parts, or on a later day than its file asked for it. What
     /// took the money has an id that follows from the item's and the day.
-    pub(super) fn find_collected(&mut self, event: u128, loan: u128, on: Day) -> io::Result<Option<Written>> {
-        for at in self.places(upper(of_loan(self.names, loan)))? {
-            if let Some((TextRecord::Item(item), _)) = self.read(at)?
+    pub(super) fn find_collected(&mut self, event: u128, loan: u128, on: Day) -> io::Result<Option<RemittanceInfo>> {
+        for offset in self.offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
+            if let Some((TextRecord::Item(item), _)) = self.read(offset)?
                 && item.loan == loan
-                && is_attempt(event, item.id(self.names), on)
+                && is_attempt(event, item.id(self.file_ids), on)
             {
                 return self.with_block(item).map(Some);
             }
@@ -97,39 +97,39 @@ impl Store {
     }
 
     /// The record of a payment. Most likely it is the one behind the last.
-    fn item(&mut self, wanted: u128) -> io::Result<Option<ItemRecord>> {
-        if let Some(found) = self.item_at(self.next, wanted)? {
+    fn item(&mut self, payment_id: u128) -> io::Result<Option<ItemRecord>> {
+        if let Some(found) = self.item_at(self.next_offset, payment_id)? {
             return Ok(Some(found));
         }
-        for at in self.places(upper(wanted))? {
-            if let Some(found) = self.item_at(at, wanted)? {
+        for offset in self.offsets(upper_half(payment_id))? {
+            if let Some(found) = self.item_at(offset, payment_id)? {
                 return Ok(Some(found));
             }
         }
         Ok(None)
     }
 
-    pub(super) fn with_block(&mut self, item: ItemRecord) -> io::Result<Written> {
-        let ItemRecord { block_at, mut written, .. } = item;
+    pub(super) fn with_block(&mut self, item: ItemRecord) -> io::Result<RemittanceInfo> {
+        let ItemRecord { block_offset: block_at, mut info, .. } = item;
         if let Some(block) = self.block_of(block_at)? {
-            written.block_id.clone_from(&block.block_id);
-            written.is_collection = block.is_collection;
-            for (own, of_block) in [
-                (&mut written.texts.debtor, &block.texts.debtor),
-                (&mut written.texts.creditor, &block.texts.creditor),
+            info.block_id.clone_from(&block.block_id);
+            info.is_collection = block.is_collection;
+            for (item_party, block_party) in [
+                (&mut info.texts.debtor, &block.texts.debtor),
+                (&mut info.texts.creditor, &block.texts.creditor),
             ] {
-                if *own == Party::default() {
-                    own.clone_from(of_block);
+                if *item_party == Party::default() {
+                    item_party.clone_from(block_party);
                 }
             }
         }
-        Ok(written)
+        Ok(info)
     }
 
-    fn block_of(&mut self, at: u64) -> io::Result<Option<&Written>> {
-        if self.block.as_ref().is_none_or(|(known, _)| *known != at) {
-            self.block = match self.read(at)? {
-                Some((TextRecord::Block(block), _)) => Some((at, block)),
+    fn block_of(&mut self, offset: u64) -> io::Result<Option<&RemittanceInfo>> {
+        if self.block.as_ref().is_none_or(|(cached_offset, _)| *cached_offset != offset) {
+            self.block = match self.read(offset)? {
+                Some((TextRecord::Block(block), _)) => Some((offset, block)),
                 Some((TextRecord::Item(_), _)) | None => None,
             };
         }
@@ -137,83 +137,83 @@ impl Store {
     }
 
     /// The item's record at a place, if it is the one that is wanted; a block's record is passed by.
-    fn item_at(&mut self, at: u64, wanted: u128) -> io::Result<Option<ItemRecord>> {
-        let mut read = self.read(at)?;
+    fn item_at(&mut self, offset: u64, payment_id: u128) -> io::Result<Option<ItemRecord>> {
+        let mut read = self.read(offset)?;
         if let Some((TextRecord::Block(_), end)) = read {
             read = self.read(end)?;
         }
         let Some((TextRecord::Item(item), end)) = read else { return Ok(None) };
-        if item.id(self.names) != wanted {
+        if item.id(self.file_ids) != payment_id {
             return Ok(None);
         }
-        self.next = end;
+        self.next_offset = end;
         Ok(Some(item))
     }
 
     /// The record at a place, and where it ends; nothing where none begins there, or it was erased.
-    fn read(&self, at: u64) -> io::Result<Option<(TextRecord, u64)>> {
-        let mut head = [0; 8];
-        if !read_whole(&mut BytesFrom(&self.texts, at), &mut head)? {
+    fn read(&self, offset: u64) -> io::Result<Option<(TextRecord, u64)>> {
+        let mut header = [0; 8];
+        if !try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
             return Ok(None);
         }
-        let Ok(length) = length(head) else { return Ok(None) };
+        let Ok(length) = length(header) else { return Ok(None) };
         let mut bytes = vec![0; length];
-        let is_whole = read_whole(&mut BytesFrom(&self.texts, at + 8), &mut bytes)?;
-        if !is_whole || crc32c::crc32c(&bytes).to_le_bytes() != head[4..] {
+        let is_complete = try_read_exact(&mut OffsetReader(&self.texts, offset + 8), &mut bytes)?;
+        if !is_complete || crc32c::crc32c(&bytes).to_le_bytes() != header[4..] {
             return Ok(None);
         }
-        let end = at + 8 + u64::try_from(length).unwrap_or_default();
-        Ok(record(&bytes).map(|record| (record, end)))
+        let end = offset + 8 + u64::try_from(length).unwrap_or_default();
+        Ok(decode_record(&bytes).map(|record| (record, end)))
     }
 
     /// Where the index says that records of this name lie.
-    fn places(&self, wanted: u64) -> io::Result<Vec<u64>> {
-        let entries = self.index.size() / ENTRY as u64;
-        let mut places = Vec::new();
-        let mut first = 0;
-        while first < entries {
-            let end = entries.min(first + RUN as u64);
-            let (mut low, mut high) = (first, end);
+    fn offsets(&self, key: u64) -> io::Result<Vec<u64>> {
+        let entries = self.index.size() / ENTRY_BYTES as u64;
+        let mut offsets = Vec::new();
+        let mut first_offset = 0;
+        while first_offset < entries {
+            let end = entries.min(first_offset + RUN_ENTRIES as u64);
+            let (mut low, mut high) = (first_offset, end);
             while low < high {
                 let middle = low.midpoint(high);
-                if self.entry(middle)?.0 < wanted { low = middle + 1 } else { high = middle }
+                if self.entry(middle)?.0 < key { low = middle + 1 } else { high = middle }
             }
             while low < end {
-                let (found, at) = self.entry(low)?;
-                if found != wanted {
+                let (entry_key, offset) = self.entry(low)?;
+                if entry_key != key {
                     break;
                 }
-                places.push(at);
+                offsets.push(offset);
                 low += 1;
             }
-            first = end;
+            first_offset = end;
         }
-        Ok(places)
+        Ok(offsets)
     }
 
     fn entry(&self, number: u64) -> io::Result<(u64, u64)> {
-        let mut bytes = [0; ENTRY];
-        BytesFrom(&self.index, number * ENTRY as u64).read_exact(&mut bytes)?;
+        let mut bytes = [0; ENTRY_BYTES];
+        OffsetReader(&self.index, number * ENTRY_BYTES as u64).read_exact(&mut bytes)?;
         let word = |from: usize| -> [u8; 8] { bytes[from..from + 8].try_into().unwrap_or_default() };
         Ok((u64::from_le_bytes(word(0)), u64::from_le_bytes(word(8))))
     }
 
     /// Where the texts of a payment lie, and of those that share its id, and how many bytes they have: what is overwritten to erase them.
     /// They are found again when that was done, for a node that was away then.
-    pub(super) fn spans(&self, wanted: u128) -> io::Result<Vec<(u64, u64)>> {
+    pub(super) fn spans(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
         let mut spans = Vec::new();
-        for at in self.places(upper(wanted))? {
-            let is_it = match self.read(at)? {
+        for offset in self.offsets(upper_half(payment_id))? {
+            let is_match = match self.read(offset)? {
                 Some((TextRecord::Item(item), _)) => {
-                    [item.id(self.names), item.first_id(self.names)].contains(&wanted)
+                    [item.id(self.file_ids), item.first_id(self.file_ids)].contains(&payment_id)
                 }
                 Some((TextRecord::Block(_), _)) => false,
                 None => true,
             };
-            let mut head = [0; 8];
-            if is_it && read_whole(&mut BytesFrom(&self.texts, at), &mut head)? {
-                let length = u64::try_from(length(head)?).map_err(io::Error::other)?;
-                spans.push((at + 8, length));
+            let mut header = [0; 8];
+            if is_match && try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
+                let length = u64::try_from(length(header)?).map_err(io::Error::other)?;
+                spans.push((offset + 8, length));
             }
         }
         Ok(spans)
@@ -221,10 +221,10 @@ impl Store {
 }
 
 /// Overwrites what was written about a payment; says whether the file has it, erased before or not.
-pub(crate) fn erase(folder: &Path, names: FileIds, wanted: u128) -> io::Result<bool> {
-    let spans = Store::open(folder, names)?.spans(wanted)?;
-    for (at, size) in &spans {
-        encrypted::overwrite(&folder.join(NAMES[0]), *at, *size)?;
+pub(crate) fn erase(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
+    let spans = Store::open(directory, file_ids)?.spans(payment_id)?;
+    for (offset, size) in &spans {
+        encrypted::overwrite(&directory.join(FILE_NAMES[0]), *offset, *size)?;
     }
     Ok(!spans.is_empty())
 }

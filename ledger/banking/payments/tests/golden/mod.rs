@@ -5,17 +5,17 @@
 
 use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instruction, Instructions, Which};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::product::{Product, StatedTerms};
+use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
-    Outcome, Prefetch, Reply, Stamp, Transfer, TransferId,
+    Outcome, Prefetch, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_ledger::{Statement, StatementLine};
-use fen_payments::books::{Answers, BooksFault, Collected, ItemCommands, PaymentBooks, Room, Sent};
-use fen_payments::file_folder::{FileFolder, Submission};
+use fen_payments::ledger::{ItemOutcomes, LedgerError, Collected, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
+use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::outcome::ItemStatus;
-use fen_payments::reason::{FileFault, Reason};
-use fen_payments::report::statement::{self, Kind, StatementFault, StatementRequest};
+use fen_payments::reason::{FileError, Reason};
+use fen_payments::report::statement::{self, Kind, StatementError, StatementRequest};
 use fen_payments::report::{lines, status_report};
 use fen_payments::rules::Rules;
 use fen_payments::standing;
@@ -34,75 +34,75 @@ const CREATED: &str = "2026-03-02T09:00:00Z";
 const WRONG_REPLY: &str = "a command is answered in its own kind";
 
 /// A book without a ledger around it.
-struct Paper(RefCell<Book>);
+struct InMemoryBooks(RefCell<Book>);
 
-impl Paper {
+impl InMemoryBooks {
     fn apply(&self, command: &Command<'_>) -> Reply {
         let mut book = self.0.borrow_mut();
-        let stamp = Stamp::new(book.clock().get().max(OPENS_AT) + SECOND);
-        book.apply(command, stamp, &Prefetch::nothing())
+        let timestamp = Timestamp::new(book.clock().get().max(OPENS_AT) + SECOND);
+        book.apply(command, timestamp, &Prefetch::nothing())
     }
 }
 
-fn told<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> Answers {
-    let told = |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
-    outcomes.into_iter().map(told).collect()
+fn convert_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
+    let convert_outcomes = |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
+    outcomes.into_iter().map(convert_outcomes).collect()
 }
 
-impl PaymentBooks for Paper {
-    fn business_date(&self) -> Result<Option<BusinessDate>, BooksFault> {
+impl PaymentLedger for InMemoryBooks {
+    fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError> {
         Ok(self.0.borrow().loans().business_date())
     }
 
-    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, BooksFault> {
+    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
         let Reply::Batch(reply) = self.apply(&Command::Batch(&order.encode())) else {
             unreachable!("{WRONG_REPLY}")
         };
         Ok(reply)
     }
 
-    fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, BooksFault> {
+    fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, LedgerError> {
         Ok(self.0.borrow().batches().iter().cloned().collect())
     }
 
-    fn standing(&self, which: Which) -> Result<Instructions, BooksFault> {
+    fn standing_instructions(&self, which: Which) -> Result<Instructions, LedgerError> {
         Ok(self.0.borrow().batches().standing().find(which))
     }
 
-    fn room(&self) -> Room {
-        Room { transfers: 100, orders: 100, chain: 100, under_way: 3 }
+    fn batch_limits(&self) -> BatchLimits {
+        BatchLimits { transfers: 100, orders: 100, chain: 100, in_flight: 3 }
     }
 
-    fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<Sent<'_>, BooksFault> {
+    fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
         if !openings.is_empty() {
             self.apply(&Command::CreateAccounts(&openings));
         }
-        let answers = match work {
+        let results = match work {
             ItemCommands::Transfers(events) => {
                 let reply = self.apply(&Command::CreateTransfers(&events));
                 let Reply::Transfers(outcomes) = reply else { unreachable!("{WRONG_REPLY}") };
-                told(outcomes, ItemStatus::Transfer)
+                convert_outcomes(outcomes, ItemStatus::Transfer)
             }
             ItemCommands::Orders(orders) => {
                 let reply = self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()));
                 let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { unreachable!("{WRONG_REPLY}") };
-                told(outcomes, |status| ItemStatus::Loan(status.number()))
+                convert_outcomes(outcomes, |status| ItemStatus::Loan(status.number()))
             }
         };
-        Ok(Box::new(move || Ok(answers)))
+        Ok(Box::new(move || Ok(results)))
     }
 
-    fn done(&self, ids: &[u128]) -> Result<Vec<Option<Stamp>>, BooksFault> {
+    fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         let book = self.0.borrow();
-        let found = |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
-        Ok(ids.iter().map(|id| found(id).map(|record| record.timestamp)).collect())
+        let find_transfer = |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
+        Ok(ids.iter().map(|id| find_transfer(id).map(|record| record.timestamp)).collect())
     }
 
-    fn collected(&self, _loan: u128, events: &[u128]) -> Result<Collected, BooksFault> {
+    fn collected(&self, _loan: u128, events: &[u128]) -> Result<Collected, LedgerError> {
         Ok(Collected { amounts: vec![None; events.len()], is_in_full_only: false })
     }
 
-    fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, BooksFault> {
+    fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
         Ok(None)
     }
 }
@@ -118,29 +118,29 @@ fn account(id: u128, flags: AccountFlags) -> Account {
 }
 
 /// A bank on its first day: a treasury, a borrower with an account, and a customer with ten yuan.
-fn bank() -> Paper {
-    let bank = Paper(RefCell::new(Book::new()));
-    let kept = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+fn bank() -> InMemoryBooks {
+    let bank = InMemoryBooks(RefCell::new(Book::new()));
+    let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
     bank.apply(&Command::CreateAccounts(&[
         account(9, AccountFlags::NONE),
-        account(77, kept),
-        account(78, kept),
+        account(77, no_overdraft),
+        account(78, no_overdraft),
     ]));
     let product = Product {
         id: 101,
         ledger: LedgerCode::new(156),
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             rate: Some(Rate::annual(Percent::new(72, 10).unwrap())),
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualInstalment),
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         ..Product::default()
     };
     bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(product)).encode()));
-    let eve = BusinessDate::new(Day::parse("2026-03-01").unwrap().number());
-    bank.apply(&Command::Loans(&LoanCommand::DayEnd { through: eve, loans_max: 0 }.encode()));
+    let previous_day = BusinessDate::new(Day::parse("2026-03-01").unwrap().number());
+    bank.apply(&Command::Loans(&LoanCommand::DayEnd { through: previous_day, loans_max: 0 }.encode()));
     bank
 }
 
@@ -148,7 +148,7 @@ fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
 }
 
-fn must_be(name: &str, written: &[u8]) {
+fn assert_golden(name: &str, written: &[u8]) {
     let path = golden(name);
     if std::env::var_os("FEN_BLESS").is_some() {
         std::fs::write(&path, written).unwrap();
@@ -159,44 +159,44 @@ fn must_be(name: &str, written: &[u8]) {
 }
 
 #[test]
-fn answers_to_a_file_are_golden() {
-    let (bank, folder) = (bank(), tempfile::tempdir().unwrap());
+fn file_responses_match_golden_files() {
+    let (bank, dir) = (bank(), tempfile::tempdir().unwrap());
     let rules = Rules::default();
-    let desk = FileFolder::new(folder.path().join("desk"));
+    let store = FileStore::new(dir.path().join("desk"));
     let today = Day::parse("2026-03-02").unwrap();
     let submission =
         Submission { by: "anna", message_id: None, today, now: (today, 0), chain_max: 100, only_new: false };
-    let looked =
-        desk.lay_down(&bank, &golden("payments.xml"), (&rules, ""), &submission, &mut |_| {}).unwrap();
-    let entry = bank.registry(&BatchOrder::Enter(Box::new(looked.file))).unwrap().entry.unwrap();
-    let filed = desk.find(&entry).unwrap();
-    filed.carry_out(&bank, &entry, today, &mut |_| {}).unwrap();
+    let inspected =
+        store.store(&bank, &golden("payments.xml"), (&rules, ""), &submission, &mut |_| {}).unwrap();
+    let entry = bank.registry(&BatchOrder::Enter(Box::new(inspected.file))).unwrap().entry.unwrap();
+    let stored = store.find(&entry).unwrap();
+    stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
     let entry = bank.batches(None).unwrap().remove(0);
     let mut out = Vec::new();
-    status_report::write(&mut out, &entry, &filed, CREATED).unwrap();
-    must_be("payments.pain.002.xml", &out);
-    for (name, form) in [
-        ("payments.outcomes.csv", lines::LineForm::Csv),
-        ("payments.outcomes.ndjson", lines::LineForm::Ndjson),
+    status_report::write(&mut out, &entry, &stored, CREATED).unwrap();
+    assert_golden("payments.pain.002.xml", &out);
+    for (name, format) in [
+        ("payments.outcomes.csv", lines::LineFormat::Csv),
+        ("payments.outcomes.ndjson", lines::LineFormat::Ndjson),
     ] {
         let mut out = Vec::new();
-        lines::write(&mut out, &filed, false, form).unwrap();
-        must_be(name, &out);
+        lines::write(&mut out, &stored, false, format).unwrap();
+        assert_golden(name, &out);
     }
 }
 
 #[test]
-fn the_answer_to_a_file_that_is_refused_is_golden() {
+fn rejection_report_matches_golden_file() {
     let text = std::fs::read_to_string(golden("payments.xml")).unwrap();
-    let (head, format) = fen_payments::open::head(text.as_bytes(), &Rules::default());
-    let fault = FileFault::of(Reason::ControlSumWrong, "group header", "CtrlSum says 1, the items come to 2");
+    let (header, format) = fen_payments::open::header(text.as_bytes(), &Rules::default());
+    let error = FileError::of(Reason::ControlSumWrong, "group header", "CtrlSum says 1, the items come to 2");
     let mut out = Vec::new();
-    status_report::refused(&mut out, (&head, format), &fault, CREATED).unwrap();
-    must_be("refused.pain.002.xml", &out);
+    status_report::write_rejection(&mut out, (&header, format), &error, CREATED).unwrap();
+    assert_golden("refused.pain.002.xml", &out);
 }
 
 #[test]
-fn statements_and_notifications_are_golden() {
+fn statements_and_notifications_match_golden_files() {
     let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
     let line = |number: u64, (debit, credit): (u128, u128), (amount, debits, credits): (u128, u128, u128)| {
         StatementLine {
@@ -237,17 +237,17 @@ fn statements_and_notifications_are_golden() {
             }))
         };
         statement::write(&mut out, &StatementRequest { kind, days, created: CREATED }, &mut pages).unwrap();
-        must_be(name, &out);
+        assert_golden(name, &out);
     }
-    let mut nobody = |_: Option<&str>| Ok::<_, Infallible>(None);
-    let asked = StatementRequest { kind: Kind::Statement, days, created: CREATED };
-    let fault = statement::write(&mut Vec::new(), &asked, &mut nobody).unwrap_err();
-    assert!(matches!(fault, StatementFault::NotFound));
+    let mut missing_account = |_: Option<&str>| Ok::<_, Infallible>(None);
+    let request = StatementRequest { kind: Kind::Statement, days, created: CREATED };
+    let error = statement::write(&mut Vec::new(), &request, &mut missing_account).unwrap_err();
+    assert!(matches!(error, StatementError::NotFound));
 }
 
 #[test]
-fn a_day_that_has_begun_is_entered_by_the_next_process() {
-    let (bank, folder, rules) = (bank(), tempfile::tempdir().unwrap(), Rules::default());
+fn started_day_is_registered_by_the_next_process() {
+    let (bank, dir, rules) = (bank(), tempfile::tempdir().unwrap(), Rules::default());
     let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
     let instruction = Instruction {
         name: "RENT".to_owned(),
@@ -267,18 +267,18 @@ fn a_day_that_has_begun_is_entered_by_the_next_process() {
     bank.registry(&BatchOrder::Begin { day: day("2026-03-01") }).unwrap();
     let today = Day::parse("2026-03-02").unwrap();
     // The second desk is on another machine: it makes the last day's file anew.
-    let desks = ["here", "there"].map(|name| FileFolder::new(folder.path().join(name)));
-    for (desk, files_here) in desks.iter().zip([2, 1]) {
-        let next = standing::enter_days(&bank, desk, &mut desk.writings(), (&rules, ""), today).unwrap();
+    let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
+    for (store, expected_files) in stores.iter().zip([2, 1]) {
+        let next = standing::enter_days(&bank, store, &mut store.payer_texts(), (&rules, ""), today).unwrap();
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();
         assert_eq!(entries.len(), 2);
-        assert_eq!(entries.iter().filter(|entry| desk.find(entry).is_ok()).count(), files_here);
+        assert_eq!(entries.iter().filter(|entry| store.find(entry).is_ok()).count(), expected_files);
     }
-    for desk in &desks {
+    for store in &stores {
         for entry in bank.batches(None).unwrap() {
-            let Ok(filed) = desk.find(&entry) else { continue };
-            filed.carry_out(&bank, &entry, today, &mut |_| {}).unwrap();
+            let Ok(stored) = store.find(&entry) else { continue };
+            stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
         }
     }
     let book = bank.0.borrow();

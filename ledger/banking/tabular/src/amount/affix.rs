@@ -1,6 +1,6 @@
 //! What stands around the digits of an amount: signs, parentheses, currencies, and words for credit and debit.
 
-use super::AmountWrong;
+use super::AmountErrorKind;
 use std::borrow::Cow;
 
 /// Signs of currencies and the currencies that use them.
@@ -65,7 +65,7 @@ pub(super) enum SignMark {
 /// A currency beside an amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CurrencyMark<'t> {
-    Letters(&'t str),
+    Code(&'t str),
     Symbol(&'static [&'static str]),
 }
 
@@ -73,7 +73,7 @@ enum CurrencyMark<'t> {
 #[derive(Debug)]
 pub(super) struct Affixes<'t> {
     /// Digits, and what stands between them.
-    pub(super) figure: &'t str,
+    pub(super) number: &'t str,
     /// CR or DR.
     pub(super) mark: Option<SignMark>,
     minuses: u8,
@@ -82,68 +82,68 @@ pub(super) struct Affixes<'t> {
 }
 
 /// Full-width characters, as Chinese and Japanese spreadsheets have them, as the plain ones.
-pub(super) fn narrow(text: &str) -> Cow<'_, str> {
+pub(super) fn converted(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
-    let narrow = text.chars().map(|letter| match letter {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
+    let converted = text.chars().map(|character| match character {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
         '\u{ffe5}' => '¥',
         '\u{ffe1}' => '£',
         '\u{ffe6}' => '₩',
-        _ => letter,
+        _ => character,
     });
     Cow::Owned(
-        narrow
+        converted
             .filter(
-                |letter| !matches!(letter, '\u{feff}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'),
+                |character| !matches!(character, '\u{feff}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'),
             )
             .collect(),
     )
 }
 
 impl<'t> Affixes<'t> {
-    pub(super) fn of(text: &'t str) -> Result<Self, AmountWrong> {
-        let mut affixes = Self { figure: text.trim(), mark: None, minuses: 0, pluses: 0, currency: None };
-        if affixes.figure.is_empty() {
-            return Err(AmountWrong::Empty);
+    pub(super) fn of(text: &'t str) -> Result<Self, AmountErrorKind> {
+        let mut affixes = Self { number: text.trim(), mark: None, minuses: 0, pluses: 0, currency: None };
+        if affixes.number.is_empty() {
+            return Err(AmountErrorKind::Empty);
         }
         while affixes.take_sign()
             || affixes.take_parentheses()
             || affixes.take_mark()
             || affixes.take_currency()
         {
-            affixes.figure = affixes.figure.trim();
+            affixes.number = affixes.number.trim();
         }
         Ok(affixes)
     }
 
     /// One sign at most, where a minus beside DR says the same again, and one beside CR the contrary.
-    pub(super) fn is_negative(&self) -> Result<bool, AmountWrong> {
+    pub(super) fn is_negative(&self) -> Result<bool, AmountErrorKind> {
         match (self.minuses, self.pluses, self.mark) {
             (0, 0 | 1, None | Some(SignMark::Credit)) => Ok(false),
             (0, 0, Some(SignMark::Debit)) | (1, 0, None | Some(SignMark::Debit)) => Ok(true),
-            _ => Err(AmountWrong::Signs),
+            _ => Err(AmountErrorKind::MultipleSigns),
         }
     }
 
     /// Whether what stands beside the amount may mean this currency.
-    pub(super) fn may_be(&self, code: &str) -> bool {
+    pub(super) fn matches_currency(&self, code: &str) -> bool {
         match self.currency {
             None => true,
-            Some(CurrencyMark::Letters(letters)) => letters.eq_ignore_ascii_case(code),
+            Some(CurrencyMark::Code(letters)) => letters.eq_ignore_ascii_case(code),
             Some(CurrencyMark::Symbol(codes)) => codes.contains(&code),
         }
     }
 
     fn take_sign(&mut self) -> bool {
-        let sign = |letter: char| letter == '+' || MINUSES.contains(&letter);
-        let (first, last) = (self.figure.chars().next(), self.figure.chars().next_back());
+        let sign = |character: char| character == '+' || MINUSES.contains(&character);
+        let (first, last) = (self.number.chars().next(), self.number.chars().next_back());
         let found = if let Some(first) = first.filter(|first| sign(*first)) {
-            self.figure = &self.figure[first.len_utf8()..];
+            self.number = &self.number[first.len_utf8()..];
             first
         } else if let Some(last) = last.filter(|last| sign(*last)) {
-            self.figure = &self.figure[..self.figure.len() - last.len_utf8()];
+            self.number = &self.number[..self.number.len() - last.len_utf8()];
             last
         } else {
             return false;
@@ -154,9 +154,9 @@ impl<'t> Affixes<'t> {
     }
 
     fn take_parentheses(&mut self) -> bool {
-        let inner = self.figure.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+        let inner = self.number.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
         if let Some(inner) = inner {
-            self.figure = inner;
+            self.number = inner;
             self.minuses = self.minuses.saturating_add(1);
         }
         inner.is_some()
@@ -166,12 +166,12 @@ impl<'t> Affixes<'t> {
         if self.mark.is_some() {
             return false;
         }
-        let marks = CREDIT_MARKS.map(|word| (word, SignMark::Credit)).into_iter();
-        for (word, mark) in marks.chain(DEBIT_MARKS.map(|word| (word, SignMark::Debit))) {
-            let Some(rest) = without_end(self.figure, word).filter(|rest| ends_in_figure(rest)) else {
+        let marks = CREDIT_MARKS.map(|affix| (affix, SignMark::Credit)).into_iter();
+        for (affix, mark) in marks.chain(DEBIT_MARKS.map(|affix| (affix, SignMark::Debit))) {
+            let Some(rest) = strip_suffix_ignore_case(self.number, affix).filter(|rest| ends_in_non_letter(rest)) else {
                 continue;
             };
-            self.figure = rest;
+            self.number = rest;
             self.mark = Some(mark);
             return true;
         }
@@ -183,21 +183,21 @@ impl<'t> Affixes<'t> {
             return false;
         }
         for (symbol, codes) in SYMBOLS {
-            let rest = without_begin(self.figure, symbol).or_else(|| without_end(self.figure, symbol));
-            if let Some(rest) = rest.filter(|rest| !has_letter_at_an_end(rest)) {
-                self.figure = rest;
+            let rest = strip_prefix_ignore_case(self.number, symbol).or_else(|| strip_suffix_ignore_case(self.number, symbol));
+            if let Some(rest) = rest.filter(|rest| !starts_or_ends_with_letter(rest)) {
+                self.number = rest;
                 self.currency = Some(CurrencyMark::Symbol(codes));
                 return true;
             }
         }
-        let (begin, end) = (self.figure.split_at_checked(3), self.figure.len().checked_sub(3));
+        let (prefix, end) = (self.number.split_at_checked(3), self.number.len().checked_sub(3));
         let end = end
-            .and_then(|length| self.figure.split_at_checked(length))
-            .map(|(rest, letters)| (letters, rest));
-        for (letters, rest) in begin.into_iter().chain(end) {
-            if letters.bytes().all(|byte| byte.is_ascii_alphabetic()) && !has_letter_at_an_end(rest) {
-                self.figure = rest;
-                self.currency = Some(CurrencyMark::Letters(letters));
+            .and_then(|length| self.number.split_at_checked(length))
+            .map(|(rest, code)| (code, rest));
+        for (code, rest) in prefix.into_iter().chain(end) {
+            if code.bytes().all(|byte| byte.is_ascii_alphabetic()) && !starts_or_ends_with_letter(rest) {
+                self.number = rest;
+                self.currency = Some(CurrencyMark::Code(code));
                 return true;
             }
         }
@@ -205,28 +205,28 @@ impl<'t> Affixes<'t> {
     }
 }
 
-fn without_begin<'t>(text: &'t str, word: &str) -> Option<&'t str> {
-    let (begin, rest) = text.split_at_checked(word.len())?;
-    begin.eq_ignore_ascii_case(word).then_some(rest)
+fn strip_prefix_ignore_case<'t>(text: &'t str, affix: &str) -> Option<&'t str> {
+    let (prefix, rest) = text.split_at_checked(affix.len())?;
+    prefix.eq_ignore_ascii_case(affix).then_some(rest)
 }
 
-fn without_end<'t>(text: &'t str, word: &str) -> Option<&'t str> {
-    let (rest, end) = text.split_at_checked(text.len().checked_sub(word.len())?)?;
-    end.eq_ignore_ascii_case(word).then_some(rest)
+fn strip_suffix_ignore_case<'t>(text: &'t str, affix: &str) -> Option<&'t str> {
+    let (rest, end) = text.split_at_checked(text.len().checked_sub(affix.len())?)?;
+    end.eq_ignore_ascii_case(affix).then_some(rest)
 }
 
 /// So that `D` is no mark where it ends `USD`.
-fn ends_in_figure(text: &str) -> bool {
-    text.trim_end().ends_with(|letter: char| !letter.is_alphabetic())
+fn ends_in_non_letter(text: &str) -> bool {
+    text.trim_end().ends_with(|character: char| !character.is_alphabetic())
 }
 
 /// What is left of a longer word, `NaN` for one, is no amount.
-fn has_letter_at_an_end(text: &str) -> bool {
-    let is_letter = |letter: char| letter.is_alphabetic();
+fn starts_or_ends_with_letter(text: &str) -> bool {
+    let is_letter = |character: char| character.is_alphabetic();
     text.is_empty() || text.starts_with(is_letter) || text.ends_with(is_letter) && !ends_in_mark(text)
 }
 
 /// `12.50 USD DR`, `USD 12.50 DR`.
 fn ends_in_mark(text: &str) -> bool {
-    CREDIT_MARKS.iter().chain(&DEBIT_MARKS).any(|word| without_end(text, word).is_some_and(ends_in_figure))
+    CREDIT_MARKS.iter().chain(&DEBIT_MARKS).any(|affix| strip_suffix_ignore_case(text, affix).is_some_and(ends_in_non_letter))
 }

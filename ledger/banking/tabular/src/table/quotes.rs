@@ -47,11 +47,11 @@ impl CellShape {
 
 impl RawRecord<'_> {
     /// Where the quote stands that swallows rows, and what is wrong with its cell.
-    pub(super) fn fault(self) -> Option<(usize, &'static str)> {
+    pub(super) fn error(self) -> Option<(usize, &'static str)> {
         let cells = self.quoted_cells();
         let open = cells.iter().find(|cell| {
-            let is_long = self.bytes[cell.begin..cell.end].iter().any(|byte| is_line_end(*byte));
-            !cell.is_closed || (is_long && !self.ends_cell(cell.end + 1))
+            let is_multiline = self.bytes[cell.begin..cell.end].iter().any(|byte| is_line_end(*byte));
+            !cell.is_closed || (is_multiline && !self.ends_cell(cell.end + 1))
         });
         if let Some(open) = open {
             return Some((open.begin - 1, "begins with a quote and does not end with one"));
@@ -62,41 +62,41 @@ impl RawRecord<'_> {
 
     /// Cells in quotes, as the reader of the table takes them apart.
     fn quoted_cells(self) -> Vec<QuotedCell> {
-        let (mut cells, mut place) = (Vec::new(), 0);
-        while place < self.bytes.len() {
-            if self.bytes[place] == self.quote {
-                let begin = place + 1;
-                let end = self.closing(begin);
+        let (mut cells, mut offset) = (Vec::new(), 0);
+        while offset < self.bytes.len() {
+            if self.bytes[offset] == self.quote {
+                let begin = offset + 1;
+                let end = self.closing_quote(begin);
                 let is_closed = end < self.bytes.len();
                 cells.push(QuotedCell { begin, end, is_closed });
-                place = end + 1;
+                offset = end + 1;
             }
             // What stands behind the quote, or a cell without quotes, goes on to its delimiter.
-            let rest = self.bytes.get(place..).unwrap_or_default();
+            let rest = self.bytes.get(offset..).unwrap_or_default();
             let length = rest.iter().position(|byte| *byte == self.delimiter || is_line_end(*byte));
-            place += length.map_or(rest.len(), |length| length + 1);
+            offset += length.map_or(rest.len(), |length| length + 1);
         }
         cells
     }
 
     /// The quote that closes a cell: two are one of the text.
-    fn closing(self, begin: usize) -> usize {
-        let mut place = begin;
-        while place < self.bytes.len() {
-            if self.bytes[place] != self.quote {
-                place += 1;
-            } else if self.bytes.get(place + 1) == Some(&self.quote) {
-                place += 2;
+    fn closing_quote(self, begin: usize) -> usize {
+        let mut offset = begin;
+        while offset < self.bytes.len() {
+            if self.bytes[offset] != self.quote {
+                offset += 1;
+            } else if self.bytes.get(offset + 1) == Some(&self.quote) {
+                offset += 2;
             } else {
-                return place;
+                return offset;
             }
         }
         self.bytes.len()
     }
 
     /// Whether a cell ends here, blanks aside.
-    fn ends_cell(self, place: usize) -> bool {
-        let next = self.bytes.get(place..).unwrap_or_default().iter().find(|byte| **byte != b' ');
+    fn ends_cell(self, offset: usize) -> bool {
+        let next = self.bytes.get(offset..).unwrap_or_default().iter().find(|byte| **byte != b' ');
         next.is_none_or(|byte| *byte == self.delimiter || is_line_end(*byte))
     }
 
@@ -107,24 +107,24 @@ impl RawRecord<'_> {
         if begin >= cell.begin || !text.iter().any(|byte| is_line_end(*byte)) {
             return false;
         }
-        let own: Vec<&[u8]> = self.bytes[begin..cell.begin].split(|byte| *byte == self.delimiter).collect();
-        let behind = self.bytes[cell.end..].split(|byte| is_line_end(*byte)).next().unwrap_or_default();
-        let behind = behind.split(|byte| *byte == self.delimiter).count() - 1;
-        let columns = own.len() + behind;
+        let enclosing: Vec<&[u8]> = self.bytes[begin..cell.begin].split(|byte| *byte == self.delimiter).collect();
+        let trailing = self.bytes[cell.end..].split(|byte| is_line_end(*byte)).next().unwrap_or_default();
+        let trailing = trailing.split(|byte| *byte == self.delimiter).count() - 1;
+        let columns = enclosing.len() + trailing;
         // The cell itself is a text in its own row, whatever it is in the others.
-        let own = &own[..own.len() - 1];
+        let enclosing = &enclosing[..enclosing.len() - 1];
         let mut lines =
             text.split(|byte| is_line_end(*byte)).filter(|line| !line.is_empty()).skip(1).peekable();
         while let Some(line) = lines.next() {
             let cells: Vec<&[u8]> = line.split(|byte| *byte == self.delimiter).collect();
             let is_last = lines.peek().is_none();
-            let is_whole = cells.len() == columns || (is_last && cells.len() + behind == columns);
+            let is_complete = cells.len() == columns || (is_last && cells.len() + trailing == columns);
             let is_prose = cells.iter().skip(1).any(|cell| cell.starts_with(b" "));
             let shapes =
-                || own.iter().zip(&cells).map(|(own, cell)| (CellShape::of(own), CellShape::of(cell)));
-            let is_alike = shapes().all(|(own, cell)| own == CellShape::Text || own == cell)
-                && shapes().any(|(own, _)| own != CellShape::Text);
-            if columns > 1 && is_whole && !is_prose && is_alike {
+                || enclosing.iter().zip(&cells).map(|(enclosing, cell)| (CellShape::of(enclosing), CellShape::of(cell)));
+            let has_same_shape = shapes().all(|(enclosing, cell)| enclosing == CellShape::Text || enclosing == cell)
+                && shapes().any(|(enclosing, _)| enclosing != CellShape::Text);
+            if columns > 1 && is_complete && !is_prose && has_same_shape {
                 return true;
             }
         }
@@ -140,13 +140,13 @@ fn is_line_end(byte: u8) -> bool {
 mod tests {
     use super::*;
 
-    fn fault(record: &str) -> Option<(usize, &'static str)> {
-        RawRecord { bytes: record.as_bytes(), delimiter: b',', quote: b'"' }.fault()
+    fn error(record: &str) -> Option<(usize, &'static str)> {
+        RawRecord { bytes: record.as_bytes(), delimiter: b',', quote: b'"' }.error()
     }
 
     #[test]
-    fn a_quote_that_swallows_rows_is_found() {
-        for (record, place) in [
+    fn quote_that_swallows_rows_is_detected() {
+        for (record, offset) in [
             ("1001,\"Anna\n1002,Bob\n", 5),
             ("B9,1001,\"x", 8),
             ("2026-03-02,\"a,5.00\n2026-03-03,b,-1.50\n2026-03-04,\"c\",-1.50\n", 11),
@@ -154,12 +154,12 @@ mod tests {
             ("B1,1001,5.00,\"Best of\r\nB2,1002,6.50,x\"\r\n", 13),
             ("1,\"Anna\n2,Bob\",6\n", 2),
         ] {
-            assert_eq!(fault(record).map(|(place, _)| place), Some(place), "{record}");
+            assert_eq!(error(record).map(|(offset, _)| offset), Some(offset), "{record}");
         }
     }
 
     #[test]
-    fn a_text_of_several_lines_is_no_rows() {
+    fn multiline_text_is_not_mistaken_for_rows() {
         for record in [
             "1001,\"Anna\nMain Street, 5\"\n",
             "1001,\"Flat 5\n12, Main Street\"\n",
@@ -169,7 +169,7 @@ mod tests {
             "1,\"5\" pipe\",2\n",
             "\"Statement\nof March\"\n",
         ] {
-            assert_eq!(fault(record), None, "{record}");
+            assert_eq!(error(record), None, "{record}");
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The cases that lines hold, and what is wrong with a line.
 
-use fen_credit::shared::{SHARED_MAX, take};
+use fen_credit::shared::{SHARED_MAX, verify_record};
 use fen_credit::{
-    ConsentedRecord, FeatureError as WrongFeature, FeatureFault, FeatureReader, Features, Given, Policy,
+    ConsentedRecord, FeatureErrorKind as WrongFeature, InvalidFeature, FeatureReader, Features, FeatureInput, Policy,
 };
-use fen_json::{Json, Path, Wrong, boolean, list, money, parse, text, unknown_field};
+use fen_json::{Json, Path, FieldError, boolean, list, money, parse, text, unknown_field};
 use fen_terms::Money;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -30,8 +30,8 @@ pub struct Case {
 
 impl Case {
     /// The id of what is done about a case: the same one however often it is sent.
-    pub fn name(id: &str, what: &str) -> u128 {
-        Uuid::new_v5(&Uuid::NAMESPACE_OID, format!("fen decide {what} {id}").as_bytes()).as_u128()
+    pub fn derive_id(id: &str, kind: &str) -> u128 {
+        Uuid::new_v5(&Uuid::NAMESPACE_OID, format!("fen decide {kind} {id}").as_bytes()).as_u128()
     }
 
     /// Who it is about, as far as the case tells.
@@ -42,7 +42,7 @@ impl Case {
 
 /// What is wrong with a line: its first fault, as `fen exec` tells it, and the others.
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
-pub struct LineFaults {
+pub struct LineErrors {
     /// Counted from 1.
     pub line: u64,
     /// By its name; empty where it is the line itself.
@@ -50,55 +50,55 @@ pub struct LineFaults {
     /// What is wrong with it.
     pub reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    more: Vec<Other>,
+    more: Vec<CaseFieldError>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
-struct Other {
+struct CaseFieldError {
     field: String,
     reason: String,
 }
 
-impl LineFaults {
+impl LineErrors {
     /// One fault.
     pub fn new(line: u64, field: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { line, field: field.into(), reason: reason.into(), more: Vec::new() }
     }
 
     /// All that is wrong with a line's features.
-    pub fn of(line: u64, faults: &[FeatureFault]) -> Self {
-        let mut all = faults.iter().map(|fault| {
-            let reason = fault.to_string();
-            let reason = reason.strip_prefix(&format!("{}: ", fault.feature)).unwrap_or(&reason);
-            Other { field: fault.feature.clone(), reason: reason.to_owned() }
+    pub fn of(line: u64, errors: &[InvalidFeature]) -> Self {
+        let mut errors = errors.iter().map(|error| {
+            let reason = error.to_string();
+            let reason = reason.strip_prefix(&format!("{}: ", error.feature)).unwrap_or(&reason);
+            CaseFieldError { field: error.feature.clone(), reason: reason.to_owned() }
         });
-        let first = all.next().map_or((String::new(), String::new()), |one| (one.field, one.reason));
-        let more = all.collect();
+        let first = errors.next().map_or((String::new(), String::new()), |error| (error.field, error.reason));
+        let more = errors.collect();
         Self { line, field: first.0, reason: first.1, more }
     }
 
     /// For people, a fault a line.
-    pub fn words(&self) -> String {
+    pub fn to_message(&self) -> String {
         let Self { line, field, reason, more } = self;
         let colon = if field.is_empty() { "" } else { ": " };
         let first = format!("line {line}: {field}{colon}{reason}\n");
-        more.iter().fold(first, |all, one| format!("{all}line {line}: {}: {}\n", one.field, one.reason))
+        more.iter().fold(first, |message, error| format!("{message}line {line}: {}: {}\n", error.field, error.reason))
     }
 }
 
 /// A value of JSON, as a feature is given.
-pub fn given<'j>(value: &'j Json) -> Given<'j> {
+pub fn feature_input<'j>(value: &'j Json) -> FeatureInput<'j> {
     match value {
-        Json::Null => Given::Missing,
-        Json::Boolean(is) => Given::Boolean(*is),
-        Json::Number(digits) => Given::Number(digits),
-        Json::Text(text) => Given::Text(text),
-        Json::List(_) | Json::Object(_) => Given::Other,
+        Json::Null => FeatureInput::Missing,
+        Json::Boolean(flag) => FeatureInput::Boolean(*flag),
+        Json::Number(digits) => FeatureInput::Number(digits),
+        Json::Text(text) => FeatureInput::Text(text),
+        Json::List(_) | Json::Object(_) => FeatureInput::Other,
     }
 }
 
 /// By what lines are read.
-pub struct Edge<'a> {
+pub struct ParseContext<'a> {
     /// It says who may tell what.
     pub policy: &'a Policy,
     /// When a case was or is decided, by its id; in seconds since 1970.
@@ -114,7 +114,7 @@ const FIELDS: [&str; 7] =
 
 /// What stands around the features.
 #[derive(Default)]
-struct Around<'j> {
+struct CaseEnvelope<'j> {
     id: Option<String>,
     customer: Option<String>,
     account: Option<u128>,
@@ -124,118 +124,118 @@ struct Around<'j> {
 }
 
 /// The case that a line holds, or all that is wrong with it.
-pub fn read(line: &[u8], number: u64, reader: &mut FeatureReader, edge: &Edge) -> Result<Case, LineFaults> {
-    let wrong = |wrong: Wrong| LineFaults::new(number, wrong.field, wrong.reason);
-    let whole = Path::Line;
+pub fn read(line: &[u8], number: u64, reader: &mut FeatureReader, context: &ParseContext) -> Result<Case, LineErrors> {
+    let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
+    let root = Path::Root;
     let text = std::str::from_utf8(line)
-        .map_err(|error| wrong(whole.wrong(format!("not UTF-8 after byte {}", error.valid_up_to()))))?;
-    let json = parse(text).map_err(|malformed| wrong(whole.wrong(malformed.to_string())))?;
+        .map_err(|error| line_error(root.error(format!("not UTF-8 after byte {}", error.valid_up_to()))))?;
+    let json = parse(text).map_err(|error| line_error(root.error(error.to_string())))?;
     let Json::Object(fields) = &json else {
-        return Err(wrong(whole.wrong(format!("must be an object, not {}", json.kind()))));
+        return Err(line_error(root.error(format!("must be an object, not {}", json.kind()))));
     };
-    of_fields(fields, number, reader, edge)
+    from_fields(fields, number, reader, context)
 }
 
 /// The case that an object holds, or all that is wrong with it.
-pub fn of_fields(
+pub fn from_fields(
     fields: &[Field],
     number: u64,
     reader: &mut FeatureReader,
-    edge: &Edge,
-) -> Result<Case, LineFaults> {
-    let wrong = |wrong: Wrong| LineFaults::new(number, wrong.field, wrong.reason);
-    let (around, features) = match fields.iter().find(|(name, _)| name == "features") {
-        Some((_, Json::Object(within))) => (around(fields).map_err(wrong)?, within.as_slice()),
-        Some(_) | None => (Around::default(), fields),
+    context: &ParseContext,
+) -> Result<Case, LineErrors> {
+    let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
+    let (envelope, features) = match fields.iter().find(|(name, _)| name == "features") {
+        Some((_, Json::Object(nested))) => (envelope(fields).map_err(line_error)?, nested.as_slice()),
+        Some(_) | None => (CaseEnvelope::default(), fields),
     };
-    let shared = take_shared(&around, reader, edge).map_err(|fault| {
+    let shared = apply_shared_records(&envelope, reader, context).map_err(|error| {
         // What was read of this line is none of the next one's.
-        let _left = reader.finish();
-        wrong(fault)
+        let _discarded = reader.finish();
+        line_error(error)
     })?;
     for (name, value) in features {
-        match edge.policy.source_of(name) {
+        match context.policy.source_of(name) {
             Some(source) if *value != Json::Null => {
-                reader.fault(name, WrongFeature::MustBeShared(source.name.clone()));
-                reader.put(name, Given::Missing);
+                reader.record_error(name, WrongFeature::MustBeShared(source.name.clone()));
+                reader.put(name, FeatureInput::Missing);
             }
             // That nothing was shared may be said beside a record that tells it after all.
             Some(_) if reader.has(name) => {}
-            Some(_) | None => reader.put(name, given(value)),
+            Some(_) | None => reader.put(name, feature_input(value)),
         }
     }
-    let features = reader.finish().map_err(|faults| LineFaults::of(number, &faults))?;
-    let Around { id, customer, account, amount, first_time_borrower, records: _ } = around;
+    let features = reader.finish().map_err(|errors| LineErrors::of(number, &errors))?;
+    let CaseEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
     Ok(Case { id, customer, amount, account, first_time_borrower, features, shared })
 }
 
-fn around<'j>(fields: &'j [Field]) -> Result<Around<'j>, Wrong> {
-    let mut around = Around::default();
-    for (at, (name, value)) in fields.iter().enumerate() {
-        let field = Path::Line.field(name);
-        if fields[..at].iter().any(|(earlier, _)| earlier == name) {
-            return Err(field.wrong("is given twice"));
+fn envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
+    let mut envelope = CaseEnvelope::default();
+    for (index, (name, value)) in fields.iter().enumerate() {
+        let field = Path::Root.field(name);
+        if fields[..index].iter().any(|(earlier, _)| earlier == name) {
+            return Err(field.error("is given twice"));
         }
         match name.as_ref() {
             "features" => {}
-            "id" => around.id = Some(name_of(value, &field)?),
-            "customer" => around.customer = Some(name_of(value, &field)?),
-            "account" => around.account = Some(fen_json::id(value, &field)?),
-            "amount" => around.amount = Some(amount_of(value, &field)?),
-            "first_time_borrower" => around.first_time_borrower = Some(boolean(value, &field)?),
+            "id" => envelope.id = Some(parse_external_id(value, &field)?),
+            "customer" => envelope.customer = Some(parse_external_id(value, &field)?),
+            "account" => envelope.account = Some(fen_json::id(value, &field)?),
+            "amount" => envelope.amount = Some(parse_amount(value, &field)?),
+            "first_time_borrower" => envelope.first_time_borrower = Some(boolean(value, &field)?),
             "shared" => {
                 let records = list(value, &field)?.iter().enumerate();
-                around.records =
-                    records.map(|(at, json)| text(json, &field.element(at))).collect::<Result<_, _>>()?;
-                if around.records.len() > SHARED_MAX {
-                    return Err(field.wrong(format!("at most {SHARED_MAX} records are taken")));
+                envelope.records =
+                    records.map(|(index, json)| text(json, &field.element(index))).collect::<Result<_, _>>()?;
+                if envelope.records.len() > SHARED_MAX {
+                    return Err(field.error(format!("at most {SHARED_MAX} records are taken")));
                 }
             }
             _ => return Err(unknown_field(&field, &FIELDS)),
         }
     }
-    Ok(around)
+    Ok(envelope)
 }
 
 /// Puts the facts of signed records among the features.
-fn take_shared(
-    around: &Around,
+fn apply_shared_records(
+    envelope: &CaseEnvelope,
     reader: &mut FeatureReader,
-    edge: &Edge,
-) -> Result<Vec<ConsentedRecord>, Wrong> {
-    if around.records.is_empty() {
+    context: &ParseContext,
+) -> Result<Vec<ConsentedRecord>, FieldError> {
+    if envelope.records.is_empty() {
         return Ok(Vec::new());
     }
-    let at = Path::Line.field("shared");
-    let Some(customer) = around.customer.as_deref().or(around.id.as_deref()) else {
-        return Err(at.wrong("needs the customer, whom signed records name"));
+    let path = Path::Root.field("shared");
+    let Some(customer) = envelope.customer.as_deref().or(envelope.id.as_deref()) else {
+        return Err(path.error("needs the customer, whom signed records name"));
     };
-    let now = (edge.decided_at)(around.id.as_deref());
-    let known = (edge.policy.sources.as_slice(), customer, now);
-    let records = around.records.iter().enumerate();
-    let take = |(place, record): (usize, &&str)| {
-        take(record, known, reader).map_err(|fault| at.element(place).wrong(fault.to_string()))
+    let now = (context.decided_at)(envelope.id.as_deref());
+    let verification = (context.policy.sources.as_slice(), customer, now);
+    let records = envelope.records.iter().enumerate();
+    let take = |(index, record): (usize, &&str)| {
+        verify_record(record, verification, reader).map_err(|error| path.element(index).error(error.to_string()))
     };
     records.map(take).collect()
 }
 
 /// An id of the lender's own: any text, or a number.
-fn name_of(value: &Json, field: &Path) -> Result<String, Wrong> {
+fn parse_external_id(value: &Json, field: &Path) -> Result<String, FieldError> {
     match value {
         Json::Text(text) if !text.is_empty() => Ok(text.to_string()),
         Json::Number(digits) => Ok((*digits).to_owned()),
         Json::Text(_) | Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(field.wrong("must be a text that is not empty, or a number"))
+            Err(field.error("must be a text that is not empty, or a number"))
         }
     }
 }
 
-fn amount_of(value: &Json, field: &Path) -> Result<Money, Wrong> {
+fn parse_amount(value: &Json, field: &Path) -> Result<Money, FieldError> {
     let amount = Money::new(money(value, field)?);
-    let is_amount = !amount.is_zero() && amount <= Money::PRINCIPAL_MAX;
-    if is_amount {
+    let is_valid = !amount.is_zero() && amount <= Money::PRINCIPAL_MAX;
+    if is_valid {
         Ok(amount)
     } else {
-        Err(field.wrong("must be more than 0, and an amount that can be lent"))
+        Err(field.error("must be more than 0, and an amount that can be lent"))
     }
 }

@@ -4,20 +4,20 @@
 //! recorded and paid out by one command, so there is no loan without its decision.
 
 use super::case::Case;
-use crate::order::OrderFault;
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use crate::order::OrderError;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::decision::{
     CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
 };
-use fen_book::loan::order::{Facts, LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{ProductId, StatedTerms};
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
 use fen_connection::{Connection, question};
 use fen_credit::{Cause, Decider, Decision, ModelScale, PolicyOutcome, Request, Scratch};
-use fen_json::decisions::DecisionPaper;
+use fen_json::decisions::DecisionResponse;
 use fen_ledger::Body;
 use fen_terms::{Money, Rate};
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy)]
 pub struct DecisionRecorder<'b> {
     /// The books.
-    pub books: &'b dyn Connection,
+    pub connection: &'b dyn Connection,
     /// The product under which they pay out, if they do.
     pub product: Option<ProductId>,
 }
@@ -34,7 +34,7 @@ pub struct DecisionRecorder<'b> {
 /// What the books have of a case, by the names of `lookup_decisions`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "these are the names")]
-pub struct Recorded {
+pub struct StoredDecision {
     pub timestamp: u64,
     pub decided_on: Option<String>,
     pub decision: String,
@@ -46,9 +46,9 @@ pub struct Recorded {
     pub hash: String,
 }
 
-impl From<DecisionPaper> for Recorded {
-    fn from(told: DecisionPaper) -> Self {
-        let DecisionPaper {
+impl From<DecisionResponse> for StoredDecision {
+    fn from(document: DecisionResponse) -> Self {
+        let DecisionResponse {
             timestamp,
             decided_on,
             decision,
@@ -59,7 +59,7 @@ impl From<DecisionPaper> for Recorded {
             features,
             hash,
             ..
-        } = told;
+        } = document;
         Self { timestamp, decided_on, decision, cause, score, model, policy, features, hash }
     }
 }
@@ -70,12 +70,12 @@ pub struct RecordedDecision {
     /// The books' status, where there are books.
     pub recorded: Option<AgreementStatus>,
     /// The loan, where one was approved and is paid out.
-    pub paid_out: Option<PaidOut>,
+    pub disbursement: Option<Disbursement>,
 }
 
 /// What became of a loan that was approved.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PaidOut {
+pub struct Disbursement {
     /// `created`, `exists` where it was done before, or why not.
     pub status: LoanStatus,
     /// Names the loan.
@@ -84,22 +84,22 @@ pub struct PaidOut {
     pub event_id: u128,
 }
 
-impl PaidOut {
+impl Disbursement {
     /// Whether the borrower has the money.
-    pub fn is_done(&self) -> bool {
+    pub fn is_disbursed(&self) -> bool {
         matches!(self.status, LoanStatus::Created | LoanStatus::Exists)
     }
 }
 
 /// Whether the books have the decision, from now on or since before.
-pub fn is_kept(status: AgreementStatus) -> bool {
+pub fn is_recorded(status: AgreementStatus) -> bool {
     matches!(status, AgreementStatus::Created | AgreementStatus::Exists)
 }
 
 impl RecordedDecision {
     /// Whether the books did all that was decided.
-    pub fn is_whole(&self) -> bool {
-        self.recorded.is_none_or(is_kept) && self.paid_out.as_ref().is_none_or(PaidOut::is_done)
+    pub fn is_complete(&self) -> bool {
+        self.recorded.is_none_or(is_recorded) && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
     }
 }
 
@@ -139,19 +139,19 @@ impl DecisionRecorder<'_> {
     ///
     /// # Errors
     /// Where they give no answer.
-    pub fn find(&self, id: &str) -> Result<Option<Recorded>, OrderFault> {
-        let found = self.books.ask(question::Decisions(vec![Case::name(id, "decision")]))?.pop().flatten();
-        Ok(found.map(Recorded::from))
+    pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, OrderError> {
+        let found = self.connection.run_report(question::Decisions(vec![Case::derive_id(id, "decision")]))?.pop().flatten();
+        Ok(found.map(StoredDecision::from))
     }
 
     /// What must be known of a case before it is paid out: its field, and what is wrong.
-    pub(super) fn lacks(&self, case: &Case) -> Option<(&'static str, &'static str)> {
+    pub(super) fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
         self.product?;
-        let given = [
+        let required = [
             ("account", case.account.is_some(), "is missing: the borrower's account"),
             ("amount", case.amount.is_some(), "is missing: how much is paid out"),
         ];
-        given.into_iter().find(|(_, is_given, _)| !is_given).map(|(field, _, what)| (field, what))
+        required.into_iter().find(|(_, is_given, _)| !is_given).map(|(field, _, message)| (field, message))
     }
 
     /// Decides a case and records it. Where the books have no room left in a sandbox, it goes to a person; a case that was decided
@@ -162,72 +162,72 @@ impl DecisionRecorder<'_> {
         decider: &'d Decider,
         request: &Request,
         scratch: &mut Scratch,
-    ) -> Result<(Decision<'d>, RecordedDecision), OrderFault> {
+    ) -> Result<(Decision<'d>, RecordedDecision), OrderError> {
         // What was approved before the switch was thrown waits, too.
         let product = self.product.filter(|_| !request.is_stopped);
-        let put = |decision: &Decision| self.put((case, id), decision, decider, product);
+        let submit = |decision: &Decision| self.submit((case, id), decision, decider, product);
         let decision = decider.decide(request, scratch);
-        let done = put(&decision)?;
-        let again = if done.recorded == Some(AgreementStatus::ExceedsSandbox) {
+        let result = submit(&decision)?;
+        let retry_request = if result.recorded == Some(AgreementStatus::ExceedsSandbox) {
             Some(Request { is_sandbox_full: true, ..*request })
-        } else if done.recorded == Some(AgreementStatus::ExistsWithDifferentDecision) {
-            self.find(id)?.map(|before| before.circumstances(request))
+        } else if result.recorded == Some(AgreementStatus::ExistsWithDifferentDecision) {
+            self.find(id)?.map(|stored| stored.original_request(request))
         } else {
             None
         };
-        let Some(again) = again else { return Ok((decision, done)) };
-        let decision = decider.decide(&again, scratch);
-        let done = put(&decision)?;
-        Ok((decision, done))
+        let Some(retry_request) = retry_request else { return Ok((decision, result)) };
+        let decision = decider.decide(&retry_request, scratch);
+        let result = submit(&decision)?;
+        Ok((decision, result))
     }
 
     /// Has the books record a decision, and pay out under a product where it is approved.
-    fn put(
+    fn submit(
         &self,
         (case, id): (&Case, &str),
         decision: &Decision,
         decider: &Decider,
         product: Option<ProductId>,
-    ) -> Result<RecordedDecision, OrderFault> {
-        let recorded = self.recorded((case, id), decision, decider);
-        let loan = product.and_then(|product| loan((case, id), decision, product));
+    ) -> Result<RecordedDecision, OrderError> {
+        let to_log_record = self.to_log_record((case, id), decision, decider);
+        let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
-            let account_id = AccountId::new(case.account.unwrap_or(recorded.id));
-            let act = AgreementAct::Decide(Box::new(recorded));
+            let account_id = AccountId::new(case.account.unwrap_or(to_log_record.id));
+            let act = AgreementAction::Decide(Box::new(to_log_record));
             let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
-            let status = self.agree(&AgreementCommand::Orders(vec![order]))?;
-            return Ok(RecordedDecision { recorded: Some(status), paid_out: None });
+            let status = self.execute_single(&AgreementCommand::Orders(vec![order]))?;
+            return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
         };
         let (loan_id, event_id) = (order.loan_id, order.id);
-        let loan = DecidedLoan { decision: recorded, order };
-        let status = self.agree(&AgreementCommand::Lend(vec![loan]))?;
+        let loan = DecidedLoan { decision: to_log_record, order };
+        let status = self.execute_single(&AgreementCommand::Lend(vec![loan]))?;
         let AgreementStatus::Loan(status) = status else {
-            return Ok(RecordedDecision { recorded: Some(status), paid_out: None });
+            return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
         };
         let is_repeated = status == LoanStatus::Exists;
-        let recorded = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
+        let to_log_record = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
         Ok(RecordedDecision {
-            recorded: Some(recorded),
-            paid_out: Some(PaidOut { status, loan_id, event_id }),
+            recorded: Some(to_log_record),
+            disbursement: Some(Disbursement { status, loan_id, event_id }),
         })
     }
 
     /// The status of a command of one order.
-    fn agree(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderFault> {
-        let reply = self.books.execute(Body::Agreements(command.encode()))?;
+    fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderError> {
+        let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
-            return Err(OrderFault::Unreadable("it is one to another command".to_owned()));
+            return Err(OrderError::InvalidResponse("it is one to another command".to_owned()));
         };
         let status = outcomes.first().map(|outcome| outcome.status);
-        status.ok_or_else(|| OrderFault::Unreadable("it has no status".to_owned()))
+        status.ok_or_else(|| OrderError::InvalidResponse("it has no status".to_owned()))
     }
 
     /// A decision as the books' log has it.
-    fn recorded(&self, (case, id): (&Case, &str), decision: &Decision, decider: &Decider) -> CreditDecision {
+    fn to_log_record(&self, (case, id): (&Case, &str), decision: &Decision, decider: &Decider) -> CreditDecision {
         let policy = decider.policy();
         let shared = decision.shared.iter();
         CreditDecision {
-            id: Case::name(id, "decision"),
+            id: Case::derive_id(id, "decision"),
             model: decision.model.get(),
             policy: decision.policy.get(),
             features: decision.features.get(),
@@ -246,7 +246,7 @@ impl DecisionRecorder<'_> {
                 .collect(),
             sandbox: policy.sandbox.map(|sandbox| {
                 // Every shard counts its own customers' approvals, and has its part of the sandbox.
-                let shards = u32::try_from(self.books.shards().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
+                let shards = u32::try_from(self.connection.shards().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 Sandbox {
                     approvals: sandbox.approvals / shards,
                     amount: Amount::new(sandbox.amount.get() / u128::from(shards)),
@@ -258,37 +258,37 @@ impl DecisionRecorder<'_> {
 }
 
 /// What pays out a case that is approved.
-fn loan((case, id): (&Case, &str), decision: &Decision, product_id: ProductId) -> Option<LoanOrder> {
+fn disbursement_command((case, id): (&Case, &str), decision: &Decision, product_id: ProductId) -> Option<LoanOrder> {
     let (PolicyOutcome::Approve, Some(account), Some(amount)) = (decision.outcome, case.account, case.amount)
     else {
         return None;
     };
-    let [loan_id, event_id, decided] = ["loan", "event", "decision"].map(|what| Case::name(id, what));
+    let [loan_id, event_id, decision_id] = ["loan", "event", "decision"].map(|kind| Case::derive_id(id, kind));
     // A whole number is kept: millionths of a probability, or whole points.
     let unit = if decision.scale == ModelScale::Probability { 10_000 } else { 10_000_000_000 };
     let opening = Opening {
         product_id,
         account_id: AccountId::new(account),
         amount: Amount::new(amount.get()),
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             rate: decision.annual_rate.map(Rate::annual),
             periods: decision.periods.and_then(|periods| u16::try_from(periods).ok()),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         facts: Facts {
-            decision: decided,
+            decision: decision_id,
             score: u32::try_from(decision.score.get() / unit).unwrap_or_default(),
             is_first_time_borrower: case.first_time_borrower.unwrap_or_default(),
             ..Facts::default()
         },
     };
-    let act = LoanAct::Disburse(Box::new(opening));
+    let act = LoanAction::Disburse(Box::new(opening));
     Some(LoanOrder { id: event_id, loan_id, effective_on: BusinessDate::default(), act })
 }
 
-impl Recorded {
+impl StoredDecision {
     /// The request as it was then: with the same switches.
-    pub fn circumstances<'r>(&self, request: &Request<'r>) -> Request<'r> {
+    pub fn original_request<'r>(&self, request: &Request<'r>) -> Request<'r> {
         Request { is_stopped: self.cause == "stopped", is_sandbox_full: self.cause == "sandbox", ..*request }
     }
 }
@@ -299,10 +299,10 @@ mod tests {
 
     use super::*;
     use crate::credit::DecisionService;
-    use crate::credit::case::{Edge, read};
+    use crate::credit::case::{ParseContext, read};
     use fen_book::loan::command::LoanCommand;
     use fen_book::loan::product::Product;
-    use fen_connection::{Answer, BooksFault, PendingReply, Query};
+    use fen_connection::{Answer, ConnectionError, PendingReply, Query};
     use fen_credit::{FeatureReader, Model, Policy};
     use fen_ledger::{Account, Ledger};
     use fen_terms::{Amortisation, Day, Period, PeriodUnit};
@@ -331,18 +331,18 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
 "#;
 
     /// Books that count what they are asked.
-    struct CountingBooks(Ledger, AtomicUsize);
+    struct CountingConnection(Ledger, AtomicUsize);
 
-    impl Connection for CountingBooks {
-        fn submit(&self, command: Body) -> Result<PendingReply, BooksFault> {
+    impl Connection for CountingConnection {
+        fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
             self.1.fetch_add(1, Ordering::Relaxed);
             Connection::submit(&self.0, command)
         }
-        fn read(&self, query: Query) -> Result<Answer, BooksFault> {
+        fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
             self.1.fetch_add(1, Ordering::Relaxed);
             self.0.read(query)
         }
-        fn execute_line(&self, line: &str) -> Result<String, BooksFault> {
+        fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
             self.1.fetch_add(1, Ordering::Relaxed);
             self.0.execute_line(line)
         }
@@ -351,8 +351,8 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         }
     }
 
-    fn books() -> CountingBooks {
-        let ledger = Ledger::in_memory(fen_book::Stamp::new(1_577_836_800_000_000_000));
+    fn connection() -> CountingConnection {
+        let ledger = Ledger::in_memory(fen_book::Timestamp::new(1_577_836_800_000_000_000));
         let account = Account {
             id: AccountId::new(5),
             ledger: LedgerCode::new(156),
@@ -360,49 +360,49 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             ..Account::default()
         };
         ledger.create_accounts(&[account]).unwrap();
-        let terms = StatedTerms {
+        let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualInstalment),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         };
         let product = Product { id: 102, ledger: LedgerCode::new(156), terms, ..Product::default() };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
         let through = BusinessDate::new(Day::from_ymd(2026, 2, 28).unwrap().number());
         ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();
-        CountingBooks(ledger, AtomicUsize::new(0))
+        CountingConnection(ledger, AtomicUsize::new(0))
     }
 
     #[test]
-    fn a_loan_is_decided_and_paid_out_by_one_question_to_the_books() {
-        let books = books();
+    fn loan_is_decided_and_disbursed_in_one_request() {
+        let connection = connection();
         let decider = Decider::new(Policy::read(POLICY).unwrap(), |_| Model::read(CARD)).unwrap();
-        let desk = DecisionService::new(
+        let service = DecisionService::new(
             decider,
             Path::new(""),
-            Some(DecisionRecorder { books: &books, product: Some(102) }),
+            Some(DecisionRecorder { connection: &connection, product: Some(102) }),
         );
-        let mut reader = FeatureReader::new(desk.decider().schema());
-        let edge = Edge { policy: desk.decider().policy(), decided_at: &|_| 0 };
+        let mut reader = FeatureReader::new(service.decider().schema());
+        let context = ParseContext { policy: service.decider().policy(), decided_at: &|_| 0 };
         let mut decide = |income: u32| {
             let line = format!(
                 r#"{{"id": "A-{income}", "account": 5, "amount": "100000", "features": {{"income": {income}}}}}"#
             );
-            let case = read(line.as_bytes(), 1, &mut reader, &edge).unwrap();
-            let (decision, done) = desk.decide(&case, &mut Scratch::default()).unwrap();
-            (decision.outcome, done, books.1.swap(0, Ordering::Relaxed))
+            let case = read(line.as_bytes(), 1, &mut reader, &context).unwrap();
+            let (decision, result) = service.decide(&case, &mut Scratch::default()).unwrap();
+            (decision.outcome, result, connection.1.swap(0, Ordering::Relaxed))
         };
         for recorded in [AgreementStatus::Created, AgreementStatus::Exists] {
-            let (outcome, done, asked) = decide(8_000);
-            assert_eq!((outcome, done.recorded, asked), (PolicyOutcome::Approve, Some(recorded), 1));
-            assert!(done.is_whole() && done.paid_out.is_some_and(|loan| loan.is_done()));
+            let (outcome, result, request_count) = decide(8_000);
+            assert_eq!((outcome, result.recorded, request_count), (PolicyOutcome::Approve, Some(recorded), 1));
+            assert!(result.is_complete() && result.disbursement.is_some_and(|loan| loan.is_disbursed()));
         }
-        let (outcome, done, asked) = decide(3_000);
+        let (outcome, result, request_count) = decide(3_000);
         assert_eq!(
-            (outcome, done.recorded, asked),
+            (outcome, result.recorded, request_count),
             (PolicyOutcome::Refuse, Some(AgreementStatus::Created), 1)
         );
-        assert_eq!(done.paid_out, None);
-        let account = books.0.lookup_accounts(&[AccountId::new(5)]).unwrap()[0].unwrap();
+        assert_eq!(result.disbursement, None);
+        let account = connection.0.lookup_accounts(&[AccountId::new(5)]).unwrap()[0].unwrap();
         assert_eq!(account.credits_posted, Amount::new(100_000));
     }
 }

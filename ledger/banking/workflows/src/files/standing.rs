@@ -1,58 +1,58 @@
 //! Standing instructions: given, cancelled, done on their days, and what payers wrote about them.
 
-use super::{Erased, FileBooks, FilesFault, Taken};
+use super::{EraseResult, PaymentFiles, FilesError, LoadedRules};
 use fen_book::batches::{BatchOrder, BatchStatus, Instructions, Which};
-use fen_payments::books::PaymentBooks as _;
-use fen_payments::file_folder::DeskFault;
-use fen_payments::run::RunFault;
-use fen_payments::standing::{self, Given, Recurring};
+use fen_payments::ledger::PaymentLedger as _;
+use fen_payments::file_store::FileStoreError;
+use fen_payments::run::RunError;
+use fen_payments::standing::{self, RegistrationSummary, Recurrence};
 use fen_terms::Day;
 use std::fs::File;
 use std::path::Path;
 
-impl FileBooks<'_> {
+impl PaymentFiles<'_> {
     /// Takes the items of a file as standing instructions. What payers wrote about them goes to all nodes.
     ///
     /// # Errors
     /// Where the file is refused, or the books cannot be asked; the same call goes on.
-    pub fn give_standing(
+    pub fn create_standing(
         &self,
         path: &Path,
-        taken: &Taken,
-        recurring: &Recurring,
-    ) -> Result<Given, FilesFault> {
-        let today = self.known_day()?.unwrap_or_else(|| taken.now().0);
-        let file = File::open(path).map_err(|error| DeskFault::Disk(path.to_owned(), error))?;
-        let (file, how) = ((file, &taken.rules), (recurring, today));
-        let given = standing::give(&self.books, &self.desk, &mut self.writings(), file, how);
-        let given = given.map_err(|fault| match fault {
-            RunFault::File(fault) => DeskFault::Refused(fault).into(),
-            RunFault::Books(fault) => FilesFault::Books(fault),
-            RunFault::Spool(_) => FilesFault::Stopped(fault),
+        loaded_rules: &LoadedRules,
+        recurring: &Recurrence,
+    ) -> Result<RegistrationSummary, FilesError> {
+        let today = self.business_date()?.unwrap_or_else(|| loaded_rules.now().0);
+        let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
+        let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
+        let created = standing::register(&self.books, &self.store, &mut self.remittance_store(), file, schedule);
+        let created = created.map_err(|error| match error {
+            RunError::File(error) => FileStoreError::Rejected(error).into(),
+            RunError::Ledger(error) => FilesError::Books(error),
+            RunError::Spool(_) => FilesError::Stopped(error),
         })?;
         if let Some(nodes) = &self.nodes {
-            self.tell_missing(self.desk.share_given(&given, &**nodes));
+            self.report_missing_nodes(self.store.replicate_instruction_texts(&created, &**nodes));
         }
-        Ok(given)
+        Ok(created)
     }
 
     /// All standing instructions.
     ///
     /// # Errors
     /// Where the books cannot be asked.
-    pub fn standing(&self) -> Result<Instructions, FilesFault> {
-        Ok(self.books.standing(Which::All)?)
+    pub fn standing(&self) -> Result<Instructions, FilesError> {
+        Ok(self.books.standing_instructions(Which::All)?)
     }
 
     /// Cancels an instruction.
     ///
     /// # Errors
     /// Where the registry refuses.
-    pub fn cancel_standing(&self, name: &str, by: &str) -> Result<BatchStatus, FilesFault> {
-        let order = BatchOrder::Withdraw { name: name.to_owned(), by: by.to_owned() };
-        let status = self.books.registry(&order)?.outcome.status;
+    pub fn cancel_standing(&self, name: &str, cancelled_by: &str) -> Result<BatchStatus, FilesError> {
+        let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
+        let status = self.books.registry(&command)?.outcome.status;
         let is_done = matches!(status, BatchStatus::Created | BatchStatus::Exists);
-        if is_done { Ok(status) } else { Err(FilesFault::NotDone(status)) }
+        if is_done { Ok(status) } else { Err(FilesError::Rejected(status)) }
     }
 
     /// Erases what payers wrote about an instruction, here and on all nodes. Payments that it has made tell it until their files'
@@ -60,18 +60,18 @@ impl FileBooks<'_> {
     ///
     /// # Errors
     /// Where the disk fails, or no node can be asked.
-    pub fn erase_standing(&self, name: &str) -> Result<Erased, FilesFault> {
-        let (missing, was_there) = self.desk.erase_instruction(name, self.nodes.as_ref())?;
-        Ok(Erased { was_there, missing })
+    pub fn erase_standing(&self, name: &str) -> Result<EraseResult, FilesError> {
+        let (missing, existed) = self.store.erase_instruction(name, self.nodes.as_ref())?;
+        Ok(EraseResult { existed, missing })
     }
 
     /// Enters the files of standing instructions up to the bank's day; tells the first day behind it on which one falls.
     ///
     /// # Errors
     /// The same call goes on.
-    pub fn enter_standing(&self, taken: &Taken) -> Result<Option<Day>, FilesFault> {
-        let Some(today) = self.known_day()? else { return Ok(None) };
-        let rules = (&taken.rules, taken.text.as_str());
-        Ok(standing::enter_days(&self.books, &self.desk, &mut self.writings(), rules, today)?)
+    pub fn register_standing(&self, loaded_rules: &LoadedRules) -> Result<Option<Day>, FilesError> {
+        let Some(today) = self.business_date()? else { return Ok(None) };
+        let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
+        Ok(standing::enter_days(&self.books, &self.store, &mut self.remittance_store(), rules, today)?)
     }
 }

@@ -1,6 +1,6 @@
 //! Deposit products and agreements as bytes: fields one after the other, as those of loans (`loan/codec.rs`).
 
-use super::command::{AgreementAct, AgreementOrder, Correction};
+use super::command::{AgreementAction, AgreementOrder, Correction};
 use crate::codec::{Reader, Writer, choices};
 use crate::deposit::product::{Charges, DepositProduct, TIERS_MAX};
 use crate::deposit::sweep::Sweep;
@@ -60,9 +60,9 @@ impl Writer {
 
     fn rounding_unit(&mut self, (mode, unit): (RoundingMode, RoundingUnit)) {
         self.rounding_mode(mode);
-        let (minor, over) = unit.fraction();
+        let (minor, denominator) = unit.fraction();
         self.u128(minor);
-        self.u128(over);
+        self.u128(denominator);
     }
 
     fn tiers(&mut self, tiers: &[Tier]) {
@@ -72,8 +72,8 @@ impl Writer {
         });
     }
 
-    fn counting(&mut self, counting: Counting) {
-        match counting {
+    fn day_counting(&mut self, day_counting: Counting) {
+        match day_counting {
             Counting::Months => self.u8(0),
             Counting::Days(count) => self.u8(count.number()),
         }
@@ -93,24 +93,24 @@ impl Writer {
         });
         self.change_rule(terms.change_rule);
         self.balance_rule(terms.balance);
-        self.maybe(terms.minimum, |writer, minimum| {
+        self.optional(terms.minimum, |writer, minimum| {
             writer.sum(minimum.amount);
             writer.minimum_by(minimum.by);
         });
-        self.counting(terms.day_count);
+        self.day_counting(terms.day_count);
         self.compounding(terms.compounding);
         self.posting_every(terms.posting.every);
-        self.maybe(terms.posting.last_day, Self::u8);
-        self.maybe(terms.posting.booked, Self::booked);
+        self.optional(terms.posting.last_day, Self::u8);
+        self.optional(terms.posting.booked, Self::booked);
         self.rounding_unit((terms.rounding.mode, terms.rounding.to));
         self.rounded_each(terms.rounding.each);
-        self.maybe(terms.whole_units, Self::sum);
-        self.maybe(terms.overdraft, |writer, overdraft| {
+        self.optional(terms.whole_units, Self::sum);
+        self.optional(terms.overdraft, |writer, overdraft| {
             writer.annual_rate(overdraft.annual_rate);
             writer.sum(overdraft.free);
         });
-        self.maybe(terms.withholding, Self::withholding);
-        self.maybe(terms.term, |writer, term| match term {
+        self.optional(terms.withholding, Self::withholding);
+        self.optional(terms.term, |writer, term| match term {
             Term::Months(months) => {
                 writer.flag(false);
                 writer.u16(months);
@@ -120,14 +120,14 @@ impl Writer {
                 writer.day(day);
             }
         });
-        self.maybe(terms.early, |writer, early| {
+        self.optional(terms.early, |writer, early| {
             writer.early_way(early.way);
-            writer.maybe(early.annual_rate, Self::annual_rate);
+            writer.optional(early.annual_rate, Self::annual_rate);
             writer.annual_rate(early.less);
             writer.u16(early.days);
-            writer.maybe(early.part, Self::sum);
+            writer.optional(early.part, Self::sum);
         });
-        self.maybe(terms.after_maturity, |writer, after| {
+        self.optional(terms.after_maturity, |writer, after| {
             writer.annual_rate(after.annual_rate);
             writer.matured_on(after.on);
         });
@@ -146,7 +146,7 @@ impl Writer {
     }
 
     /// What the first products could not state.
-    pub(crate) fn later_fields(&mut self, product: &DepositProduct) {
+    pub(crate) fn extended_fields(&mut self, product: &DepositProduct) {
         self.amount(product.charges.overdraft_day);
         self.amount(product.charges.overdraft_month_max);
         self.flag(product.charges.may_overdraw);
@@ -154,79 +154,79 @@ impl Writer {
     }
 
     /// Terms that products can state from behaviour version 5 on.
-    pub(crate) fn later_terms(&mut self, terms: &DepositTerms) {
+    pub(crate) fn extended_terms(&mut self, terms: &DepositTerms) {
         self.list(&terms.further_taxes, |writer, tax| writer.withholding(*tax));
         self.charged_overdraft(terms.charged_overdraft);
-        self.maybe(terms.year_ends_in, Self::u8);
+        self.optional(terms.year_ends_in, Self::u8);
         self.list(&terms.held_rates, |writer, held| {
             writer.u16(held.months);
             writer.annual_rate(held.annual_rate);
         });
         self.flag(terms.introductory.is_some());
-        if let Some(first) = &terms.introductory {
-            self.u16(first.months);
-            self.tiers(&first.tiers);
+        if let Some(introductory) = &terms.introductory {
+            self.u16(introductory.months);
+            self.tiers(&introductory.tiers);
         }
     }
 
     pub(crate) fn sweep(&mut self, sweep: &Sweep) {
         self.u128(sweep.to.get());
-        self.maybe(sweep.ceiling, Self::amount);
-        self.maybe(sweep.floor, Self::amount);
+        self.optional(sweep.ceiling, Self::amount);
+        self.optional(sweep.floor, Self::amount);
     }
 
     pub(crate) fn spending_rule(&mut self, rule: &SpendingRule) {
         self.list(&rule.payees, |writer, payee| writer.u128(payee.get()));
         self.list(&rule.payee_codes, |writer, code| writer.u16(code.get()));
-        self.maybe(rule.from, Self::day);
-        self.maybe(rule.until, Self::day);
-        self.maybe(rule.payment_max, Self::amount);
-        self.maybe(rule.day_max, Self::amount);
-        self.maybe(rule.total_max, Self::amount);
-        self.maybe(rule.payments_max, Self::u32);
-        self.maybe(rule.rest_to, |writer, account| writer.u128(account.get()));
+        self.optional(rule.from, Self::day);
+        self.optional(rule.until, Self::day);
+        self.optional(rule.payment_max, Self::amount);
+        self.optional(rule.day_max, Self::amount);
+        self.optional(rule.total_max, Self::amount);
+        self.optional(rule.payments_max, Self::u32);
+        self.optional(rule.rest_to, |writer, account| writer.u128(account.get()));
     }
 
-    pub(crate) fn agreement(&mut self, order: &AgreementOrder) {
-        self.u128(order.account_id.get());
-        self.date(order.effective_on);
-        match &order.act {
-            AgreementAct::OpenDeposit { product_id, renews } => {
+    pub(crate) fn agreement(&mut self, operation: &AgreementOrder) {
+        self.u128(operation.account_id.get());
+        self.date(operation.effective_on);
+        match &operation.act {
+            AgreementAction::OpenDeposit { product_id, renews } => {
                 self.u8(OPEN_DEPOSIT);
                 self.u128(*product_id);
                 self.flag(*renews);
             }
-            AgreementAct::CloseDeposit => self.u8(CLOSE_DEPOSIT),
-            AgreementAct::SetRule(rule) => {
+            AgreementAction::CloseDeposit => self.u8(CLOSE_DEPOSIT),
+            AgreementAction::SetRule(rule) => {
                 self.u8(SET_RULE);
                 self.spending_rule(rule);
             }
-            AgreementAct::EndRule => self.u8(END_RULE),
-            AgreementAct::Hold { reference, amount, released_by } => {
+            AgreementAction::EndRule => self.u8(END_RULE),
+            AgreementAction::Hold { reference, amount, released_by } => {
                 self.u8(HOLD);
                 self.u128(*reference);
                 self.amount(*amount);
                 self.list(released_by, |writer, party| writer.u128(party.get()));
             }
-            AgreementAct::Release { reference, left, by } => {
+            AgreementAction::Release { reference, left, by } => {
                 self.u8(RELEASE);
                 self.u128(*reference);
                 self.amount(*left);
-                self.maybe(*by, |writer, party| writer.u128(party.get()));
+                self.optional(*by, |writer, party| writer.u128(party.get()));
             }
-            AgreementAct::Receivable(order) => {
+            AgreementAction::Receivable(operation) => {
                 self.u8(RECEIVABLE);
-                self.receivable(order);
+                self.receivable(operation);
             }
-            AgreementAct::Decide(decision) => {
+            AgreementAction::Decide(decision) => {
                 self.u8(DECIDE);
                 self.credit_decision(decision);
             }
-            AgreementAct::WithdrawConsent { consent } => {
+            AgreementAction::WithdrawConsent { consent } => {
                 self.u8(WITHDRAW_CONSENT);
                 self.u128(*consent);
             }
-            AgreementAct::ValueTransfer { transfer_id, value_on, correction } => {
+            AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
                 self.u8(correction.map_or(VALUE_TRANSFER, |_| VALUE_AND_CORRECT));
                 self.u128(transfer_id.get());
                 self.day(*value_on);
@@ -235,21 +235,21 @@ impl Writer {
                     self.u128(tax.cast_unsigned());
                 }
             }
-            AgreementAct::SetSweep(sweep) => {
+            AgreementAction::SetSweep(sweep) => {
                 self.u8(SET_SWEEP);
                 self.sweep(sweep);
             }
-            AgreementAct::EndSweep => self.u8(END_SWEEP),
-            AgreementAct::Reactivate => self.u8(REACTIVATE),
-            AgreementAct::SetCustomer(record) => {
+            AgreementAction::EndSweep => self.u8(END_SWEEP),
+            AgreementAction::Reactivate => self.u8(REACTIVATE),
+            AgreementAction::SetCustomer(record) => {
                 self.u8(SET_CUSTOMER);
                 self.customer_record(record);
             }
-            AgreementAct::ClosePeriod { through } => {
+            AgreementAction::ClosePeriod { through } => {
                 self.u8(CLOSE_PERIOD);
                 self.day(*through);
             }
-            AgreementAct::ReopenPeriod { from } => {
+            AgreementAction::ReopenPeriod { from } => {
                 self.u8(REOPEN_PERIOD);
                 self.day(*from);
             }
@@ -275,7 +275,7 @@ impl Reader<'_> {
         self.list(TIERS_MAX, |reader| Some(Tier { above: reader.sum()?, annual_rate: reader.annual_rate()? }))
     }
 
-    fn counting(&mut self) -> Option<Counting> {
+    fn day_counting(&mut self) -> Option<Counting> {
         match self.u8()? {
             0 => Some(Counting::Months),
             number => DayCount::from_number(number).map(Counting::Days),
@@ -285,8 +285,8 @@ impl Reader<'_> {
     fn posting(&mut self) -> Option<Posting> {
         Some(Posting {
             every: self.posting_every()?,
-            last_day: self.maybe(Self::u8)?,
-            booked: self.maybe(Self::booked)?,
+            last_day: self.optional(Self::u8)?,
+            booked: self.optional(Self::booked)?,
         })
     }
 
@@ -303,10 +303,10 @@ impl Reader<'_> {
     fn early(&mut self) -> Option<Early> {
         Some(Early {
             way: self.early_way()?,
-            annual_rate: self.maybe(Self::annual_rate)?,
+            annual_rate: self.optional(Self::annual_rate)?,
             less: self.annual_rate()?,
             days: self.u16()?,
-            part: self.maybe(Self::sum)?,
+            part: self.optional(Self::sum)?,
         })
     }
 
@@ -319,22 +319,22 @@ impl Reader<'_> {
             change_rule: self.change_rule()?,
             balance: self.balance_rule()?,
             minimum: self
-                .maybe(|reader| Some(Minimum { amount: reader.sum()?, by: reader.minimum_by()? }))?,
-            day_count: self.counting()?,
+                .optional(|reader| Some(Minimum { amount: reader.sum()?, by: reader.minimum_by()? }))?,
+            day_count: self.day_counting()?,
             compounding: self.compounding()?,
             posting: self.posting()?,
             rounding: {
                 let (mode, to) = self.rounding_unit()?;
                 InterestRounding { mode, to, each: self.rounded_each()? }
             },
-            whole_units: self.maybe(Self::sum)?,
-            overdraft: self.maybe(|reader| {
+            whole_units: self.optional(Self::sum)?,
+            overdraft: self.optional(|reader| {
                 Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.sum()? })
             })?,
-            withholding: self.maybe(Self::withholding)?,
-            term: self.maybe(Self::term)?,
-            early: self.maybe(Self::early)?,
-            after_maturity: self.maybe(|reader| {
+            withholding: self.optional(Self::withholding)?,
+            term: self.optional(Self::term)?,
+            early: self.optional(Self::early)?,
+            after_maturity: self.optional(|reader| {
                 Some(AfterMaturity { annual_rate: reader.annual_rate()?, on: reader.matured_on()? })
             })?,
             backdated: self.backdated()?,
@@ -343,10 +343,10 @@ impl Reader<'_> {
     }
 
     /// Adds what terms can state from behaviour version 5 on.
-    pub(crate) fn later_terms(&mut self, mut terms: DepositTerms) -> Option<DepositTerms> {
+    pub(crate) fn extended_terms(&mut self, mut terms: DepositTerms) -> Option<DepositTerms> {
         terms.further_taxes = self.list(TIERS_MAX, Self::withholding)?;
         terms.charged_overdraft = self.charged_overdraft()?;
-        terms.year_ends_in = self.maybe(Self::u8)?;
+        terms.year_ends_in = self.optional(Self::u8)?;
         terms.held_rates = self.list(TIERS_MAX, |reader| {
             Some(HeldRate { months: reader.u16()?, annual_rate: reader.annual_rate()? })
         })?;
@@ -373,7 +373,7 @@ impl Reader<'_> {
     }
 
     /// Adds what the first products could not state.
-    pub(crate) fn later_fields(&mut self, mut product: DepositProduct) -> Option<DepositProduct> {
+    pub(crate) fn extended_fields(&mut self, mut product: DepositProduct) -> Option<DepositProduct> {
         product.charges.overdraft_day = self.amount()?;
         product.charges.overdraft_month_max = self.amount()?;
         product.charges.may_overdraw = self.flag()?;
@@ -384,8 +384,8 @@ impl Reader<'_> {
     pub(crate) fn sweep(&mut self) -> Option<Sweep> {
         Some(Sweep {
             to: AccountId::new(self.u128()?),
-            ceiling: self.maybe(Self::amount)?,
-            floor: self.maybe(Self::amount)?,
+            ceiling: self.optional(Self::amount)?,
+            floor: self.optional(Self::amount)?,
         })
     }
 
@@ -393,31 +393,31 @@ impl Reader<'_> {
         Some(SpendingRule {
             payees: self.list(PAYEES_MAX, |reader| reader.u128().map(AccountId::new))?,
             payee_codes: self.list(PAYEES_MAX, |reader| reader.u16().map(Code::new))?,
-            from: self.maybe(Self::day)?,
-            until: self.maybe(Self::day)?,
-            payment_max: self.maybe(Self::amount)?,
-            day_max: self.maybe(Self::amount)?,
-            total_max: self.maybe(Self::amount)?,
-            payments_max: self.maybe(Self::u32)?,
-            rest_to: self.maybe(|reader| reader.u128().map(AccountId::new))?,
+            from: self.optional(Self::day)?,
+            until: self.optional(Self::day)?,
+            payment_max: self.optional(Self::amount)?,
+            day_max: self.optional(Self::amount)?,
+            total_max: self.optional(Self::amount)?,
+            payments_max: self.optional(Self::u32)?,
+            rest_to: self.optional(|reader| reader.u128().map(AccountId::new))?,
         })
     }
 
     pub(crate) fn agreement(&mut self) -> Option<AgreementOrder> {
         let (account_id, effective_on) = (AccountId::new(self.u128()?), BusinessDate::new(self.i32()?));
-        let act = match self.u8()? {
-            OPEN_DEPOSIT => AgreementAct::OpenDeposit { product_id: self.u128()?, renews: self.flag()? },
-            CLOSE_DEPOSIT => AgreementAct::CloseDeposit,
-            SET_RULE => AgreementAct::SetRule(Box::new(self.spending_rule()?)),
-            END_RULE => AgreementAct::EndRule,
-            DECIDE => AgreementAct::Decide(Box::new(self.credit_decision()?)),
-            WITHDRAW_CONSENT => AgreementAct::WithdrawConsent { consent: self.u128()? },
-            VALUE_TRANSFER => AgreementAct::ValueTransfer {
+        let action = match self.u8()? {
+            OPEN_DEPOSIT => AgreementAction::OpenDeposit { product_id: self.u128()?, renews: self.flag()? },
+            CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
+            SET_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
+            END_RULE => AgreementAction::EndRule,
+            DECIDE => AgreementAction::Decide(Box::new(self.credit_decision()?)),
+            WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
+            VALUE_TRANSFER => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
                 value_on: self.day()?,
                 correction: None,
             },
-            VALUE_AND_CORRECT => AgreementAct::ValueTransfer {
+            VALUE_AND_CORRECT => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
                 value_on: self.day()?,
                 correction: Some(Correction {
@@ -425,25 +425,25 @@ impl Reader<'_> {
                     tax: self.u128()?.cast_signed(),
                 }),
             },
-            SET_SWEEP => AgreementAct::SetSweep(self.sweep()?),
-            END_SWEEP => AgreementAct::EndSweep,
-            REACTIVATE => AgreementAct::Reactivate,
-            SET_CUSTOMER => AgreementAct::SetCustomer(Box::new(self.customer_record()?)),
-            CLOSE_PERIOD => AgreementAct::ClosePeriod { through: self.day()? },
-            REOPEN_PERIOD => AgreementAct::ReopenPeriod { from: self.day()? },
-            HOLD => AgreementAct::Hold {
+            SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
+            END_SWEEP => AgreementAction::EndSweep,
+            REACTIVATE => AgreementAction::Reactivate,
+            SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
+            CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
+            REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
+            HOLD => AgreementAction::Hold {
                 reference: self.u128()?,
                 amount: self.amount()?,
                 released_by: self.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?,
             },
-            RELEASE => AgreementAct::Release {
+            RELEASE => AgreementAction::Release {
                 reference: self.u128()?,
                 left: self.amount()?,
-                by: self.maybe(|reader| reader.u128().map(AccountId::new))?,
+                by: self.optional(|reader| reader.u128().map(AccountId::new))?,
             },
-            RECEIVABLE => AgreementAct::Receivable(self.receivable()?),
+            RECEIVABLE => AgreementAction::Receivable(self.receivable()?),
             _ => return None,
         };
-        Some(AgreementOrder { account_id, effective_on, act })
+        Some(AgreementOrder { account_id, effective_on, act: action })
     }
 }

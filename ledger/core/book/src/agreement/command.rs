@@ -10,28 +10,28 @@ use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweep;
-use crate::loan::command::STAMPS_PER_EVENT;
+use crate::loan::command::TIMESTAMPS_PER_EVENT;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
-use crate::receivables::order::{ReceivableAct, ReceivableOrder};
+use crate::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_terms::Day;
 
 /// The most orders in one command.
 pub const AGREEMENT_ORDERS_MAX: usize = 1_024;
 
 /// How many stamps a product or an order takes: one for each account or transfer that it can make.
-pub(crate) const STAMPS_EACH: u64 = 8;
+pub(crate) const TIMESTAMPS_PER_OPERATION: u64 = 8;
 
 /// How many stamps a loan takes with the decision to grant it.
-pub(crate) const STAMPS_PER_LOAN: u64 = STAMPS_EACH.saturating_add(STAMPS_PER_EVENT);
+pub(crate) const TIMESTAMPS_PER_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
 
 const KIND_PRODUCT: u8 = 101;
-const KIND_ORDERS: u8 = 102;
+const KIND_OPERATIONS: u8 = 102;
 /// A product that states more than the first ones could.
-const KIND_LATER_PRODUCT: u8 = 103;
+const KIND_EXTENDED_PRODUCT: u8 = 103;
 const KIND_LOANS: u8 = 104;
 /// A product whose terms state what they can from behaviour version 5 on.
-const KIND_PRODUCT_OF_LATER_TERMS: u8 = 105;
+const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 
 /// What interest that is posted already lacks, in minor units; below zero what of it was too much.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,12 +61,12 @@ pub struct AgreementOrder {
     /// The bank's day; zero is whichever it is.
     pub effective_on: BusinessDate,
     /// What.
-    pub act: AgreementAct,
+    pub act: AgreementAction,
 }
 
 /// See [`AgreementOrder`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum AgreementAct {
+pub enum AgreementAction {
     /// The account earns from today on.
     OpenDeposit {
         /// By this product.
@@ -136,7 +136,7 @@ pub enum AgreementAct {
     },
 }
 
-impl AgreementAct {
+impl AgreementAction {
     /// Whether it is the whole bank's, and every shard has to know it.
     pub const fn is_the_banks(&self) -> bool {
         match self {
@@ -165,27 +165,27 @@ impl AgreementCommand {
         let mut writer = Writer::default();
         match self {
             Self::PutProduct(product) => {
-                let has_later_terms = product.terms.has_later_fields();
-                let has_more = has_later_terms || product.has_later_fields();
-                writer.u8(match (has_later_terms, has_more) {
-                    (true, _) => KIND_PRODUCT_OF_LATER_TERMS,
-                    (false, true) => KIND_LATER_PRODUCT,
+                let has_extended_terms = product.terms.has_later_fields();
+                let has_extended_fields = has_extended_terms || product.has_extended_fields();
+                writer.u8(match (has_extended_terms, has_extended_fields) {
+                    (true, _) => KIND_PRODUCT_WITH_EXTENDED_TERMS,
+                    (false, true) => KIND_EXTENDED_PRODUCT,
                     (false, false) => KIND_PRODUCT,
                 });
                 writer.u32(1);
                 writer.deposit_product(product);
-                if has_more {
-                    writer.later_fields(product);
+                if has_extended_fields {
+                    writer.extended_fields(product);
                 }
-                if has_later_terms {
-                    writer.later_terms(&product.terms);
+                if has_extended_terms {
+                    writer.extended_terms(&product.terms);
                 }
             }
-            Self::Orders(orders) => {
-                writer.u8(KIND_ORDERS);
-                writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
-                for order in orders {
-                    writer.agreement(order);
+            Self::Orders(operations) => {
+                writer.u8(KIND_OPERATIONS);
+                writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
+                for operation in operations {
+                    writer.agreement(operation);
                 }
             }
             Self::Lend(loans) => {
@@ -201,15 +201,15 @@ impl AgreementCommand {
 
     /// Whether some bytes begin as a command about agreements does.
     pub fn is_one(body: &[u8]) -> bool {
-        let kinds = [KIND_PRODUCT, KIND_ORDERS, KIND_LATER_PRODUCT, KIND_LOANS, KIND_PRODUCT_OF_LATER_TERMS];
+        let kinds = [KIND_PRODUCT, KIND_OPERATIONS, KIND_EXTENDED_PRODUCT, KIND_LOANS, KIND_PRODUCT_WITH_EXTENDED_TERMS];
         body.first().is_some_and(|kind| kinds.contains(kind))
     }
 
     /// What every book answers to a product that no log can carry.
     pub fn refusal(&self) -> Option<AgreementStatus> {
         let Self::PutProduct(product) = self else { return None };
-        let fits = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
-        if fits { None } else { product.first_contradiction() }
+        let round_trips = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
+        if round_trips { None } else { product.first_contradiction() }
     }
 
     /// The command of some bytes.
@@ -224,17 +224,17 @@ impl AgreementCommand {
         let mut reader = Reader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
             (KIND_PRODUCT, 1) => Self::PutProduct(Box::new(reader.deposit_product()?)),
-            (KIND_LATER_PRODUCT, 1) => {
+            (KIND_EXTENDED_PRODUCT, 1) => {
                 let product = reader.deposit_product()?;
-                Self::PutProduct(Box::new(reader.later_fields(product)?))
+                Self::PutProduct(Box::new(reader.extended_fields(product)?))
             }
-            (KIND_PRODUCT_OF_LATER_TERMS, 1) => {
+            (KIND_PRODUCT_WITH_EXTENDED_TERMS, 1) => {
                 let product = reader.deposit_product()?;
-                let mut product = reader.later_fields(product)?;
-                product.terms = reader.later_terms(product.terms)?;
+                let mut product = reader.extended_fields(product)?;
+                product.terms = reader.extended_terms(product.terms)?;
                 Self::PutProduct(Box::new(product))
             }
-            (KIND_ORDERS, count) => {
+            (KIND_OPERATIONS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
                 Self::Orders((0..count).map(|_| reader.agreement()).collect::<Option<_>>()?)
             }
@@ -250,53 +250,53 @@ impl AgreementCommand {
     /// The id that a client gave to an order of which history tells by itself, as it names no transfer: a receivable that was confirmed,
     /// a part of one that changed hands, a credit decision.
     pub fn order_id(&self) -> Option<u128> {
-        let Self::Orders(orders) = self else { return None };
-        let act = &orders.first()?.act;
-        if let AgreementAct::Decide(decision) = act {
+        let Self::Orders(operations) = self else { return None };
+        let action = &operations.first()?.act;
+        if let AgreementAction::Decide(decision) = action {
             return Some(decision.id);
         }
-        let AgreementAct::Receivable(order) = act else { return None };
-        match &order.act {
-            ReceivableAct::Confirm { .. } => Some(order.receivable_id),
-            ReceivableAct::Pass(passing) | ReceivableAct::Sell { passing, .. } => Some(passing.id),
-            ReceivableAct::Settle { .. } => None,
+        let AgreementAction::Receivable(operation) = action else { return None };
+        match &operation.act {
+            ReceivableAction::Confirm { .. } => Some(operation.receivable_id),
+            ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => Some(assignment.id),
+            ReceivableAction::Settle { .. } => None,
         }
     }
 
     /// The transfers that some bytes name: what storage has to look for. The payment of a sale has an id that its client chose.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
-        let orders = match Self::decode(body) {
-            Ok(Self::Orders(orders)) => orders,
+        let operations = match Self::decode(body) {
+            Ok(Self::Orders(operations)) => operations,
             Ok(Self::Lend(loans)) => {
                 return loans.iter().map(|loan| TransferId::new(loan.order.id)).collect();
             }
             Ok(Self::PutProduct(_)) | Err(_) => return Vec::new(),
         };
-        let valued = orders.iter().filter_map(|order| {
-            let AgreementAct::ValueTransfer { transfer_id, .. } = &order.act else { return None };
+        let value_dated = operations.iter().filter_map(|operation| {
+            let AgreementAction::ValueTransfer { transfer_id, .. } = &operation.act else { return None };
             Some(*transfer_id)
         });
-        let steps = valued.flat_map(|id| POSTING_STEPS.map(|step| step_id(id, step)));
+        let steps = value_dated.flat_map(|id| POSTING_STEPS.map(|step| step_id(id, step)));
         let steps: Vec<TransferId> = steps.collect();
-        let named = orders.iter().filter_map(|order| match &order.act {
-            AgreementAct::ValueTransfer { transfer_id, .. } => Some(*transfer_id),
-            AgreementAct::Receivable(order) => order.act.sale().map(TransferId::new),
-            AgreementAct::OpenDeposit { .. }
-            | AgreementAct::CloseDeposit
-            | AgreementAct::SetRule(_)
-            | AgreementAct::EndRule
-            | AgreementAct::Hold { .. }
-            | AgreementAct::Release { .. }
-            | AgreementAct::SetCustomer(_)
-            | AgreementAct::SetSweep(_)
-            | AgreementAct::EndSweep
-            | AgreementAct::Reactivate
-            | AgreementAct::ClosePeriod { .. }
-            | AgreementAct::ReopenPeriod { .. }
-            | AgreementAct::Decide(_)
-            | AgreementAct::WithdrawConsent { .. } => None,
+        let referenced = operations.iter().filter_map(|operation| match &operation.act {
+            AgreementAction::ValueTransfer { transfer_id, .. } => Some(*transfer_id),
+            AgreementAction::Receivable(operation) => operation.act.sale().map(TransferId::new),
+            AgreementAction::OpenDeposit { .. }
+            | AgreementAction::CloseDeposit
+            | AgreementAction::SetRule(_)
+            | AgreementAction::EndRule
+            | AgreementAction::Hold { .. }
+            | AgreementAction::Release { .. }
+            | AgreementAction::SetCustomer(_)
+            | AgreementAction::SetSweep(_)
+            | AgreementAction::EndSweep
+            | AgreementAction::Reactivate
+            | AgreementAction::ClosePeriod { .. }
+            | AgreementAction::ReopenPeriod { .. }
+            | AgreementAction::Decide(_)
+            | AgreementAction::WithdrawConsent { .. } => None,
         });
-        named.chain(steps).collect()
+        referenced.chain(steps).collect()
     }
 
     /// How many events some bytes hold, and how many stamps those take; nothing where they are no command.
@@ -304,7 +304,11 @@ impl AgreementCommand {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let each = if kind == KIND_LOANS { STAMPS_PER_LOAN } else { STAMPS_EACH };
-        (count, count.saturating_mul(usize::try_from(each).unwrap_or(usize::MAX)))
+        let timestamps_per_event = if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { TIMESTAMPS_PER_OPERATION };
+        (count, count.saturating_mul(usize::try_from(timestamps_per_event).unwrap_or(usize::MAX)))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{AgreementAction as AgreementAct};

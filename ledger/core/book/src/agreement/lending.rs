@@ -3,11 +3,11 @@
 //! So a lender who decides in moments waits for the log once, and nothing is paid out on a decision that the books refuse.
 //! History tells both as if they had come one after the other.
 
-use super::command::{AgreementAct, AgreementOrder};
+use super::command::{AgreementAction, AgreementOrder};
 use super::status::AgreementStatus;
 use crate::codec::{Reader, Writer};
 use crate::decision::CreditDecision;
-use crate::loan::order::{LoanAct, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder};
 use crate::quantity::{AccountId, BusinessDate};
 
 /// A loan with the decision to grant it.
@@ -30,19 +30,19 @@ impl DecidedLoan {
         AgreementOrder {
             account_id: self.account_id(),
             effective_on: BusinessDate::default(),
-            act: AgreementAct::Decide(Box::new(self.decision.clone())),
+            act: AgreementAction::Decide(Box::new(self.decision.clone())),
         }
     }
 
     /// Refuses a loan that is not the one that was approved.
-    pub(crate) fn contradiction(&self) -> Option<AgreementStatus> {
-        let LoanAct::Disburse(opening) = &self.order.act else {
+    pub(crate) fn check_matches_decision(&self) -> Option<AgreementStatus> {
+        let LoanAction::Disburse(opening) = &self.order.act else {
             return Some(AgreementStatus::LoanIsNotAsDecided);
         };
-        let is_as_decided = self.decision.is_approval()
+        let matches_decision = self.decision.is_approval()
             && opening.facts.decision == self.decision.id
             && opening.amount == self.decision.amount;
-        (!is_as_decided).then_some(AgreementStatus::LoanIsNotAsDecided)
+        (!matches_decision).then_some(AgreementStatus::LoanIsNotAsDecided)
     }
 }
 

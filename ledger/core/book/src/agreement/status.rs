@@ -134,12 +134,12 @@ impl DepositProduct {
         if self.ledger.is_zero() {
             return Some(Status::LedgerMustNotBeZero);
         }
-        let of_changes = self.terms.changes.iter().map(|change| change.tiers.len());
-        let of_first_months = self.terms.introductory.iter().map(|first| first.tiers.len());
-        let of_time_held = self.terms.held_rates.len();
-        let tiers = of_changes
-            .chain(of_first_months)
-            .chain([of_time_held])
+        let change_tier_counts = self.terms.changes.iter().map(|change| change.tiers.len());
+        let introductory_tier_counts = self.terms.introductory.iter().map(|introductory| introductory.tiers.len());
+        let held_rate_count = self.terms.held_rates.len();
+        let tiers = change_tier_counts
+            .chain(introductory_tier_counts)
+            .chain([held_rate_count])
             .fold(self.terms.tiers.len(), usize::saturating_add);
         if tiers > TIERS_MAX || self.terms.changes.len() > TIERS_MAX {
             return Some(Status::Terms(DepositStatus::TooManyTiers));

@@ -1,14 +1,14 @@
 //! Agreements on the book: one after the other, each told in history.
 
-use crate::agreement::command::{AgreementAct, AgreementCommand, STAMPS_EACH};
+use crate::agreement::command::{AgreementAction, AgreementCommand, TIMESTAMPS_PER_OPERATION};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::outcome::Outcome;
 use crate::prefetch::Prefetch;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use crate::receivables::status::ReceivableStatus;
 
-const DECODES: &str = "the log takes agreements that decode";
+const DECODE_INVARIANT: &str = "the log takes agreements that decode";
 
 impl Book {
     /// Applies a command of the log.
@@ -18,57 +18,57 @@ impl Book {
     pub(crate) fn apply_agreements(
         &mut self,
         body: &[u8],
-        last: Stamp,
+        last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<Outcome<Status>> {
-        let orders = match AgreementCommand::decode(body).expect(DECODES) {
+        let operations = match AgreementCommand::decode(body).expect(DECODE_INVARIANT) {
             AgreementCommand::PutProduct(product) => {
                 let status = self.put_deposit_product(*product, last, prefetch);
                 return vec![Outcome { timestamp: last, status }];
             }
-            AgreementCommand::Orders(orders) => orders,
+            AgreementCommand::Orders(operations) => operations,
             AgreementCommand::Lend(loans) => return self.lend(loans, last, prefetch),
         };
-        let count = u64::try_from(orders.len()).unwrap_or(u64::MAX);
-        let mut stamp = Stamp::new(last.get().saturating_sub(count.saturating_mul(STAMPS_EACH)));
-        let mut outcomes = Vec::with_capacity(orders.len());
-        for order in &orders {
-            let before = stamp;
-            stamp = Stamp::new(stamp.get().saturating_add(STAMPS_EACH));
-            let status = match &order.act {
-                AgreementAct::OpenDeposit { product_id, renews } => {
-                    self.open_deposit(order, *product_id, *renews, before)
+        let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
+        let mut timestamp = Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_OPERATION)));
+        let mut outcomes = Vec::with_capacity(operations.len());
+        for operation in &operations {
+            let previous_timestamp = timestamp;
+            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
+            let status = match &operation.act {
+                AgreementAction::OpenDeposit { product_id, renews } => {
+                    self.open_deposit(operation, *product_id, *renews, previous_timestamp)
                 }
-                AgreementAct::CloseDeposit => self.close_deposit(order, before, prefetch),
-                AgreementAct::SetRule(rule) => self.set_rule(order.account_id, rule),
-                AgreementAct::EndRule => self.end_rule(order.account_id),
-                AgreementAct::Decide(decision) => self.record_decision(order.account_id, decision, stamp),
-                AgreementAct::WithdrawConsent { consent } => {
-                    self.withdraw_consent(order.account_id, *consent, stamp)
+                AgreementAction::CloseDeposit => self.close_deposit(operation, previous_timestamp, prefetch),
+                AgreementAction::SetRule(rule) => self.set_rule(operation.account_id, rule),
+                AgreementAction::EndRule => self.end_rule(operation.account_id),
+                AgreementAction::Decide(decision) => self.record_decision(operation.account_id, decision, timestamp),
+                AgreementAction::WithdrawConsent { consent } => {
+                    self.withdraw_consent(operation.account_id, *consent, timestamp)
                 }
-                AgreementAct::ValueTransfer { transfer_id, value_on, correction } => {
-                    self.value_transfer(order, (*transfer_id, *value_on, *correction), before, prefetch)
+                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
+                    self.value_transfer(operation, (*transfer_id, *value_on, *correction), previous_timestamp, prefetch)
                 }
-                AgreementAct::SetSweep(sweep) => self.set_sweep(order.account_id, *sweep),
-                AgreementAct::EndSweep => self.end_sweep(order.account_id),
-                AgreementAct::Reactivate => self.reactivate(order.account_id),
-                AgreementAct::SetCustomer(record) => self.set_customer(order.account_id, record),
-                AgreementAct::ClosePeriod { through } => self.close_period(*through),
-                AgreementAct::ReopenPeriod { from } => self.reopen_period(*from),
-                AgreementAct::Hold { reference, amount, released_by } => {
-                    self.hold(order.account_id, *reference, *amount, released_by)
+                AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
+                AgreementAction::EndSweep => self.end_sweep(operation.account_id),
+                AgreementAction::Reactivate => self.reactivate(operation.account_id),
+                AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
+                AgreementAction::ClosePeriod { through } => self.close_period(*through),
+                AgreementAction::ReopenPeriod { from } => self.reopen_period(*from),
+                AgreementAction::Hold { reference, amount, released_by } => {
+                    self.hold(operation.account_id, *reference, *amount, released_by)
                 }
-                AgreementAct::Release { reference, left, by } => {
-                    self.release(order.account_id, *reference, *left, *by)
+                AgreementAction::Release { reference, left, by } => {
+                    self.release(operation.account_id, *reference, *left, *by)
                 }
-                AgreementAct::Receivable(receivable) => {
-                    self.order_receivable(order.account_id, receivable, stamp, prefetch)
+                AgreementAction::Receivable(receivable) => {
+                    self.apply_receivable_operation(operation.account_id, receivable, timestamp, prefetch)
                 }
             };
             if matches!(status, Status::Created | Status::Receivable(ReceivableStatus::Created)) {
-                self.tell_agreement(order, stamp);
+                self.record_agreement(operation, timestamp);
             }
-            outcomes.push(Outcome { timestamp: stamp, status });
+            outcomes.push(Outcome { timestamp, status });
         }
         outcomes
     }

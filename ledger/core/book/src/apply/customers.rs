@@ -14,40 +14,40 @@ impl Book {
     pub(crate) fn set_customer(&mut self, account_id: AccountId, record: &CustomerRecord) -> Status {
         let slot = self.accounts.slot_of(account_id).filter(|_| home(account_id) != Home::Everywhere);
         let Some(slot) = slot else { return Status::AccountNotFound };
-        let counts_anew = self.behaviour() >= Behaviour::FIFTH;
-        if counts_anew
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        if is_version_5
             && record.state == CustomerState::Closed
-            && let Some(status) = self.keeps_from_closing(account_id, slot)
+            && let Some(status) = self.closure_blocker(account_id, slot)
         {
             return status;
         }
         let since = self.tail.last_transfer_stamp();
-        let customers = &mut self.purposes.customers.of;
-        let known = customers.entry(customer(account_id)).or_insert_with(|| Customer::new(record));
-        let is_new = known.accounts.insert(slot);
-        if is_new && counts_anew {
-            known.since.insert(slot, since);
+        let customers = &mut self.purposes.customers.by_number;
+        let entry = customers.entry(customer(account_id)).or_insert_with(|| Customer::new(record));
+        let is_new = entry.accounts.insert(slot);
+        if is_new && is_version_5 {
+            entry.since.insert(slot, since);
         }
-        let is_known = !is_new && known.record == *record;
-        if counts_anew {
-            known.agree(record);
+        let is_unchanged = !is_new && entry.record == *record;
+        if is_version_5 {
+            entry.set_record(record);
         } else {
-            known.record = record.clone();
+            entry.record = record.clone();
         }
-        self.purposes.customers.note_state(account_id);
+        self.purposes.customers.update_restricted(account_id);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::AGREED);
-        if is_known { Status::Exists } else { Status::Created }
+        if is_unchanged { Status::Exists } else { Status::Created }
     }
 
     /// What is left of a customer who is to be closed, on this account and the others under his record: nobody could pay it out or in.
-    fn keeps_from_closing(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
-        let known = self.purposes.customers.whose(account_id);
-        let is_under_record = known.is_some_and(|known| known.accounts.contains(&slot));
-        if is_under_record && known.is_some_and(|known| known.record.state == CustomerState::Closed) {
+    fn closure_blocker(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
+        let entry = self.purposes.customers.whose(account_id);
+        let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));
+        if is_under_record && entry.is_some_and(|entry| entry.record.state == CustomerState::Closed) {
             return None;
         }
-        let others = known.into_iter().flat_map(|known| known.accounts.iter().copied());
+        let others = entry.into_iter().flat_map(|entry| entry.accounts.iter().copied());
         for slot in others.filter(|other| *other != slot).chain([slot]) {
             let account = self.accounts.get(slot);
             if account.debits_posted != account.credits_posted {
@@ -57,7 +57,7 @@ impl Book {
                 return Some(Status::CustomerHasAReservation);
             }
             let deposit = self.deposits.of_account(slot);
-            if deposit.is_some_and(|at| self.deposits.record(at).is_open()) {
+            if deposit.is_some_and(|index| self.deposits.record(index).is_open()) {
                 return Some(Status::CustomerHasADeposit);
             }
             let lent = lent_to(account_id, account.ledger, (&self.accounts, &self.loans));
@@ -65,10 +65,10 @@ impl Book {
                 return Some(Status::CustomerHasALoan);
             }
             let claims = self.receivables.claims_of(account.id);
-            let is_party = |at: u32| {
-                let claim = self.receivables.claim(at);
+            let is_party = |index: u32| {
+                let claim = self.receivables.claim(index);
                 claim.outstanding > 0
-                    && (claim.debtor == account.id || self.receivables.held_by(at, account.id) > 0)
+                    && (claim.debtor == account.id || self.receivables.held_by(index, account.id) > 0)
             };
             if claims.into_iter().any(is_party) {
                 return Some(Status::CustomerHasAReceivable);

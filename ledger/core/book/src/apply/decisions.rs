@@ -1,46 +1,46 @@
 //! Decisions, the loans that are paid out with them, and withdrawn consents on the book: plan, then write.
 
-use crate::agreement::command::{STAMPS_EACH, STAMPS_PER_LOAN};
+use crate::agreement::command::{TIMESTAMPS_PER_OPERATION, TIMESTAMPS_PER_LOAN};
 use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus as Status;
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::decision::order::CreditDecision;
-use crate::decision::register::fits;
+use crate::decision::register::fits_sandbox;
 use crate::outcome::Outcome;
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Stamp};
+use crate::quantity::{AccountId, Timestamp};
 
 /// Nanoseconds of a day.
-const DAY: u64 = 86_400_000_000_000;
+const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 impl Book {
     /// Records decisions and pays out on each. A loan is answered by its own status once its decision is in the books.
     pub(crate) fn lend(
         &mut self,
         loans: Vec<DecidedLoan>,
-        last: Stamp,
+        last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<Outcome<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
-        let mut stamp = Stamp::new(last.get().saturating_sub(count.saturating_mul(STAMPS_PER_LOAN)));
+        let mut timestamp = Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_LOAN)));
         let mut outcomes = Vec::with_capacity(loans.len());
         for mut loan in loans {
-            let decided = Stamp::new(stamp.get().saturating_add(STAMPS_EACH));
-            stamp = Stamp::new(stamp.get().saturating_add(STAMPS_PER_LOAN));
-            let recorded = loan
-                .contradiction()
-                .unwrap_or_else(|| self.record_decision(loan.account_id(), &loan.decision, decided));
-            if recorded == Status::Created {
-                self.tell_agreement(&loan.recorded(), decided);
+            let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
+            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_LOAN));
+            let decision_status = loan
+                .check_matches_decision()
+                .unwrap_or_else(|| self.record_decision(loan.account_id(), &loan.decision, decision_timestamp));
+            if decision_status == Status::Created {
+                self.record_agreement(&loan.recorded(), decision_timestamp);
             }
-            outcomes.push(if matches!(recorded, Status::Created | Status::Exists) {
+            outcomes.push(if matches!(decision_status, Status::Created | Status::Exists) {
                 let Outcome { timestamp, status } =
-                    self.take_order(&mut loan.order, Asker::Client, stamp, prefetch);
+                    self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, prefetch);
                 Outcome { timestamp, status: Status::Loan(status) }
             } else {
-                Outcome { timestamp: decided, status: recorded }
+                Outcome { timestamp: decision_timestamp, status: decision_status }
             });
         }
         outcomes
@@ -50,15 +50,15 @@ impl Book {
         &mut self,
         account: AccountId,
         decision: &CreditDecision,
-        stamp: Stamp,
+        timestamp: Timestamp,
     ) -> Status {
-        let day = self.day_of(stamp);
+        let day = self.day_of(timestamp);
         match self.plan_decision(account, decision, day) {
             Ok(()) => {
-                self.decisions.enter(account, decision, (stamp, day));
+                self.decisions.insert(account, decision, (timestamp, day));
                 Status::Created
             }
-            Err(refusal) => refusal,
+            Err(rejection) => rejection,
         }
     }
 
@@ -74,45 +74,45 @@ impl Book {
             return Err(Status::ApprovalExceedsItsLimit);
         }
         if self.decisions.find(*id).is_some() {
-            let is_same = self.decisions.is_same(account, decision);
+            let is_same = self.decisions.is_duplicate(account, decision);
             return Err(if is_same { Status::Exists } else { Status::ExistsWithDifferentDecision });
         }
         if decision.shared.iter().any(|shared| self.decisions.is_withdrawn(shared.consent)) {
             return Err(Status::ConsentWithdrawn);
         }
-        if !decision.shared.is_empty() && self.shares_no_facts(account) {
+        if !decision.shared.is_empty() && self.disallows_data_sharing(account) {
             return Err(Status::CustomerSharesNoFacts);
         }
-        if !self.decisions.has_room(decision) {
+        if !self.decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !fits(self.decisions.model(decision), decision, day) {
+        if !fits_sandbox(self.decisions.model(decision), decision, day) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())
     }
 
     /// Whether a customer's record says so; without a record the consents of the signed records count alone.
-    fn shares_no_facts(&self, account: AccountId) -> bool {
+    fn disallows_data_sharing(&self, account: AccountId) -> bool {
         let customer = self.purposes.customers.whose(account);
-        self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|known| !known.record.shares_facts)
+        self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|entry| !entry.record.shares_facts)
     }
 
-    pub(crate) fn withdraw_consent(&mut self, account: AccountId, consent: u128, stamp: Stamp) -> Status {
+    pub(crate) fn withdraw_consent(&mut self, account: AccountId, consent: u128, timestamp: Timestamp) -> Status {
         if consent == 0 {
             return Status::IdMustNotBeZero;
         }
         if self.decisions.is_withdrawn(consent) {
             return Status::Exists;
         }
-        let day = self.day_of(stamp);
-        self.decisions.withdraw(account, consent, (stamp, day));
+        let day = self.day_of(timestamp);
+        self.decisions.withdraw(account, consent, (timestamp, day));
         Status::Created
     }
 
     /// The business date; before there is one, the date of a stamp. Counted from 1970-01-01.
-    fn day_of(&self, stamp: Stamp) -> i32 {
-        let of_stamp = || i32::try_from(stamp.get().checked_div(DAY).unwrap_or_default()).unwrap_or_default();
-        self.loans.business_date().map_or_else(of_stamp, crate::quantity::BusinessDate::get)
+    fn day_of(&self, timestamp: Timestamp) -> i32 {
+        let day_of_timestamp = || i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default()).unwrap_or_default();
+        self.loans.business_date().map_or_else(day_of_timestamp, crate::quantity::BusinessDate::get)
     }
 }

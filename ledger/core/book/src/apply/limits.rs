@@ -5,19 +5,19 @@ use crate::book::Book;
 use crate::opening::LimitChange;
 use crate::outcome::Outcome;
 use crate::plan::can_have_limit;
-use crate::quantity::{AccountSlot, Amount, Stamp};
+use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::SetLimitStatus;
 
 impl Book {
-    pub(crate) fn set_limits(&mut self, events: &[LimitChange], last: Stamp) -> Vec<Outcome<SetLimitStatus>> {
-        let others = u64::try_from(events.len()).unwrap_or(u64::MAX).saturating_sub(1);
-        let first = last.get().saturating_sub(others);
+    pub(crate) fn set_limits(&mut self, events: &[LimitChange], last: Timestamp) -> Vec<Outcome<SetLimitStatus>> {
+        let preceding = u64::try_from(events.len()).unwrap_or(u64::MAX).saturating_sub(1);
+        let first = last.get().saturating_sub(preceding);
         let mut outcomes = Vec::with_capacity(events.len());
-        for (event, timestamp) in events.iter().zip((first..).map(Stamp::new)) {
+        for (event, timestamp) in events.iter().zip((first..).map(Timestamp::new)) {
             let status = match self.plan_limit(event) {
                 Ok(slot) => {
                     self.accounts.set_limit(slot, event.limit);
-                    self.tell_limit(event.account_id, event.limit, timestamp);
+                    self.record_limit(event.account_id, event.limit, timestamp);
                     SetLimitStatus::Set
                 }
                 Err(status) => status,
@@ -48,12 +48,12 @@ impl Book {
 
 /// How far the account is beyond its flag's rule.
 fn overdrawn(account: &Account) -> Amount {
-    let beyond = |pending: Amount, posted: Amount, bound: Amount| {
+    let excess = |pending: Amount, posted: Amount, bound: Amount| {
         Amount::new(pending.get().saturating_add(posted.get())).saturating_sub(bound)
     };
     if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-        beyond(account.debits_pending, account.debits_posted, account.credits_posted)
+        excess(account.debits_pending, account.debits_posted, account.credits_posted)
     } else {
-        beyond(account.credits_pending, account.credits_posted, account.debits_posted)
+        excess(account.credits_pending, account.credits_posted, account.debits_posted)
     }
 }

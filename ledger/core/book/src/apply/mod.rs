@@ -14,7 +14,7 @@ mod limits;
 mod loans;
 mod purposes;
 mod receivables;
-mod set_aside;
+mod quarantine;
 
 use crate::book::Book;
 use crate::command::{Command, Reply};
@@ -22,7 +22,7 @@ use crate::command_batch::{AccountBatch, OpeningBatch, ReceiptBatch, TransferBat
 use crate::payment_files::{BatchOrder, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus;
 
 impl Book {
@@ -31,38 +31,38 @@ impl Book {
     /// # Panics
     /// When the log breaks its promises: a stamp not above the last one's, or more events than
     /// [`EVENTS_MAX`](crate::EVENTS_MAX). Both are checked where commands enter the log.
-    pub fn apply(&mut self, command: &Command<'_>, stamp: Stamp, prefetch: &Prefetch) -> Reply {
-        let stamps = u64::try_from(command.stamp_count()).expect("a command's stamps are counted in 64 bits");
-        let now = Stamp::new(stamp.get().checked_sub(stamps).expect("a stamp leaves room for its events"));
+    pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
+        let timestamp_count = u64::try_from(command.stamp_count()).expect("a command's stamps are counted in 64 bits");
+        let now = Timestamp::new(timestamp.get().checked_sub(timestamp_count).expect("a stamp leaves room for its events"));
         assert!(now >= self.clock, "stamps rise from command to command");
         assert!(command.event_count() <= command.event_count_max(), "a command's events fit the log");
-        self.ended_now.clear();
+        self.ended_pendings.clear();
         self.day_end_item = None;
         #[cfg(feature = "planted")]
-        crate::planted::fail_if_planted(command);
+        crate::planted::fail_if_injected(command);
         self.expire(now);
         // Nobody asks for time to pass.
         if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {
-            self.tell_caller();
+            self.record_caller();
         }
         let reply = match command {
             Command::CreateAccounts(events) => {
-                Reply::Accounts(run::<AccountBatch>(self, events, stamp, prefetch))
+                Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
             }
             Command::CreateTransfers(events) => {
-                Reply::Transfers(run::<TransferBatch>(self, events, stamp, prefetch))
+                Reply::Transfers(run::<TransferBatch>(self, events, timestamp, prefetch))
             }
             Command::CreateTransfersWithBalances(events) => {
-                Reply::Receipts(run::<ReceiptBatch>(self, events, stamp, prefetch))
+                Reply::Receipts(run::<ReceiptBatch>(self, events, timestamp, prefetch))
             }
             Command::OpenAccounts(events) => {
-                Reply::Openings(run::<OpeningBatch>(self, events, stamp, prefetch))
+                Reply::Openings(run::<OpeningBatch>(self, events, timestamp, prefetch))
             }
-            Command::SetLimits(events) => Reply::Limits(self.set_limits(events, stamp)),
-            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, stamp, prefetch)),
-            Command::Loans(body) => Reply::Loans(self.apply_loans(body, stamp, prefetch)),
-            Command::Agreements(body) => Reply::Agreements(self.apply_agreements(body, stamp, prefetch)),
-            Command::Batch(body) => Reply::Batch(self.take_batch(body, stamp)),
+            Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
+            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp, prefetch)),
+            Command::Loans(body) => Reply::Loans(self.apply_loans(body, timestamp, prefetch)),
+            Command::Agreements(body) => Reply::Agreements(self.apply_agreements(body, timestamp, prefetch)),
+            Command::Batch(body) => Reply::Batch(self.apply_batch(body, timestamp)),
             Command::Behave(version) => {
                 self.behave(**version);
                 Reply::Done
@@ -72,20 +72,20 @@ impl Book {
                 Reply::Done
             }
             Command::Pulse => {
-                self.give_up_steps();
+                self.burn_abandoned_steps();
                 Reply::Done
             }
             Command::Unreadable { .. } => Reply::Done,
         };
-        self.clock = stamp;
-        self.payees_elsewhere.clear();
+        self.clock = timestamp;
+        self.remote_payees.clear();
         self.payment_steps.clear();
-        self.is_between_shards = false;
+        self.is_cross_shard = false;
         reply
     }
 
     /// Marks the ids of payments from other shards that fail each time.
-    fn give_up_steps(&mut self) {
+    fn burn_abandoned_steps(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
             self.burn_leg(id, CreateTransferStatus::IdAlreadyFailed);
@@ -93,19 +93,19 @@ impl Book {
     }
 
     /// Takes an order to the registry.
-    fn take_batch(&mut self, body: &[u8], stamp: Stamp) -> BatchReply {
-        let order = BatchOrder::decode(body).expect("the log takes orders to the registry that decode");
+    fn apply_batch(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
+        let command = BatchOrder::decode(body).expect("the log takes orders to the registry that decode");
         let version = self.behaviour();
-        let reply = self.batches.take_under(version, &order, stamp);
+        let reply = self.batches.apply_with_behaviour(version, &command, timestamp);
         if reply.outcome.status == BatchStatus::Created {
-            self.tell_file(&order, stamp);
+            self.record_file_command(&command, timestamp);
         }
         reply
     }
 
     /// Ends every pending transfer that has lapsed at `now`.
-    fn expire(&mut self, now: Stamp) {
-        while let Some(pending) = self.pendings.first_lapsed(now) {
+    fn expire(&mut self, now: Timestamp) {
+        while let Some(pending) = self.pendings.first_expired(now) {
             self.post_expiry(&pending, now);
         }
     }

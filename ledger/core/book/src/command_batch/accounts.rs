@@ -1,12 +1,12 @@
 //! `create_accounts`.
 
 use super::envelope::{EnvelopeStatuses, Origin};
-use super::{Batch, EventPosition, Stamps};
+use super::{Batch, EventPosition, Timestamps};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
 use crate::outcome::Outcome;
-use crate::plan::{AccountOrder, AccountPlan, Overlay, View, refuse};
-use crate::quantity::Stamp;
+use crate::plan::{AccountRequest, AccountPlan, Overlay, View, reject};
+use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 
 const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
@@ -21,20 +21,20 @@ const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
 pub(crate) struct AccountBatch;
 
 /// The first rule that an account breaks by how it came.
-pub(super) fn check_envelope(first: &Account, account: &Account, stamps: Stamps) -> Option<Status> {
+pub(super) fn check_envelope(first: &Account, account: &Account, timestamps: Timestamps) -> Option<Status> {
     let origin = Origin {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,
     };
-    origin.check(stamps, &ENVELOPE)
+    origin.check(timestamps, &ENVELOPE)
 }
 
 impl Batch for AccountBatch {
     type Event = Account;
     type Plan = AccountPlan;
     type Status = Status;
-    type Answer = Outcome<Status>;
+    type Output = Outcome<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -46,13 +46,13 @@ impl Batch for AccountBatch {
     fn plan(
         view: View<'_>,
         events: &[Account],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<AccountPlan, Outcome<Status>> {
-        let account = &events[place.index];
-        let stamp = place.stamp();
-        match check_envelope(&events[0], account, place.stamps) {
-            Some(status) => Err(refuse(status, stamp)),
-            None => view.plan_account(AccountOrder { account, opening: None, stamp }),
+        let account = &events[position.index];
+        let timestamp = position.timestamp();
+        match check_envelope(&events[0], account, position.timestamps) {
+            Some(status) => Err(reject(status, timestamp)),
+            None => view.plan_account(AccountRequest { account, opening: None, timestamp }),
         }
     }
 
@@ -60,7 +60,7 @@ impl Batch for AccountBatch {
         overlay.open(book, plan);
     }
 
-    fn stamp(plan: &AccountPlan) -> Stamp {
+    fn timestamp(plan: &AccountPlan) -> Timestamp {
         plan.account.timestamp
     }
 
@@ -69,9 +69,9 @@ impl Batch for AccountBatch {
         Outcome { timestamp: plan.account.timestamp, status: Status::Created }
     }
 
-    fn note_refusal(_book: &mut Book, _event: &Account, _status: Status) {}
+    fn record_rejection(_book: &mut Book, _event: &Account, _status: Status) {}
 
-    fn refused(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
         outcome
     }
 }

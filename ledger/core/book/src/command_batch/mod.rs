@@ -9,9 +9,9 @@ mod transfers;
 
 use crate::book::Book;
 use crate::outcome::Outcome;
-use crate::plan::{Overlay, View, refuse};
+use crate::plan::{Overlay, View, reject};
 use crate::prefetch::Prefetch;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 
 pub(crate) use accounts::AccountBatch;
 pub(crate) use openings::OpeningBatch;
@@ -19,23 +19,23 @@ pub(crate) use transfers::{PostingBatch, ReceiptBatch, TransferBatch};
 
 /// The stamps of a batch whose last bears `last`.
 #[derive(Clone, Copy)]
-pub(crate) struct Stamps {
+pub(crate) struct Timestamps {
     first: u64,
-    each: u64,
-    pub(crate) last: Stamp,
+    per_event: u64,
+    pub(crate) last: Timestamp,
 }
 
-impl Stamps {
-    fn of(count: usize, each: u64, last: Stamp) -> Self {
-        let taken = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(each);
-        Self { first: last.get().saturating_sub(taken).saturating_add(1), each, last }
+impl Timestamps {
+    fn of(count: usize, per_event: u64, last: Timestamp) -> Self {
+        let total = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(per_event);
+        Self { first: last.get().saturating_sub(total).saturating_add(1), per_event, last }
     }
 
     /// The first stamp of event `index`.
     #[inline]
-    pub(crate) fn at(self, index: usize) -> Stamp {
-        let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.each);
-        Stamp::new(self.first.saturating_add(before))
+    pub(crate) fn at(self, index: usize) -> Timestamp {
+        let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.per_event);
+        Timestamp::new(self.first.saturating_add(before))
     }
 }
 
@@ -43,15 +43,15 @@ impl Stamps {
 #[derive(Clone, Copy)]
 pub(crate) struct EventPosition {
     pub(crate) index: usize,
-    pub(crate) stamps: Stamps,
+    pub(crate) timestamps: Timestamps,
     /// The stamp of the first member of its chain; zero where it is the first, or alone.
-    pub(crate) chain: Stamp,
+    pub(crate) chain: Timestamp,
 }
 
 impl EventPosition {
     #[inline]
-    pub(crate) fn stamp(self) -> Stamp {
-        self.stamps.at(self.index)
+    pub(crate) fn timestamp(self) -> Timestamp {
+        self.timestamps.at(self.index)
     }
 }
 
@@ -60,10 +60,10 @@ pub(crate) trait Batch {
     type Event;
     type Plan;
     type Status: Copy;
-    type Answer;
+    type Output;
 
     /// Stamps that an event takes.
-    const STAMPS_EACH: u64 = 1;
+    const TIMESTAMPS_PER_EVENT: u64 = 1;
     const LINKED_EVENT_FAILED: Self::Status;
     const LINKED_EVENT_CHAIN_OPEN: Self::Status;
 
@@ -72,17 +72,17 @@ pub(crate) trait Batch {
     fn plan(
         view: View<'_>,
         events: &[Self::Event],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<Self::Plan, Outcome<Self::Status>>;
     /// Lets later members of a chain see a plan.
     fn preview(overlay: &mut Overlay, book: &Book, plan: &Self::Plan);
     /// When what is planned will have been made.
-    fn stamp(plan: &Self::Plan) -> Stamp;
+    fn timestamp(plan: &Self::Plan) -> Timestamp;
     /// Writes only; cannot refuse.
-    fn post(book: &mut Book, plan: &Self::Plan) -> Self::Answer;
+    fn post(book: &mut Book, plan: &Self::Plan) -> Self::Output;
     /// Keeps what a refusal leaves behind, if anything.
-    fn note_refusal(book: &mut Book, event: &Self::Event, status: Self::Status);
-    fn refused(outcome: Outcome<Self::Status>) -> Self::Answer;
+    fn record_rejection(book: &mut Book, event: &Self::Event, status: Self::Status);
+    fn rejected(outcome: Outcome<Self::Status>) -> Self::Output;
     /// Brings near what the next events need, and says how many it looked at.
     fn look_ahead(_book: &Book, events: &[Self::Event]) -> usize {
         events.len()
@@ -93,38 +93,38 @@ pub(crate) trait Batch {
 pub(crate) fn run<B: Batch>(
     book: &mut Book,
     events: &[B::Event],
-    last: Stamp,
+    last: Timestamp,
     prefetch: &Prefetch,
-) -> Vec<B::Answer> {
-    let stamps = Stamps::of(events.len(), B::STAMPS_EACH, last);
-    let mut answers = Vec::with_capacity(events.len());
-    let mut seen = 0usize;
-    while let Some(event) = events.get(answers.len()) {
-        let index = answers.len();
-        if index >= seen {
-            seen = index.saturating_add(B::look_ahead(book, &events[index..]));
+) -> Vec<B::Output> {
+    let timestamps = Timestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let mut results = Vec::with_capacity(events.len());
+    let mut prefetched = 0usize;
+    while let Some(event) = events.get(results.len()) {
+        let index = results.len();
+        if index >= prefetched {
+            prefetched = index.saturating_add(B::look_ahead(book, &events[index..]));
         }
         if B::is_linked(event) {
             run_chain::<B>(
                 book,
                 events,
-                EventPosition { index, stamps, chain: Stamp::ZERO },
+                EventPosition { index, timestamps, chain: Timestamp::ZERO },
                 prefetch,
-                &mut answers,
+                &mut results,
             );
             continue;
         }
         let view = View { book, prefetch, overlay: None };
-        let planned = B::plan(view, events, EventPosition { index, stamps, chain: Stamp::ZERO });
-        answers.push(match planned {
+        let planned = B::plan(view, events, EventPosition { index, timestamps, chain: Timestamp::ZERO });
+        results.push(match planned {
             Ok(plan) => B::post(book, &plan),
-            Err(refused) => {
-                B::note_refusal(book, event, refused.status);
-                B::refused(refused)
+            Err(rejected) => {
+                B::record_rejection(book, event, rejected.status);
+                B::rejected(rejected)
             }
         });
     }
-    answers
+    results
 }
 
 /// The chain that starts at an event: up to which event it reaches, and whether its last one is missing.
@@ -142,7 +142,7 @@ impl Chain {
     }
 
     /// Whether this event should have been followed by one more.
-    fn is_unended(&self, index: usize) -> bool {
+    fn is_unterminated(&self, index: usize) -> bool {
         self.is_open && index.saturating_add(1) == self.end
     }
 }
@@ -152,27 +152,27 @@ fn run_chain<B: Batch>(
     events: &[B::Event],
     start: EventPosition,
     prefetch: &Prefetch,
-    answers: &mut Vec<B::Answer>,
+    results: &mut Vec<B::Output>,
 ) {
     let chain = Chain::at::<B>(events, start.index);
     match plan_chain::<B>(book, events, start, &chain, prefetch) {
-        Ok(plans) => answers.extend(plans.iter().map(|plan| B::post(book, plan))),
-        Err(broken) => {
-            B::note_refusal(book, &events[broken.index], broken.refused.status);
-            let outcomes = (start.index..chain.end).map(|index| broken.outcome_of::<B>(index, start, &chain));
-            answers.extend(outcomes.map(B::refused));
+        Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
+        Err(failure) => {
+            B::record_rejection(book, &events[failure.index], failure.rejected.status);
+            let outcomes = (start.index..chain.end).map(|index| failure.outcome_of::<B>(index, start, &chain));
+            results.extend(outcomes.map(B::rejected));
         }
     }
 }
 
 /// The member that broke a chain, and what the members before it would have become.
-struct Broken<S> {
+struct ChainFailure<S> {
     index: usize,
-    refused: Outcome<S>,
-    planned: Vec<Stamp>,
+    rejected: Outcome<S>,
+    planned: Vec<Timestamp>,
 }
 
-impl<S: Copy> Broken<S> {
+impl<S: Copy> ChainFailure<S> {
     /// What member `index` of the chain answers. One that was not refused itself bears the stamp that it would
     /// have had: only an imported one can tell.
     fn outcome_of<B: Batch<Status = S>>(
@@ -182,26 +182,26 @@ impl<S: Copy> Broken<S> {
         chain: &Chain,
     ) -> Outcome<S> {
         if index == self.index {
-            return self.refused;
+            return self.rejected;
         }
-        let stamp = start.stamps.at(index);
-        if chain.is_unended(index) {
-            return refuse(B::LINKED_EVENT_CHAIN_OPEN, stamp);
+        let timestamp = start.timestamps.at(index);
+        if chain.is_unterminated(index) {
+            return reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp);
         }
         let planned = self.planned.get(index.saturating_sub(start.index));
-        refuse(B::LINKED_EVENT_FAILED, *planned.unwrap_or(&stamp))
+        reject(B::LINKED_EVENT_FAILED, *planned.unwrap_or(&timestamp))
     }
 }
 
 /// What a chain that is a whole batch would write; nothing where one of its members is refused.
-pub(crate) fn plan_whole<B: Batch>(
+pub(crate) fn plan_as_one_chain<B: Batch>(
     book: &Book,
     events: &[B::Event],
-    last: Stamp,
+    last: Timestamp,
     prefetch: &Prefetch,
 ) -> Option<Vec<B::Plan>> {
-    let stamps = Stamps::of(events.len(), B::STAMPS_EACH, last);
-    let start = EventPosition { index: 0, stamps, chain: Stamp::ZERO };
+    let timestamps = Timestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let start = EventPosition { index: 0, timestamps, chain: Timestamp::ZERO };
     let chain = Chain { end: events.len(), is_open: false };
     plan_chain::<B>(book, events, start, &chain, prefetch).ok()
 }
@@ -213,24 +213,24 @@ fn plan_chain<B: Batch>(
     start: EventPosition,
     chain: &Chain,
     prefetch: &Prefetch,
-) -> Result<Vec<B::Plan>, Broken<B::Status>> {
+) -> Result<Vec<B::Plan>, ChainFailure<B::Status>> {
     let mut overlay = Overlay::default();
     let mut plans: Vec<B::Plan> = Vec::with_capacity(chain.end.saturating_sub(start.index));
     for index in start.index..chain.end {
-        let head = plans.first().map_or(Stamp::ZERO, B::stamp);
+        let chain_timestamp = plans.first().map_or(Timestamp::ZERO, B::timestamp);
         let view = View { book, prefetch, overlay: Some(&overlay) };
-        let planned = if chain.is_unended(index) {
-            Err(refuse(B::LINKED_EVENT_CHAIN_OPEN, start.stamps.at(index)))
+        let planned = if chain.is_unterminated(index) {
+            Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.at(index)))
         } else {
-            B::plan(view, events, EventPosition { index, chain: head, ..start })
+            B::plan(view, events, EventPosition { index, chain: chain_timestamp, ..start })
         };
         match planned {
             Ok(plan) => {
                 B::preview(&mut overlay, book, &plan);
                 plans.push(plan);
             }
-            Err(refused) => {
-                return Err(Broken { index, refused, planned: plans.iter().map(B::stamp).collect() });
+            Err(rejected) => {
+                return Err(ChainFailure { index, rejected, planned: plans.iter().map(B::timestamp).collect() });
             }
         }
     }

@@ -3,12 +3,12 @@
 use super::accounts::check_envelope;
 use super::{Batch, EventPosition};
 use crate::account::AccountFlags;
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::book::Book;
-use crate::opening::{AccountOpening, after};
+use crate::opening::{AccountOpening, next_timestamp};
 use crate::outcome::{OpeningStatus, Outcome};
-use crate::plan::{AccountOrder, AccountPlan, Overlay, TransferOrder, TransferPlan, View, refuse};
-use crate::quantity::Stamp;
+use crate::plan::{AccountRequest, AccountPlan, Overlay, TransferRequest, TransferPlan, View, reject};
+use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
 /// An account, and the transfer of its opening balance.
@@ -20,7 +20,7 @@ pub(crate) struct OpeningPlan {
 /// See [`Batch`].
 pub(crate) struct OpeningBatch;
 
-const fn only(account: CreateAccountStatus) -> OpeningStatus {
+const fn account_only(account: CreateAccountStatus) -> OpeningStatus {
     OpeningStatus { account, transfer: None }
 }
 
@@ -28,11 +28,11 @@ impl Batch for OpeningBatch {
     type Event = AccountOpening;
     type Plan = OpeningPlan;
     type Status = OpeningStatus;
-    type Answer = Outcome<OpeningStatus>;
+    type Output = Outcome<OpeningStatus>;
 
-    const STAMPS_EACH: u64 = 2;
-    const LINKED_EVENT_FAILED: OpeningStatus = only(CreateAccountStatus::LinkedEventFailed);
-    const LINKED_EVENT_CHAIN_OPEN: OpeningStatus = only(CreateAccountStatus::LinkedEventChainOpen);
+    const TIMESTAMPS_PER_EVENT: u64 = 2;
+    const LINKED_EVENT_FAILED: OpeningStatus = account_only(CreateAccountStatus::LinkedEventFailed);
+    const LINKED_EVENT_CHAIN_OPEN: OpeningStatus = account_only(CreateAccountStatus::LinkedEventChainOpen);
 
     fn is_linked(event: &AccountOpening) -> bool {
         event.account.flags.contains(AccountFlags::LINKED)
@@ -41,21 +41,21 @@ impl Batch for OpeningBatch {
     fn plan(
         view: View<'_>,
         events: &[AccountOpening],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<OpeningPlan, Outcome<OpeningStatus>> {
-        let event = &events[place.index];
-        let stamp = place.stamp();
-        if let Some(status) = check_envelope(&events[0].account, &event.account, place.stamps) {
-            return Err(refuse(only(status), stamp));
+        let event = &events[position.index];
+        let timestamp = position.timestamp();
+        if let Some(status) = check_envelope(&events[0].account, &event.account, position.timestamps) {
+            return Err(reject(account_only(status), timestamp));
         }
-        let order = AccountOrder { account: &event.account, opening: Some(event), stamp };
+        let request = AccountRequest { account: &event.account, opening: Some(event), timestamp };
         let account = view
-            .plan_account(order)
-            .map_err(|no| Outcome { timestamp: no.timestamp, status: only(no.status) })?;
+            .plan_account(request)
+            .map_err(|rejection| Outcome { timestamp: rejection.timestamp, status: account_only(rejection.status) })?;
         if !event.has_balance() {
             return Ok(OpeningPlan { account, transfer: None });
         }
-        plan_balance(view, event, account, stamp)
+        plan_balance(view, event, account, timestamp)
     }
 
     fn preview(overlay: &mut Overlay, book: &Book, plan: &OpeningPlan) {
@@ -65,7 +65,7 @@ impl Batch for OpeningBatch {
         }
     }
 
-    fn stamp(plan: &OpeningPlan) -> Stamp {
+    fn timestamp(plan: &OpeningPlan) -> Timestamp {
         plan.account.account.timestamp
     }
 
@@ -74,16 +74,16 @@ impl Batch for OpeningBatch {
         if let Some(transfer) = &plan.transfer {
             book.post_for_client(transfer);
         }
-        Outcome { timestamp: plan.account.account.timestamp, status: only(CreateAccountStatus::Created) }
+        Outcome { timestamp: plan.account.account.timestamp, status: account_only(CreateAccountStatus::Created) }
     }
 
-    fn note_refusal(book: &mut Book, event: &AccountOpening, status: OpeningStatus) {
+    fn record_rejection(book: &mut Book, event: &AccountOpening, status: OpeningStatus) {
         if status.transfer.is_some_and(CreateTransferStatus::burns_id) {
             book.burn(event.transfer_id);
         }
     }
 
-    fn refused(outcome: Outcome<OpeningStatus>) -> Outcome<OpeningStatus> {
+    fn rejected(outcome: Outcome<OpeningStatus>) -> Outcome<OpeningStatus> {
         outcome
     }
 }
@@ -93,22 +93,22 @@ fn plan_balance(
     view: View<'_>,
     event: &AccountOpening,
     account: AccountPlan,
-    stamp: Stamp,
+    timestamp: Timestamp,
 ) -> Result<OpeningPlan, Outcome<OpeningStatus>> {
     let transfer = event.transfer(&account.account);
     let mut overlay = view.overlay.cloned().unwrap_or_default();
     overlay.open(view.book, &account);
     let view = View { overlay: Some(&overlay), ..view };
-    let (stamp_after, chain, asker) = (after(stamp), Stamp::ZERO, Asker::Client);
-    let order = TransferOrder { transfer: &transfer, stamp: stamp_after, chain, asker };
-    match view.plan_among(order, (&[], 0)) {
+    let (timestamp_after, chain, originator) = (next_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
+    let request = TransferRequest { transfer: &transfer, timestamp: timestamp_after, chain, initiator: originator };
+    match view.plan_in_command(request, (&[], 0)) {
         Ok(plan) => Ok(OpeningPlan { transfer: Some(plan), account }),
-        Err(no) => {
+        Err(rejection) => {
             let status = OpeningStatus {
                 account: CreateAccountStatus::OpeningBalanceRefused,
-                transfer: Some(no.status),
+                transfer: Some(rejection.status),
             };
-            Err(refuse(status, stamp))
+            Err(reject(status, timestamp))
         }
     }
 }

@@ -2,13 +2,13 @@
 
 use super::envelope::{EnvelopeStatuses, Origin};
 use super::{Batch, EventPosition};
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::is_leg;
-use crate::look_ahead::{GROUP, look_ahead, look_ahead_of_decisions};
+use crate::look_ahead::{GROUP, look_ahead, look_ahead_for_decisions};
 use crate::outcome::{Outcome, Receipt};
-use crate::plan::{Overlay, TransferOrder, TransferPlan, View, refuse};
-use crate::quantity::Stamp;
+use crate::plan::{Overlay, TransferRequest, TransferPlan, View, reject};
+use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -24,20 +24,20 @@ const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
 fn plan(
     view: View<'_>,
     events: &[Transfer],
-    place: EventPosition,
-    asker: Asker,
+    position: EventPosition,
+    originator: Originator,
 ) -> Result<TransferPlan, Outcome<Status>> {
-    let transfer = &events[place.index];
+    let transfer = &events[position.index];
     let origin = Origin {
         batch_imported: events[0].flags.contains(TransferFlags::IMPORTED),
         event_imported: transfer.flags.contains(TransferFlags::IMPORTED),
         timestamp: transfer.timestamp,
     };
-    let stamp = place.stamp();
-    if let Some(status) = origin.check(place.stamps, &ENVELOPE) {
-        return Err(refuse(status, stamp));
+    let timestamp = position.timestamp();
+    if let Some(status) = origin.check(position.timestamps, &ENVELOPE) {
+        return Err(reject(status, timestamp));
     }
-    view.plan_among(TransferOrder { transfer, stamp, chain: place.chain, asker }, (events, place.index))
+    view.plan_in_command(TransferRequest { transfer, timestamp, chain: position.chain, initiator: originator }, (events, position.index))
 }
 
 /// See [`Batch`].
@@ -47,7 +47,7 @@ impl Batch for TransferBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Answer = Outcome<Status>;
+    type Output = Outcome<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -61,16 +61,16 @@ impl Batch for TransferBatch {
     fn plan(
         view: View<'_>,
         events: &[Transfer],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
-        plan(view, events, place, Asker::Client)
+        plan(view, events, position, Originator::Client)
     }
 
     fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
         overlay.post(book, plan);
     }
 
-    fn stamp(plan: &TransferPlan) -> Stamp {
+    fn timestamp(plan: &TransferPlan) -> Timestamp {
         plan.record.timestamp
     }
 
@@ -80,9 +80,9 @@ impl Batch for TransferBatch {
         Outcome { timestamp: plan.record.timestamp, status: Status::Created }
     }
 
-    fn note_refusal(book: &mut Book, event: &Transfer, status: Status) {
+    fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
         // Asked for once, whatever comes of it.
-        book.purposes.rests.remove(&event.id);
+        book.purposes.remainders.remove(&event.id);
         if is_leg(event) && status.comes_after_the_id() {
             book.burn_leg(event.id, status);
         } else if status.burns_id() {
@@ -90,15 +90,15 @@ impl Batch for TransferBatch {
         }
     }
 
-    fn refused(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
         outcome
     }
 
     fn look_ahead(book: &Book, events: &[Transfer]) -> usize {
         let group = &events[..events.len().min(GROUP)];
         look_ahead(&book.accounts, &book.deposits, &book.tail, group);
-        if book.is_between_shards {
-            look_ahead_of_decisions(&book.pendings, group);
+        if book.is_cross_shard {
+            look_ahead_for_decisions(&book.pendings, group);
         }
         group.len()
     }
@@ -111,7 +111,7 @@ impl Batch for ReceiptBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Answer = Receipt;
+    type Output = Receipt;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -123,17 +123,17 @@ impl Batch for ReceiptBatch {
     fn plan(
         view: View<'_>,
         events: &[Transfer],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
-        TransferBatch::plan(view, events, place)
+        TransferBatch::plan(view, events, position)
     }
 
     fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
         TransferBatch::preview(overlay, book, plan);
     }
 
-    fn stamp(plan: &TransferPlan) -> Stamp {
-        TransferBatch::stamp(plan)
+    fn timestamp(plan: &TransferPlan) -> Timestamp {
+        TransferBatch::timestamp(plan)
     }
 
     fn post(book: &mut Book, plan: &TransferPlan) -> Receipt {
@@ -145,11 +145,11 @@ impl Batch for ReceiptBatch {
         }
     }
 
-    fn note_refusal(book: &mut Book, event: &Transfer, status: Status) {
-        TransferBatch::note_refusal(book, event, status);
+    fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
+        TransferBatch::record_rejection(book, event, status);
     }
 
-    fn refused(outcome: Outcome<Status>) -> Receipt {
+    fn rejected(outcome: Outcome<Status>) -> Receipt {
         Receipt { outcome, debit: None, credit: None }
     }
 
@@ -166,7 +166,7 @@ impl Batch for PostingBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Answer = Outcome<Status>;
+    type Output = Outcome<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -178,17 +178,17 @@ impl Batch for PostingBatch {
     fn plan(
         view: View<'_>,
         events: &[Transfer],
-        place: EventPosition,
+        position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
-        plan(view, events, place, Asker::Bank)
+        plan(view, events, position, Originator::Bank)
     }
 
     fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
         TransferBatch::preview(overlay, book, plan);
     }
 
-    fn stamp(plan: &TransferPlan) -> Stamp {
-        TransferBatch::stamp(plan)
+    fn timestamp(plan: &TransferPlan) -> Timestamp {
+        TransferBatch::timestamp(plan)
     }
 
     fn post(book: &mut Book, plan: &TransferPlan) -> Outcome<Status> {
@@ -196,11 +196,11 @@ impl Batch for PostingBatch {
         Outcome { timestamp: plan.record.timestamp, status: Status::Created }
     }
 
-    fn note_refusal(book: &mut Book, event: &Transfer, status: Status) {
-        TransferBatch::note_refusal(book, event, status);
+    fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
+        TransferBatch::record_rejection(book, event, status);
     }
 
-    fn refused(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
         outcome
     }
 }

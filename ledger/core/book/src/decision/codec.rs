@@ -23,16 +23,16 @@ impl Writer {
         self.u32(decision.ledger.get());
         self.amount(decision.amount);
         self.amount(decision.limit);
-        self.maybe(decision.annual_rate, Self::percent);
-        self.maybe(decision.periods, Self::u32);
+        self.optional(decision.annual_rate, Self::percent);
+        self.optional(decision.periods, Self::u32);
         self.list(&decision.shared, |writer, shared| {
             writer.u128(shared.consent);
             writer.hash(&shared.record);
         });
-        self.maybe(decision.sandbox, |writer, sandbox| {
+        self.optional(decision.sandbox, |writer, sandbox| {
             writer.u32(sandbox.approvals);
             writer.amount(sandbox.amount);
-            writer.maybe(sandbox.last_day, Self::day);
+            writer.optional(sandbox.last_day, Self::day);
         });
     }
 
@@ -65,16 +65,16 @@ impl Reader<'_> {
             ledger: LedgerCode::new(self.u32()?),
             amount: Amount::new(self.u128()?),
             limit: Amount::new(self.u128()?),
-            annual_rate: self.maybe(Self::percent)?,
-            periods: self.maybe(Self::u32)?,
+            annual_rate: self.optional(Self::percent)?,
+            periods: self.optional(Self::u32)?,
             shared: self.list(SHARED_MAX, |reader| {
                 Some(SharedRecord { consent: reader.u128()?, record: reader.hash()? })
             })?,
-            sandbox: self.maybe(|reader| {
+            sandbox: self.optional(|reader| {
                 Some(Sandbox {
                     approvals: reader.u32()?,
                     amount: Amount::new(reader.u128()?),
-                    last_day: reader.maybe(Self::day)?,
+                    last_day: reader.optional(Self::day)?,
                 })
             })?,
         })

@@ -61,7 +61,7 @@ impl LoansOfModel {
     fn add(&mut self, loan: &LoanOutcome) {
         self.loans = self.loans.saturating_add(1);
         self.drawn += loan.drawn;
-        if let Some(bad) = loan.bad {
+        if let Some(bad) = loan.defaulted {
             self.bad_loans = self.bad_loans.saturating_add(1);
             self.bad += bad;
         }
@@ -71,8 +71,8 @@ impl LoansOfModel {
 impl Decisions {
     /// Every model with its decisions and loans, in the order in which they came.
     pub(crate) fn performance(&self, loans: &Loans, accounts: &Accounts) -> Vec<ModelPerformance> {
-        let known = self.models().iter();
-        let mut models: Vec<ModelPerformance> = known
+        let registered = self.models().iter();
+        let mut models: Vec<ModelPerformance> = registered
             .map(|model| ModelPerformance {
                 model: model.hash,
                 ledger: model.ledger,

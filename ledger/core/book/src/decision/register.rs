@@ -8,7 +8,7 @@ use super::{FILES_MAX, Hash};
 use crate::codec::{Reader, Writer};
 use crate::home::{Side, Slots};
 use crate::pages::{PagedTable, per_page};
-use crate::quantity::{AccountId, Amount, LedgerCode, Stamp};
+use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
 use crate::tables::{Table, TablePage};
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -17,7 +17,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 const WITHDRAWN: u8 = u8::MAX;
 
 /// Decisions among which open cases are looked for.
-const LATEST: usize = 100_000;
+const RECENT_DECISIONS_MAX: usize = 100_000;
 
 /// A decision, or a consent that was withdrawn.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -27,7 +27,7 @@ pub struct DecisionRecord {
     account: u128,
     features: Hash,
     hash: Hash,
-    stamp: u64,
+    timestamp: u64,
     score: i64,
     /// The business date, or the date of the stamp where there is none yet.
     day: i32,
@@ -38,7 +38,7 @@ pub struct DecisionRecord {
     outcome: u8,
     cause: u8,
     /// Another shard has the customer.
-    has_left: u8,
+    has_moved_away: u8,
     reserved: u8,
 }
 
@@ -46,7 +46,7 @@ const _: () = assert!(size_of::<DecisionRecord>() == 128);
 
 /// A model, in the currency that its policy decides in.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct KnownModel {
+pub(crate) struct RegisteredModel {
     pub(crate) hash: Hash,
     pub(crate) ledger: LedgerCode,
     pub(crate) scale: ScoreScale,
@@ -63,7 +63,7 @@ pub struct DecisionView {
     /// Whose it is; the case's own id, where it came without an account.
     pub account_id: AccountId,
     /// When it was recorded.
-    pub timestamp: Stamp,
+    pub timestamp: Timestamp,
     /// The business date of it, counted from 1970-01-01.
     pub day: i32,
     /// What was decided.
@@ -89,20 +89,20 @@ pub(crate) type DecisionTable = PagedTable<DecisionRecord, { per_page::<Decision
 #[derive(Default)]
 pub struct Decisions {
     pub(crate) records: DecisionTable,
-    models: Vec<KnownModel>,
+    models: Vec<RegisteredModel>,
     policies: Vec<Hash>,
-    model_places: BTreeMap<(Hash, LedgerCode), u32>,
-    policy_places: BTreeMap<Hash, u32>,
-    of_case: BTreeMap<u128, u32>,
-    of_consent: BTreeMap<u128, u32>,
+    model_indices: BTreeMap<(Hash, LedgerCode), u32>,
+    policy_indices: BTreeMap<Hash, u32>,
+    by_case: BTreeMap<u128, u32>,
+    by_consent: BTreeMap<u128, u32>,
 }
 
-fn wide(number: u32) -> usize {
+fn to_usize(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-fn narrow(place: usize) -> u32 {
-    u32::try_from(place).expect("a shard holds fewer than 2^32 decisions")
+fn to_u32(position: usize) -> u32 {
+    u32::try_from(position).expect("a shard holds fewer than 2^32 decisions")
 }
 
 impl DecisionRecord {
@@ -112,7 +112,7 @@ impl DecisionRecord {
     }
 
     pub(crate) fn is_served(&self) -> bool {
-        self.has_left == 0
+        self.has_moved_away == 0
     }
 
     pub(crate) fn score(&self) -> Score {
@@ -124,7 +124,7 @@ impl DecisionRecord {
     }
 
     pub(crate) fn model(&self) -> usize {
-        wide(self.model)
+        to_usize(self.model)
     }
 }
 
@@ -136,13 +136,13 @@ impl Decisions {
         Some(DecisionView {
             id,
             account_id: AccountId::new(record.account),
-            timestamp: Stamp::new(record.stamp),
+            timestamp: Timestamp::new(record.timestamp),
             day: record.day,
             outcome: record.outcome()?,
             cause,
             score: record.score(),
             model: self.models.get(record.model())?.hash,
-            policy: *self.policies.get(wide(record.policy))?,
+            policy: *self.policies.get(to_usize(record.policy))?,
             features: record.features,
             hash: record.hash,
         })
@@ -150,123 +150,123 @@ impl Decisions {
 
     /// Cases that a person is to decide, the newest first and `most` at most: they were referred, and nothing was decided for their accounts
     /// since. Only the latest decisions are looked at.
-    pub fn referred(&self, most: usize) -> Vec<u128> {
-        let mut later = BTreeSet::new();
-        let latest = self.records.iter().rev().take(LATEST);
+    pub fn referred(&self, limit: usize) -> Vec<u128> {
+        let mut seen_accounts = BTreeSet::new();
+        let latest = self.records.iter().rev().take(RECENT_DECISIONS_MAX);
         let latest = latest.filter(|record| record.is_served() && record.outcome().is_some());
         let open = latest.filter(|record| {
-            later.insert(record.account) && record.outcome() == Some(DecisionOutcome::Refer)
+            seen_accounts.insert(record.account) && record.outcome() == Some(DecisionOutcome::Refer)
         });
-        open.take(most).map(|record| record.id).collect()
+        open.take(limit).map(|record| record.id).collect()
     }
 
     /// Whether a consent was withdrawn.
     pub fn is_withdrawn(&self, consent: u128) -> bool {
-        self.of_consent.contains_key(&consent)
+        self.by_consent.contains_key(&consent)
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<&DecisionRecord> {
-        self.of_case.get(&id).map(|place| self.records.get(wide(*place)))
+        self.by_case.get(&id).map(|position| self.records.get(to_usize(*position)))
     }
 
     /// Whether this very decision was recorded for its case.
-    pub(crate) fn is_same(&self, account: AccountId, decision: &CreditDecision) -> bool {
+    pub(crate) fn is_duplicate(&self, account: AccountId, decision: &CreditDecision) -> bool {
         self.find(decision.id)
-            .is_some_and(|known| known.hash == decision.hash && known.account == account.get())
+            .is_some_and(|existing| existing.hash == decision.hash && existing.account == account.get())
     }
 
-    pub(crate) fn models(&self) -> &[KnownModel] {
+    pub(crate) fn models(&self) -> &[RegisteredModel] {
         &self.models
     }
 
-    pub(crate) fn model(&self, decision: &CreditDecision) -> Option<&KnownModel> {
-        let place = self.model_places.get(&(decision.model, decision.ledger))?;
-        self.models.get(wide(*place))
+    pub(crate) fn model(&self, decision: &CreditDecision) -> Option<&RegisteredModel> {
+        let position = self.model_indices.get(&(decision.model, decision.ledger))?;
+        self.models.get(to_usize(*position))
     }
 
     /// Whether there is room for the model and the policy of a decision.
-    pub(crate) fn has_room(&self, decision: &CreditDecision) -> bool {
+    pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
         (self.model(decision).is_some() || self.models.len() < FILES_MAX)
-            && (self.policy_places.contains_key(&decision.policy) || self.policies.len() < FILES_MAX)
+            && (self.policy_indices.contains_key(&decision.policy) || self.policies.len() < FILES_MAX)
     }
 
     /// Records a decision that a plan let through.
-    pub(crate) fn enter(
+    pub(crate) fn insert(
         &mut self,
         account: AccountId,
         decision: &CreditDecision,
-        (stamp, day): (Stamp, i32),
+        (timestamp, day): (Timestamp, i32),
     ) {
-        let policy = self.policy_places.get(&decision.policy).copied().unwrap_or_else(|| {
-            let place = narrow(self.policies.len());
+        let policy = self.policy_indices.get(&decision.policy).copied().unwrap_or_else(|| {
+            let position = to_u32(self.policies.len());
             self.policies.push(decision.policy);
-            self.policy_places.insert(decision.policy, place);
-            place
+            self.policy_indices.insert(decision.policy, position);
+            position
         });
-        let name = (decision.model, decision.ledger);
-        let model = self.model_places.get(&name).copied().unwrap_or_else(|| {
-            let place = narrow(self.models.len());
-            let (hash, ledger) = name;
-            self.models.push(KnownModel { hash, ledger, scale: decision.scale, approvals: 0, approved: 0 });
-            self.model_places.insert(name, place);
-            place
+        let model_key = (decision.model, decision.ledger);
+        let model = self.model_indices.get(&model_key).copied().unwrap_or_else(|| {
+            let position = to_u32(self.models.len());
+            let (hash, ledger) = model_key;
+            self.models.push(RegisteredModel { hash, ledger, scale: decision.scale, approvals: 0, approved: 0 });
+            self.model_indices.insert(model_key, position);
+            position
         });
         if decision.is_approval() {
-            let known = &mut self.models[wide(model)];
-            known.approvals = known.approvals.saturating_add(1);
-            known.approved = known.approved.saturating_add(decision.approved().get());
+            let registered = &mut self.models[to_usize(model)];
+            registered.approvals = registered.approvals.saturating_add(1);
+            registered.approved = registered.approved.saturating_add(decision.approved().get());
         }
-        let place = self.records.push(DecisionRecord {
+        let position = self.records.push(DecisionRecord {
             id: decision.id,
             account: account.get(),
             features: decision.features,
             hash: decision.hash,
-            stamp: stamp.get(),
+            timestamp: timestamp.get(),
             score: decision.score.get(),
             day,
             model,
             policy,
             outcome: decision.outcome.number(),
             cause: decision.cause.number(),
-            has_left: 0,
+            has_moved_away: 0,
             reserved: 0,
         });
-        self.index(narrow(place));
+        self.index(to_u32(position));
     }
 
     /// Records that a consent covers nothing any more.
-    pub(crate) fn withdraw(&mut self, account: AccountId, consent: u128, (stamp, day): (Stamp, i32)) {
-        let (account, stamp) = (account.get(), stamp.get());
+    pub(crate) fn withdraw(&mut self, account: AccountId, consent: u128, (timestamp, day): (Timestamp, i32)) {
+        let (account, timestamp) = (account.get(), timestamp.get());
         let record =
-            DecisionRecord { id: consent, account, stamp, day, outcome: WITHDRAWN, ..Default::default() };
-        let place = self.records.push(record);
-        self.index(narrow(place));
+            DecisionRecord { id: consent, account, timestamp, day, outcome: WITHDRAWN, ..Default::default() };
+        let position = self.records.push(record);
+        self.index(to_u32(position));
     }
 
-    fn index(&mut self, place: u32) {
-        let record = self.records.get(wide(place));
-        let index = if record.outcome == WITHDRAWN { &mut self.of_consent } else { &mut self.of_case };
-        index.insert(record.id, place);
+    fn index(&mut self, position: u32) {
+        let record = self.records.get(to_usize(position));
+        let index = if record.outcome == WITHDRAWN { &mut self.by_consent } else { &mut self.by_case };
+        index.insert(record.id, position);
     }
 
     /// Customers who move to another shard, or came from one, take their decisions along.
     pub(crate) fn split(&mut self, moving: &Slots, side: Side) {
-        for place in 0..self.records.len() {
-            let record = self.records.get(place);
+        for position in 0..self.records.len() {
+            let record = self.records.get(position);
             let moves = moving.holds(AccountId::new(record.account));
             let leaves = match side {
                 Side::Parent => moves || !record.is_served(),
                 Side::Child => !moves,
             };
             if leaves == record.is_served() {
-                self.records.get_mut(place).has_left = u8::from(leaves);
+                self.records.get_mut(position).has_moved_away = u8::from(leaves);
             }
         }
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.records.take_frozen(rest).into_iter().map(|copy| TablePage {
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.records.take_frozen(remaining).into_iter().map(|copy| TablePage {
             table: Table::DecisionRecords,
             page: copy.page,
             bytes: copy.bytes,
@@ -279,8 +279,8 @@ impl Decisions {
         if self.records.is_empty() {
             return writer.bytes;
         }
-        writer.u32(narrow(self.records.len()));
-        writer.u32(narrow(self.models.len()));
+        writer.u32(to_u32(self.records.len()));
+        writer.u32(to_u32(self.models.len()));
         for model in &self.models {
             writer.hash(&model.hash);
             writer.u32(model.ledger.get());
@@ -288,7 +288,7 @@ impl Decisions {
             writer.u64(model.approvals);
             writer.u128(model.approved);
         }
-        writer.u32(narrow(self.policies.len()));
+        writer.u32(to_u32(self.policies.len()));
         self.policies.iter().for_each(|policy| writer.hash(policy));
         writer.bytes
     }
@@ -305,49 +305,49 @@ impl Decisions {
         let mut decisions = Self { records, ..Self::default() };
         let mut reader = Reader::new(bytes);
         if !reader.is_at_end() {
-            if !decisions.records.restore_len(wide(reader.u32()?)) {
+            if !decisions.records.restore_len(to_usize(reader.u32()?)) {
                 return None;
             }
-            for place in 0..reader.u32()? {
+            for position in 0..reader.u32()? {
                 let (hash, ledger) = (reader.hash()?, LedgerCode::new(reader.u32()?));
                 let scale = reader.score_scale()?;
                 let (approvals, approved) = (reader.u64()?, reader.u128()?);
-                decisions.models.push(KnownModel { hash, ledger, scale, approvals, approved });
-                decisions.model_places.insert((hash, ledger), place);
+                decisions.models.push(RegisteredModel { hash, ledger, scale, approvals, approved });
+                decisions.model_indices.insert((hash, ledger), position);
             }
-            for place in 0..reader.u32()? {
+            for position in 0..reader.u32()? {
                 let hash = reader.hash()?;
                 decisions.policies.push(hash);
-                decisions.policy_places.insert(hash, place);
+                decisions.policy_indices.insert(hash, position);
             }
         }
-        let is_known = |record: &DecisionRecord| {
+        let is_valid = |record: &DecisionRecord| {
             record.outcome == WITHDRAWN
                 || (record.model() < decisions.models.len()
-                    && wide(record.policy) < decisions.policies.len()
+                    && to_usize(record.policy) < decisions.policies.len()
                     && record.outcome().is_some())
         };
-        if !reader.has_only_zeros() || !decisions.records.iter().all(is_known) {
+        if !reader.has_only_zeros() || !decisions.records.iter().all(is_valid) {
             return None;
         }
-        (0..narrow(decisions.records.len())).for_each(|place| decisions.index(place));
+        (0..to_u32(decisions.records.len())).for_each(|position| decisions.index(position));
         Some(decisions)
     }
 
     /// Hands out all that decisions are, as bytes: equal for equal books.
-    pub fn feed(&self, take: &mut dyn FnMut(&[u8])) {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
         }
-        take(&self.to_bytes());
-        self.records.iter().for_each(|record| take(record.as_bytes()));
+        sink(&self.to_bytes());
+        self.records.iter().for_each(|record| sink(record.as_bytes()));
     }
 }
 
 /// What fits a sandbox beside what its model approved before.
-pub(crate) fn fits(known: Option<&KnownModel>, decision: &CreditDecision, today: i32) -> bool {
+pub(crate) fn fits_sandbox(registered: Option<&RegisteredModel>, decision: &CreditDecision, today: i32) -> bool {
     let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
-    let (approvals, approved) = known.map_or((0, 0), |known| (known.approvals, known.approved));
+    let (approvals, approved) = registered.map_or((0, 0), |registered| (registered.approvals, registered.approved));
     let amount: Amount = decision.approved();
     approvals < u64::from(sandbox.approvals)
         && approved.checked_add(amount.get()).is_some_and(|sum| sum <= sandbox.amount.get())

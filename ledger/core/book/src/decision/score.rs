@@ -28,11 +28,11 @@ impl fmt::Display for Score {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (units, one) = (self.0.unsigned_abs(), ONE.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };
-        let whole = units.checked_div(one).unwrap_or_default();
+        let integer_part = units.checked_div(one).unwrap_or_default();
         let fraction = format!("{:0DECIMALS$}", units.checked_rem(one).unwrap_or_default());
         let fraction = fraction.trim_end_matches('0');
         let point = if fraction.is_empty() { "" } else { "." };
-        f.pad(&format!("{sign}{whole}{point}{fraction}"))
+        f.pad(&format!("{sign}{integer_part}{point}{fraction}"))
     }
 }
 
@@ -42,12 +42,12 @@ impl FromStr for Score {
     /// Reads digits with at most ten behind the point.
     fn from_str(text: &str) -> Result<Self, ()> {
         let (is_negative, digits) = text.strip_prefix('-').map_or((false, text), |digits| (true, digits));
-        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+        let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, ""));
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        if whole.is_empty() || fraction.len() > DECIMALS || !is_number(whole) || !is_number(fraction) {
+        if integer_part.is_empty() || fraction.len() > DECIMALS || !is_number(integer_part) || !is_number(fraction) {
             return Err(());
         }
-        let units: i64 = format!("{whole}{fraction:0<DECIMALS$}").parse().map_err(|_| ())?;
+        let units: i64 = format!("{integer_part}{fraction:0<DECIMALS$}").parse().map_err(|_| ())?;
         Ok(Self(if is_negative { units.saturating_neg() } else { units }))
     }
 }
@@ -65,7 +65,7 @@ named! {
 }
 
 /// Where the bands of probabilities end: per cent that mean something to a lender.
-const PROBABILITIES: [i64; 9] = [
+const PROBABILITY_BAND_BOUNDS: [i64; 9] = [
     50_000_000,
     100_000_000,
     200_000_000,
@@ -77,16 +77,16 @@ const PROBABILITIES: [i64; 9] = [
     5_000_000_000,
 ];
 /// Most scorecards are made so that 20 points double the odds.
-const POINTS: i64 = 20 * ONE;
-const SUM: i64 = ONE / 2;
+const POINTS_BAND_WIDTH: i64 = 20 * ONE;
+const SUM_BAND_WIDTH: i64 = ONE / 2;
 
 impl ScoreScale {
     /// How wide a band is; probabilities have bands of different widths.
     const fn width(self) -> Option<i64> {
         match self {
             Self::Probability => None,
-            Self::Points => Some(POINTS),
-            Self::Sum => Some(SUM),
+            Self::Points => Some(POINTS_BAND_WIDTH),
+            Self::Sum => Some(SUM_BAND_WIDTH),
         }
     }
 
@@ -95,17 +95,17 @@ impl ScoreScale {
         if let Some(width) = self.width() {
             return score.0.checked_div_euclid(width).unwrap_or_default();
         }
-        let band = PROBABILITIES.partition_point(|end| *end <= score.0);
+        let band = PROBABILITY_BAND_BOUNDS.partition_point(|end| *end <= score.0);
         i64::try_from(band).unwrap_or_default()
     }
 
     /// The least score of a band, and the least of the next one.
     pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
         let Some(width) = self.width() else {
-            let end = |place: i64| PROBABILITIES.get(usize::try_from(place).ok()?).copied().map(Score);
+            let end = |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);
             return (band.checked_sub(1).and_then(end), end(band));
         };
-        let end = |place: i64| place.checked_mul(width).map(Score);
+        let end = |index: i64| index.checked_mul(width).map(Score);
         (end(band), band.checked_add(1).and_then(end))
     }
 }
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scores_are_read_as_they_are_written() {
+    fn scores_round_trip_through_text() {
         for text in ["0", "440", "-12.5", "0.0000000001", "0.5498609269"] {
             assert_eq!(text.parse::<Score>().unwrap().to_string(), text);
         }
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn every_score_is_within_the_ends_of_its_band() {
+    fn scores_are_within_their_band_bounds() {
         for (scale, text, from, to) in [
             (ScoreScale::Probability, "0", None, Some("0.005")),
             (ScoreScale::Probability, "0.02", Some("0.02"), Some("0.03")),
@@ -135,9 +135,9 @@ mod tests {
             (ScoreScale::Points, "-1", Some("-20"), Some("0")),
             (ScoreScale::Sum, "-1.2", Some("-1.5"), Some("-1")),
         ] {
-            let ends = scale.ends(scale.band(text.parse().unwrap()));
-            let told = [ends.0, ends.1].map(|end| end.map(|end| end.to_string()));
-            assert_eq!(told, [from, to].map(|end| end.map(str::to_owned)), "{text}");
+            let bounds = scale.ends(scale.band(text.parse().unwrap()));
+            let actual = [bounds.0, bounds.1].map(|end| end.map(|end| end.to_string()));
+            assert_eq!(actual, [from, to].map(|end| end.map(str::to_owned)), "{text}");
         }
     }
 }

@@ -11,29 +11,29 @@ use fen_terms::Day;
 impl Deposits {
     /// Whether an account pays nothing before its customer has shown up.
     pub(crate) fn is_dormant(&self, slot: AccountSlot) -> bool {
-        self.of_account(slot).is_some_and(|at| self.record(at).state & DORMANT != 0)
+        self.of_account(slot).is_some_and(|index| self.record(index).state & DORMANT != 0)
     }
 
     /// Since when a deposit is dormant.
-    pub(crate) fn dormant_since(&self, at: u32) -> Option<Day> {
-        let record = self.record(at);
+    pub(crate) fn dormant_since(&self, index: u32) -> Option<Day> {
+        let record = self.record(index);
         (record.state & DORMANT != 0).then(|| day(record.dormant_on))
     }
 
     /// The day on which a deposit is dormant if it does not move any more.
-    pub(crate) fn would_be_dormant_on(&self, at: u32) -> Option<Day> {
-        let record = self.record(at);
+    pub(crate) fn would_be_dormant_on(&self, index: u32) -> Option<Day> {
+        let record = self.record(index);
         let product = self.version(record.version);
-        let can_be = product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
-        let moved_on = day(record.moved_on.max(record.opened_on));
-        moved_on.plus_months(i32::from(product.dormant_after)).filter(|_| can_be)
+        let can_become_dormant = product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
+        let last_activity_on = day(record.last_activity_on.max(record.opened_on));
+        last_activity_on.plus_months(i32::from(product.dormant_after)).filter(|_| can_become_dormant)
     }
 
     /// Notes when a deposit is to be looked at.
-    pub(crate) fn watch(&mut self, at: u32) {
-        if self.record(at).state & DORMANT == 0 {
-            let on = self.would_be_dormant_on(at);
-            self.look_on(at, on);
+    pub(crate) fn schedule_dormancy_check(&mut self, index: u32) {
+        if self.record(index).state & DORMANT == 0 {
+            let on = self.would_be_dormant_on(index);
+            self.set_dormancy_check(index, on);
         }
     }
 }

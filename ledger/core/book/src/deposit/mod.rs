@@ -15,7 +15,7 @@
 mod accruals;
 mod details;
 mod dormant;
-mod noted;
+mod up_to_date_cache;
 pub(crate) mod paid_interest;
 mod payments;
 pub mod product;

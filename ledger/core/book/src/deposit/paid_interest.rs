@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 pub(super) struct ValueDay {
     pub(super) on: Day,
     /// What came, less what went, the deposit's own interest apart.
-    pub(super) moved: i128,
+    pub(super) net_movement: i128,
     /// Interest that was posted, less its tax.
     pub(super) posted: i128,
 }
@@ -39,93 +39,93 @@ pub(crate) struct PaidInterest {
     /// and what of that earns nothing.
     pub(super) idle: i128,
     /// Payments that were taken back, by their ids.
-    pub(super) taken_back: Vec<(u128, TakenBack)>,
+    pub(super) reversals: Vec<(u128, TakenBack)>,
 }
 
 /// What counts from other days than it did.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ValueDateChange {
     /// So much more moved on some days.
-    pub(crate) moved: Vec<(Day, i128)>,
+    pub(crate) net_movement: Vec<(Day, i128)>,
     /// What was taken back, with the days from which it counts now.
-    pub(crate) taken_back: Vec<(u128, TakenBack)>,
+    pub(crate) reversals: Vec<(u128, TakenBack)>,
 }
 
 /// What goes first of what a day took.
-pub(super) fn drawn(idle: i128, moved: i128) -> i128 {
-    moved.saturating_neg().clamp(0, idle.max(0))
+pub(super) fn interest_drawn(idle: i128, net_movement: i128) -> i128 {
+    net_movement.saturating_neg().clamp(0, idle.max(0))
 }
 
 /// What each day took of such interest, with all days before it; and what is left.
-fn walk(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
+fn cumulative_draws(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
     let (mut idle, mut sum) = (0_i128, 0_i128);
     let sums = days.iter().map(|day| {
-        let taken = drawn(idle, day.moved);
-        sum = sum.saturating_add(taken);
-        idle = idle.saturating_sub(taken).saturating_add(day.posted);
+        let drawn_amount = interest_drawn(idle, day.net_movement);
+        sum = sum.saturating_add(drawn_amount);
+        idle = idle.saturating_sub(drawn_amount).saturating_add(day.posted);
         (day.on, sum)
     });
     (sums.collect(), idle)
 }
 
 /// What days took of it with all days before them, as it was on each: what was taken back later was still paid.
-fn taken_by_day(days: &[ValueDay], taken_back: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
-    let ends: BTreeSet<Day> = taken_back.iter().map(|(_, back)| back.since()).collect();
+fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
+    let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
     for end in ends.into_iter().chain([Day::MAX]) {
-        let mut known = days.to_vec();
-        for (_, back) in taken_back.iter().filter(|(_, back)| back.since() >= end) {
-            change(&mut known, back.paid_on, back.amount, 0);
-            change(&mut known, back.back_on, back.amount.saturating_neg(), 0);
+        let mut days_as_known = days.to_vec();
+        for (_, reversal) in reversals.iter().filter(|(_, reversal)| reversal.since() >= end) {
+            change(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
+            change(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }
-        let (walked, _) = walk(&known);
-        sums.push((from, amount_on(&walked, from)));
-        sums.extend(walked.into_iter().filter(|(on, _)| *on > from && *on < end));
+        let (draws, _) = cumulative_draws(&days_as_known);
+        sums.push((from, amount_on(&draws, from)));
+        sums.extend(draws.into_iter().filter(|(on, _)| *on > from && *on < end));
         from = end;
     }
     sums
 }
 
 /// Changes a day, or the first that is remembered.
-fn change(days: &mut Vec<ValueDay>, on: Day, moved: i128, posted: i128) {
+fn change(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
     let on = days.first().map_or(on, |first| on.max(first.on));
-    let place = days.partition_point(|day| day.on < on);
-    match days.get_mut(place) {
+    let position = days.partition_point(|day| day.on < on);
+    match days.get_mut(position) {
         Some(day) if day.on == on => {
-            day.moved = day.moved.saturating_add(moved);
+            day.net_movement = day.net_movement.saturating_add(net_movement);
             day.posted = day.posted.saturating_add(posted);
         }
-        Some(_) | None => days.insert(place, ValueDay { on, moved, posted }),
+        Some(_) | None => days.insert(position, ValueDay { on, net_movement, posted }),
     }
 }
 
 /// Makes one of the two oldest days.
-pub(super) fn join_oldest(days: &mut Vec<ValueDay>) {
+pub(super) fn merge_oldest(days: &mut Vec<ValueDay>) {
     let [first, second, ..] = days.as_slice() else { return };
-    let (sums, idle) = walk(&[*first, *second]);
-    let taken = sums.last().map_or(0, |(_, taken)| *taken);
-    let moved = first.moved.saturating_add(second.moved).saturating_add(taken);
-    let both = ValueDay { on: second.on, moved, posted: idle };
+    let (sums, idle) = cumulative_draws(&[*first, *second]);
+    let drawn_amount = sums.last().map_or(0, |(_, drawn_amount)| *drawn_amount);
+    let net_movement = first.net_movement.saturating_add(second.net_movement).saturating_add(drawn_amount);
+    let merged = ValueDay { on: second.on, net_movement, posted: idle };
     days.remove(0);
-    days[0] = both;
+    days[0] = merged;
 }
 
 /// An amount that holds from each day on: that of the last one by then.
 fn amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
-    let passed = steps.partition_point(|(on, _)| *on <= day);
-    passed.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
+    let count = steps.partition_point(|(on, _)| *on <= day);
+    count.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
 }
 
 impl PaidInterest {
     /// Begins with what is there on a day.
     pub(crate) fn new(on: Day, balance: i128, idle: i128) -> Self {
-        let begins = ValueDay { on, moved: balance.saturating_sub(idle), posted: idle };
-        Self { days: vec![begins], on, opening: balance, idle, taken_back: Vec::new() }
+        let first_day = ValueDay { on, net_movement: balance.saturating_sub(idle), posted: idle };
+        Self { days: vec![first_day], on, opening: balance, idle, reversals: Vec::new() }
     }
 
     /// What of a balance earns nothing.
     pub(crate) fn idle(&self, balance: i128) -> i128 {
-        self.idle.saturating_sub(drawn(self.idle, balance.saturating_sub(self.opening)))
+        self.idle.saturating_sub(interest_drawn(self.idle, balance.saturating_sub(self.opening)))
     }
 
     /// Ends the day that runs, unless it is this one.
@@ -137,9 +137,9 @@ impl PaidInterest {
     }
 
     fn end_day(&mut self, balance: i128) {
-        let moved = balance.saturating_sub(self.opening);
-        if moved != 0 {
-            self.days.push(ValueDay { on: self.on, moved, posted: 0 });
+        let net_movement = balance.saturating_sub(self.opening);
+        if net_movement != 0 {
+            self.days.push(ValueDay { on: self.on, net_movement, posted: 0 });
         }
         (self.idle, self.opening) = (self.idle(balance), balance);
     }
@@ -148,7 +148,7 @@ impl PaidInterest {
     fn add_posted(&mut self, on: Day, net: i128) {
         match self.days.last_mut() {
             Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
-            Some(_) | None => self.days.push(ValueDay { on, moved: 0, posted: net }),
+            Some(_) | None => self.days.push(ValueDay { on, net_movement: 0, posted: net }),
         }
     }
 
@@ -167,9 +167,9 @@ impl PaidInterest {
     }
 
     /// No more of it is there than the balance with which the day began; and what was charged is none of it, where being overdrawn costs.
-    pub(crate) fn bound(&mut self, has_cost: bool) {
-        let least = if has_cost { 0 } else { self.idle.min(0) };
-        let bounded = self.idle.clamp(least, self.opening.max(0));
+    pub(crate) fn bound(&mut self, charges_overdraft_interest: bool) {
+        let minimum = if charges_overdraft_interest { 0 } else { self.idle.min(0) };
+        let bounded = self.idle.clamp(minimum, self.opening.max(0));
         if bounded != self.idle {
             let on = self.days.last().map_or(self.on, |last| last.on);
             self.add_posted(on, bounded.saturating_sub(self.idle));
@@ -186,78 +186,78 @@ impl PaidInterest {
         posted: &[(Day, i128)],
     ) -> (Self, Vec<(Day, i128)>) {
         let mut days = self.days.clone();
-        days.push(ValueDay { on: self.on, moved: balance.saturating_sub(self.opening), posted: 0 });
-        let before = taken_by_day(&days, &self.taken_back);
-        for (on, amount) in &changed.moved {
+        days.push(ValueDay { on: self.on, net_movement: balance.saturating_sub(self.opening), posted: 0 });
+        let before = draws_by_day(&days, &self.reversals);
+        for (on, amount) in &changed.net_movement {
             change(&mut days, *on, *amount, 0);
         }
         for (on, net) in posted {
             change(&mut days, *on, 0, *net);
         }
-        let taken_back = changed.taken_back.clone();
-        let after = taken_by_day(&days, &taken_back);
-        let running = days.pop().unwrap_or(ValueDay { on: self.on, moved: 0, posted: 0 });
+        let reversals = changed.reversals.clone();
+        let after = draws_by_day(&days, &reversals);
+        let current_day = days.pop().unwrap_or(ValueDay { on: self.on, net_movement: 0, posted: 0 });
         let balance = posted.iter().fold(balance, |sum, (_, net)| sum.saturating_add(*net));
-        let opening = balance.saturating_sub(running.moved);
-        let (_, idle) = walk(&days);
+        let opening = balance.saturating_sub(current_day.net_movement);
+        let (_, idle) = cumulative_draws(&days);
         let on_days: BTreeSet<Day> = before.iter().chain(&after).map(|(on, _)| *on).collect();
-        let more =
+        let extra_earning =
             on_days.into_iter().map(|on| (on, amount_on(&after, on).saturating_sub(amount_on(&before, on))));
-        let more = more.collect();
-        let idle = idle.saturating_add(running.posted);
-        (Self { days, on: running.on, opening, idle, taken_back }, more)
+        let extra_earning = extra_earning.collect();
+        let idle = idle.saturating_add(current_day.posted);
+        (Self { days, on: current_day.on, opening, idle, reversals }, extra_earning)
     }
 
     /// A payment was taken back today, and so never was.
-    pub(crate) fn take_back(&self, balance: i128, payment: u128, back: TakenBack) -> Self {
-        let moved = vec![(self.on, back.amount), (back.paid_on, back.amount.saturating_neg())];
-        let mut taken_back = self.taken_back.clone();
-        taken_back.push((payment, back));
-        self.corrected(balance, &ValueDateChange { moved, taken_back }, &[]).0
+    pub(crate) fn reverse(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
+        let net_movement = vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
+        let mut reversals = self.reversals.clone();
+        reversals.push((payment, reversal));
+        self.corrected(balance, &ValueDateChange { net_movement, reversals }, &[]).0
     }
 
     /// What changes where something that moved counts from another day. A day to come changes today: until then the amount is no part of
     /// what counts.
     pub(crate) fn revalued(
         &self,
-        (payment, is_return): (u128, bool),
+        (payment, is_reversal): (u128, bool),
         amount: i128,
         (from, to): (Day, Day),
         today: Day,
     ) -> ValueDateChange {
-        let mut taken_back = self.taken_back.clone();
-        let less = amount.saturating_neg();
-        let Some(place) = taken_back.iter().position(|(known, _)| *known == payment) else {
+        let mut reversals = self.reversals.clone();
+        let negated = amount.saturating_neg();
+        let Some(position) = reversals.iter().position(|(id, _)| *id == payment) else {
             return ValueDateChange {
-                moved: vec![(from.min(today), less), (to.min(today), amount)],
-                taken_back,
+                net_movement: vec![(from.min(today), negated), (to.min(today), amount)],
+                reversals,
             };
         };
-        let back = taken_back[place].1;
+        let reversal = reversals[position].1;
         if to <= today {
-            let (paid_on, back_on) = if is_return { (back.paid_on, to) } else { (to, back.back_on) };
-            taken_back[place].1 = TakenBack { paid_on, back_on, ..back };
-            return ValueDateChange { moved: Vec::new(), taken_back };
+            let (paid_on, back_on) = if is_reversal { (reversal.paid_on, to) } else { (to, reversal.back_on) };
+            reversals[position].1 = TakenBack { paid_on, back_on, ..reversal };
+            return ValueDateChange { net_movement: Vec::new(), reversals };
         }
         // One of the two is still to come, so the other one counts by itself.
-        taken_back.remove(place);
-        let other = if is_return { back.paid_on } else { back.back_on };
-        ValueDateChange { moved: vec![(other, less), (today, amount)], taken_back }
+        reversals.remove(position);
+        let other = if is_reversal { reversal.paid_on } else { reversal.back_on };
+        ValueDateChange { net_movement: vec![(other, negated), (today, amount)], reversals }
     }
 
     /// What came, less what went, by the day from which it counts.
     pub(crate) fn movements(&self, balance: i128) -> impl Iterator<Item = Movement> {
-        let running = (self.on, balance.saturating_sub(self.opening));
-        let moved = self.days.iter().map(|day| (day.on, day.moved)).chain([running]);
-        let taken_back = self.taken_back.iter().flat_map(|(_, back)| {
-            [(back.paid_on, back.amount), (back.back_on, back.amount.saturating_neg())]
+        let current_day = (self.on, balance.saturating_sub(self.opening));
+        let net_movement = self.days.iter().map(|day| (day.on, day.net_movement)).chain([current_day]);
+        let reversals = self.reversals.iter().flat_map(|(_, reversal)| {
+            [(reversal.paid_on, reversal.amount), (reversal.back_on, reversal.amount.saturating_neg())]
         });
-        moved.chain(taken_back).map(|(on, amount)| Movement { on, amount, booked_on: None })
+        net_movement.chain(reversals).map(|(on, amount)| Movement { on, amount, booked_on: None })
     }
 
     /// Payments that were taken back.
-    pub(crate) fn taken_back(&self) -> Vec<TakenBack> {
-        self.taken_back.iter().map(|(_, back)| *back).collect()
+    pub(crate) fn reversals(&self) -> Vec<TakenBack> {
+        self.reversals.iter().map(|(_, reversal)| *reversal).collect()
     }
 
     /// From a checkpoint that has all of it in one piece.
@@ -266,70 +266,70 @@ impl PaidInterest {
         let (opening, idle) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
         let days = reader.list(usize::from(u16::MAX), |reader| {
             let on = reader.day()?;
-            let (moved, posted) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-            Some(ValueDay { on, moved, posted })
+            let (net_movement, posted) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
+            Some(ValueDay { on, net_movement, posted })
         })?;
-        Some(Self { days, on, opening, idle, taken_back: Vec::new() })
+        Some(Self { days, on, opening, idle, reversals: Vec::new() })
     }
 }
 
 impl Deposits {
     /// Whether it is followed what of a deposit's balance is such interest.
-    pub(crate) fn follows_interest(&self, at: u32) -> bool {
-        self.value_days.has(at)
+    pub(crate) fn tracks_paid_interest(&self, index: u32) -> bool {
+        self.value_days.contains(index)
     }
 
     /// What is known of that.
-    pub(crate) fn paid_interest(&self, at: u32) -> Option<PaidInterest> {
-        let taken_back = self.details.taken_back_of(at);
-        self.value_days.get(at).map(|paid| PaidInterest { taken_back, ..paid })
+    pub(crate) fn paid_interest(&self, index: u32) -> Option<PaidInterest> {
+        let reversals = self.details.reversals_of(index);
+        self.value_days.get(index).map(|paid| PaidInterest { reversals, ..paid })
     }
 
     /// Keeps it.
-    pub(crate) fn keep_paid_interest(&mut self, at: u32, paid: &PaidInterest) {
-        self.value_days.put(at, paid);
-        let mut taken_back = paid.taken_back.clone();
-        if !taken_back.is_empty() {
-            let first = self.value_days.first_day(at);
-            taken_back.retain(|(_, back)| Some(back.since()) >= first);
+    pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &PaidInterest) {
+        self.value_days.insert(index, paid);
+        let mut reversals = paid.reversals.clone();
+        if !reversals.is_empty() {
+            let first = self.value_days.first_day(index);
+            reversals.retain(|(_, reversal)| Some(reversal.since()) >= first);
         }
-        self.details.note_taken_back(at, &taken_back);
+        self.details.set_reversals(index, &reversals);
     }
 
     /// Changes it, if it is followed.
-    pub(crate) fn change_paid_interest(&mut self, at: u32, change: impl FnOnce(&mut PaidInterest)) -> bool {
-        let Some(mut paid) = self.paid_interest(at) else { return false };
+    pub(crate) fn update_paid_interest(&mut self, index: u32, change: impl FnOnce(&mut PaidInterest)) -> bool {
+        let Some(mut paid) = self.paid_interest(index) else { return false };
         change(&mut paid);
-        self.keep_paid_interest(at, &paid);
+        self.store_paid_interest(index, &paid);
         true
     }
 
     /// Follows it no more.
-    pub(crate) fn forget_paid_interest(&mut self, at: u32) {
-        self.value_days.remove(at);
-        self.details.note_taken_back(at, &[]);
+    pub(crate) fn remove_paid_interest(&mut self, index: u32) {
+        self.value_days.remove(index);
+        self.details.set_reversals(index, &[]);
     }
 
     /// What of a balance is interest that earns nothing.
-    pub(super) fn idle(&self, at: u32, balance: i128) -> i128 {
-        let counted = balance.saturating_sub(self.details.awaited(at));
-        self.value_days.idle(at, counted).unwrap_or_else(|| self.record(at).idle)
+    pub(super) fn idle(&self, index: u32, balance: i128) -> i128 {
+        let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
+        self.value_days.idle(index, value_dated_balance).unwrap_or_else(|| self.record(index).idle)
     }
 
     /// Brings that up to date in the record.
-    pub(crate) fn follow_idle(&mut self, at: u32, balance: i128) {
-        let idle = self.idle(at, balance);
-        if idle != self.record(at).idle {
-            self.record_mut(at).idle = idle;
+    pub(crate) fn refresh_idle(&mut self, index: u32, balance: i128) {
+        let idle = self.idle(index, balance);
+        if idle != self.record(index).idle {
+            self.record_mut(index).idle = idle;
         }
     }
 
     /// The same before the balance changes on a day: the one before may be over.
-    pub(super) fn begin_value_day(&mut self, at: u32, balance: i128, today: Day) {
-        self.follow_idle(at, balance);
-        if self.value_days.is_over(at, today) {
-            let counted = balance.saturating_sub(self.details.awaited(at));
-            self.change_paid_interest(at, |paid| paid.begin(today, counted));
+    pub(super) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
+        self.refresh_idle(index, balance);
+        if self.value_days.is_over(index, today) {
+            let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
+            self.update_paid_interest(index, |paid| paid.begin(today, value_dated_balance));
         }
     }
 }
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_that_leaves_less_takes_interest_first() {
+    fn net_outflow_draws_on_interest_first() {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
         assert_eq!(paid.idle(10_150), 150);
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_posted_on_a_day_can_go_from_the_next_one_on() {
+    fn posted_interest_can_be_drawn_from_the_next_day() {
         let mut paid = PaidInterest::new(day(1), 10_000, 0);
         paid.begin(day(31), 10_000);
         paid.post(day(31), 9_600, 100);
@@ -374,41 +374,41 @@ mod tests {
     }
 
     #[test]
-    fn what_counts_from_another_day_changes_all_days_since() {
+    fn value_date_change_recalculates_later_days() {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
         // 3,000 went, 200 of them interest; they count from before there was any, and 41 of that were too much.
         assert_eq!(paid.idle(7_200), 0);
         let change = paid.revalued((7, false), -3_000, (day(70), day(20)), day(70));
         let posted = [(day(31), -11), (day(59), -30)];
-        let (corrected, more) = paid.corrected(7_200, &change, &posted);
+        let (corrected, extra_earning) = paid.corrected(7_200, &change, &posted);
         assert_eq!(corrected.idle(7_159), 159);
-        assert_eq!((amount_on(&more, day(69)), amount_on(&more, day(70))), (0, -200));
+        assert_eq!((amount_on(&extra_earning, day(69)), amount_on(&extra_earning, day(70))), (0, -200));
         // Back again.
         let change = corrected.revalued((7, false), -3_000, (day(20), day(70)), day(70));
-        let (back, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
-        assert_eq!(back.idle(7_200), 0);
+        let (restored, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
+        assert_eq!(restored.idle(7_200), 0);
     }
 
     #[test]
-    fn once_a_payment_is_taken_back_what_follows_is_as_if_it_had_never_been() {
+    fn reversed_payment_has_no_effect_after_the_reversal() {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
         assert_eq!(paid.idle(9_900), 0, "300 went, 200 of them interest");
         paid.begin(day(72), 9_900);
         assert_eq!(paid.idle(9_850), 0, "of 50 more nothing was");
         paid.begin(day(75), 9_850);
-        let taken_back = TakenBack { paid_on: day(70), back_on: day(75), amount: -300 };
-        let mut paid = paid.take_back(10_150, 7, taken_back);
+        let reversals = TakenBack { paid_on: day(70), back_on: day(75), amount: -300 };
+        let mut paid = paid.reverse(10_150, 7, reversals);
         assert_eq!(paid.idle(10_150), 150, "as if only the 50 had gone");
         assert_eq!(paid.idle(10_050), 50, "what goes on the same day takes interest first");
-        let came: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
-        assert_eq!(came, 9_950);
+        let net_total: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
+        assert_eq!(net_total, 9_950);
         paid.begin(day(80), 10_150);
         // As if it had never gone, on the days between, too: then 200 less of these earned, and 300 more were there.
         let change = paid.revalued((7, true), 300, (day(75), day(70)), day(80));
-        let (corrected, more) = paid.corrected(10_150, &change, &[]);
-        assert_eq!([69, 70, 72, 74, 75].map(|on| amount_on(&more, day(on))), [0, -200, -150, -150, 0]);
+        let (corrected, extra_earning) = paid.corrected(10_150, &change, &[]);
+        assert_eq!([69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))), [0, -200, -150, -150, 0]);
         assert_eq!(corrected.idle(10_150), 150);
         // What is still to come does not take the payment back yet.
         let change = corrected.revalued((7, true), 300, (day(70), day(90)), day(80));

@@ -9,9 +9,9 @@ use super::register::{DepositRecord, Deposits, day};
 use fen_terms::Day;
 
 /// A month as far as a record tells it.
-fn code(month: i32) -> u8 {
-    let [code, ..] = month.to_le_bytes();
-    code
+fn month_code(month: i32) -> u8 {
+    let [month_code, ..] = month.to_le_bytes();
+    month_code
 }
 
 impl DepositRecord {
@@ -21,7 +21,7 @@ impl DepositRecord {
         (month, u16::from_le_bytes([low, high]))
     }
 
-    fn note_paid(&mut self, month: u8, count: u16) {
+    fn set_last_paid(&mut self, month: u8, count: u16) {
         let ([state, ..], [low, high]) = (self.state.to_le_bytes(), count.to_le_bytes());
         self.state = u32::from_le_bytes([state, month, low, high]);
     }
@@ -35,57 +35,57 @@ impl DepositRecord {
 
 impl Deposits {
     /// Whether payments of a deposit are counted, because they cost something.
-    pub(crate) fn charges_for_payments(&self, at: u32) -> bool {
-        !self.newest_version(at).charges.payment.is_zero()
+    pub(crate) fn charges_for_payments(&self, index: u32) -> bool {
+        !self.newest_version(index).charges.payment.is_zero()
     }
 
     /// How many payments to others are free in a month.
-    pub(crate) fn free_payments(&self, at: u32) -> u16 {
-        self.newest_version(at).charges.free_payments
+    pub(crate) fn free_payments(&self, index: u32) -> u16 {
+        self.newest_version(index).charges.free_payments
     }
 
-    fn newest_version(&self, at: u32) -> &DepositProduct {
-        let agreed = self.version(self.record(at).version);
+    fn newest_version(&self, index: u32) -> &DepositProduct {
+        let agreed = self.version(self.record(index).version);
         self.product(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 
     /// The first month of which taking a payment back restores its charge.
-    fn restores_from(&self, at: u32, today: Day) -> i32 {
-        month(day(self.record(at).from)).min(month(today).saturating_sub(1))
+    fn first_refundable_month(&self, index: u32, today: Day) -> i32 {
+        month(day(self.record(index).from)).min(month(today).saturating_sub(1))
     }
 
     /// A deposit has paid somebody else.
-    pub(crate) fn count_payment(&mut self, at: u32, today: Day) {
-        let (free, now, since) = (self.free_payments(at), month(today), self.restores_from(at, today));
-        let (last, before) = self.record(at).last_paid();
+    pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
+        let (free, current_month, since) = (self.free_payments(index), month(today), self.first_refundable_month(index, today));
+        let (last, before) = self.record(index).last_paid();
         let mut count = 1;
-        if last == code(now) {
+        if last == month_code(current_month) {
             count = before.saturating_add(1);
         } else if before > free {
-            let ago = i32::from(code(now).wrapping_sub(last));
-            self.details.note_payments(at, (now.saturating_sub(ago), before), since);
+            let months_ago = i32::from(month_code(current_month).wrapping_sub(last));
+            self.details.record_payments(index, (current_month.saturating_sub(months_ago), before), since);
         }
-        let record = self.record_mut(at);
-        record.note_paid(code(now), count);
+        let record = self.record_mut(index);
+        record.set_last_paid(month_code(current_month), count);
         if count > free {
             record.payments = record.payments.wrapping_add(1);
         }
     }
 
     /// One of a day was taken back.
-    pub(crate) fn uncount_payment(&mut self, at: u32, paid_on: Day, today: Day) {
-        let (free, paid_in) = (self.free_payments(at), month(paid_on));
-        if paid_in < self.restores_from(at, today) || paid_on < day(self.record(at).opened_on) {
+    pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
+        let (free, payment_month) = (self.free_payments(index), month(paid_on));
+        if payment_month < self.first_refundable_month(index, today) || paid_on < day(self.record(index).opened_on) {
             return;
         }
-        let (last, mut count) = self.record(at).last_paid();
-        if last == code(paid_in) {
-            self.record_mut(at).note_paid(last, count.saturating_sub(1));
+        let (last, mut count) = self.record(index).last_paid();
+        if last == month_code(payment_month) {
+            self.record_mut(index).set_last_paid(last, count.saturating_sub(1));
         } else {
-            count = self.details.uncount_payment(at, paid_in);
+            count = self.details.uncount_payment(index, payment_month);
         }
         if count > free {
-            let record = self.record_mut(at);
+            let record = self.record_mut(index);
             record.payments = record.payments.wrapping_sub(1);
         }
     }

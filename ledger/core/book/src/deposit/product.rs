@@ -45,22 +45,22 @@ pub(crate) fn month(day: Day) -> i32 {
 
 impl Charges {
     /// How many payments of a period cost something by the rules before behaviour 5, which look at all of its months together.
-    pub(crate) fn not_free(&self, months: u32, payments: u32) -> u32 {
+    pub(crate) fn chargeable_payments(&self, months: u32, payments: u32) -> u32 {
         // An account that is closed before another month begins has the free payments of one all the same.
         payments.saturating_sub(u32::from(self.free_payments).saturating_mul(months.max(1)))
     }
 
     /// What a period costs in which so many payments were not free.
-    pub(crate) fn of(&self, is_first: bool, months: u32, payments: u32) -> Amount {
+    pub(crate) fn for_period(&self, is_first: bool, months: u32, payments: u32) -> Amount {
         let times = |amount: Amount, count: u32| amount.get().saturating_mul(u128::from(count));
         let once = if is_first { self.opening.get() } else { 0 };
-        let running = times(self.monthly, months).saturating_add(times(self.payment, payments));
-        Amount::new(once.saturating_add(running))
+        let recurring = times(self.monthly, months).saturating_add(times(self.payment, payments));
+        Amount::new(once.saturating_add(recurring))
     }
 
     /// What the days from one to another cost at whose end an account was overdrawn by more than `free`, beside those that `charged`
     /// has, and counts on in there. `balances` are what stood from each day on.
-    pub(crate) fn of_overdraft(
+    pub(crate) fn overdraft_charges(
         &self,
         free: Money,
         balances: &[(Day, i128)],
@@ -81,9 +81,9 @@ impl Charges {
                 day = day.plus_days(1).unwrap_or(end);
             }
         }
-        let most =
+        let monthly_cap =
             if self.overdraft_month_max.is_zero() { u128::MAX } else { self.overdraft_month_max.get() };
-        let cost = |days: u32| self.overdraft_day.get().saturating_mul(days.into()).min(most);
+        let cost = |days: u32| self.overdraft_day.get().saturating_mul(days.into()).min(monthly_cap);
         let mut costs = 0_u128;
         for (month, days) in days {
             let before = if charged.month == month { charged.days } else { 0 };
@@ -95,7 +95,7 @@ impl Charges {
     }
 
     /// Whether more is stated than the first products could.
-    fn has_later_fields(&self) -> bool {
+    fn has_extended_fields(&self) -> bool {
         !self.overdraft_day.is_zero() || !self.overdraft_month_max.is_zero() || self.may_overdraw
     }
 }
@@ -188,7 +188,7 @@ pub fn deposit_control_account(product_id: u128, role: DepositRole) -> AccountId
 
 impl DepositProduct {
     /// Whether more is stated than the first products could.
-    pub(crate) fn has_later_fields(&self) -> bool {
-        self.charges.has_later_fields() || self.dormant_after > 0
+    pub(crate) fn has_extended_fields(&self) -> bool {
+        self.charges.has_extended_fields() || self.dormant_after > 0
     }
 }

@@ -5,7 +5,7 @@
 
 use super::accruals::Accruals;
 use super::details::DepositDetails;
-use super::noted::Noted;
+use super::up_to_date_cache::UpToDateCache;
 use super::paid_interest::PaidInterest;
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
@@ -65,7 +65,7 @@ pub struct DepositRecord {
     /// and taken back since, with a sign.
     pub(crate) payments: u32,
     /// The last day on which somebody else than the bank moved it; zero where nobody has.
-    pub(crate) moved_on: i32,
+    pub(crate) last_activity_on: i32,
     /// The day on which it is looked at whether it is dormant, or since when it is; zero where that is never.
     pub(crate) dormant_on: i32,
 }
@@ -109,7 +109,7 @@ pub struct Deposits {
     of_account: Vec<u32>,
     wakes: BTreeSet<(i32, u32)>,
     /// When deposits that are not dormant are looked at whether they are.
-    looks: BTreeSet<(i32, u32)>,
+    dormancy_checks: BTreeSet<(i32, u32)>,
     /// What goes from one to another at the end of a day.
     pub(crate) sweeps: Sweeps,
     /// What few of them have beside their records.
@@ -118,17 +118,17 @@ pub struct Deposits {
     pub(crate) value_days: ValueDays,
     /// What was earned and is not posted.
     pub(crate) accruals: Accruals,
-    noted: Noted,
+    up_to_date: UpToDateCache,
     /// From which day a transfer of a deposit counts, where that was said.
-    valued: BTreeMap<(u32, u128), i32>,
+    specified_value_date: BTreeMap<(u32, u128), i32>,
 }
 
-pub(super) fn wide(number: u32) -> usize {
+pub(super) fn to_usize(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-pub(super) fn narrow(place: usize) -> u32 {
-    u32::try_from(place).expect("a shard holds fewer than 2^32 deposits and closing balances")
+pub(super) fn to_u32(position: usize) -> u32 {
+    u32::try_from(position).expect("a shard holds fewer than 2^32 deposits and closing balances")
 }
 
 /// The day of a number that a record holds.
@@ -146,18 +146,18 @@ impl Deposits {
     /// The version of a product that is in force, and its place among all.
     pub(crate) fn product(&self, id: u128) -> Option<(u32, &DepositProduct)> {
         let found = self.versions.iter().enumerate().rev().find(|(_, product)| product.id == id);
-        found.map(|(place, product)| (narrow(place), product))
+        found.map(|(position, product)| (to_u32(position), product))
     }
 
-    pub(crate) fn version(&self, place: u32) -> &DepositProduct {
-        &self.versions[wide(place)]
+    pub(crate) fn version(&self, position: u32) -> &DepositProduct {
+        &self.versions[to_usize(position)]
     }
 
     /// Which version of its product, counted from 1.
-    pub(crate) fn version_number(&self, place: u32) -> u32 {
-        let id = self.version(place).id;
-        narrow(
-            self.versions.iter().take(wide(place).saturating_add(1)).filter(|other| other.id == id).count(),
+    pub(crate) fn version_number(&self, position: u32) -> u32 {
+        let id = self.version(position).id;
+        to_u32(
+            self.versions.iter().take(to_usize(position).saturating_add(1)).filter(|other| other.id == id).count(),
         )
     }
 
@@ -166,54 +166,54 @@ impl Deposits {
     }
 
     pub(crate) fn put(&mut self, product: DepositProduct) {
-        self.noted.forget_all();
+        self.up_to_date.invalidate_all();
         self.versions.push(product);
     }
 
     /// The place of an account's record; the last one, where it was a deposit more than once.
     pub(crate) fn of_account(&self, slot: AccountSlot) -> Option<u32> {
-        self.of_account.get(wide(slot.get())).and_then(|place| place.checked_sub(1))
+        self.of_account.get(to_usize(slot.get())).and_then(|position| position.checked_sub(1))
     }
 
-    pub(crate) fn record(&self, at: u32) -> &DepositRecord {
-        self.records.get(wide(at))
+    pub(crate) fn record(&self, index: u32) -> &DepositRecord {
+        self.records.get(to_usize(index))
     }
 
-    pub(crate) fn record_mut(&mut self, at: u32) -> &mut DepositRecord {
-        let record = self.records.get_mut(wide(at));
-        self.noted.remove(record.account);
+    pub(crate) fn record_mut(&mut self, index: u32) -> &mut DepositRecord {
+        let record = self.records.get_mut(to_usize(index));
+        self.up_to_date.remove(record.account);
         record
     }
 
     /// Whether an account's record already has all that a posting on that day leaves in it.
     #[inline]
-    pub(crate) fn has_noted(&self, slot: AccountSlot, today: Day) -> bool {
-        self.noted.has(slot, today) && self.sweeps.is_empty()
+    pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
+        self.up_to_date.has(slot, today) && self.sweeps.is_empty()
     }
 
     /// Looks ahead: what [`Deposits::has_noted`] will read.
     #[inline]
-    pub(crate) fn peek_noted(&self, slot: AccountSlot) -> u64 {
-        self.noted.peek(slot)
+    pub(crate) fn prefetch_up_to_date(&self, slot: AccountSlot) -> u64 {
+        self.up_to_date.peek(slot)
     }
 
     /// Marks a record that has all that the payments of that day leave in it.
-    pub(crate) fn note(&mut self, at: u32, today: Day) {
-        let record = self.record(at);
-        let is_all = record.since >= today.number() && record.moved_on == today.number() && record.idle <= 0;
-        if is_all && !self.follows_interest(at) && !self.is_term(at) && !self.charges_for_payments(at) {
-            self.noted.insert(record.account, today);
+    pub(crate) fn mark_up_to_date(&mut self, index: u32, today: Day) {
+        let record = self.record(index);
+        let is_current = record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
+        if is_current && !self.tracks_paid_interest(index) && !self.is_term(index) && !self.charges_for_payments(index) {
+            self.up_to_date.insert(record.account, today);
         }
     }
 
     /// Whether it was agreed how long a deposit stays.
-    pub(crate) fn is_term(&self, at: u32) -> bool {
-        self.version(self.record(at).version).terms.term.is_some()
+    pub(crate) fn is_term(&self, index: u32) -> bool {
+        self.version(self.record(index).version).terms.term.is_some()
     }
 
     /// The day on which a term deposit matures.
-    pub(crate) fn matures_on(&self, at: u32) -> Option<Day> {
-        let record = self.record(at);
+    pub(crate) fn matures_on(&self, index: u32) -> Option<Day> {
+        let record = self.record(index);
         match self.version(record.version).terms.term? {
             Term::Months(months) => day(record.opened_on).plus_months(i32::from(months)),
             Term::MaturesOn(matures_on) => Some(matures_on),
@@ -222,191 +222,191 @@ impl Deposits {
 
     /// Of payments that were counted by the older rule, which looks at all months of a period together, what is free goes.
     pub(crate) fn count_payments_by_month(&mut self) {
-        for at in 0..narrow(self.records.len()) {
-            let payments = self.record(at).payments;
+        for index in 0..to_u32(self.records.len()) {
+            let payments = self.record(index).payments;
             if payments > 0 {
-                let free = u32::from(self.free_payments(at));
-                self.record_mut(at).payments = payments.saturating_sub(free);
+                let free = u32::from(self.free_payments(index));
+                self.record_mut(index).payments = payments.saturating_sub(free);
             }
         }
     }
 
     pub(crate) fn open(&mut self, record: DepositRecord) {
-        let at = narrow(self.records.push(record));
-        self.index(at);
+        let index = to_u32(self.records.push(record));
+        self.add_to_indexes(index);
     }
 
-    fn index(&mut self, at: u32) {
-        let record = *self.record(at);
-        let slot = wide(record.account.get());
+    fn add_to_indexes(&mut self, index: u32) {
+        let record = *self.record(index);
+        let slot = to_usize(record.account.get());
         if self.of_account.len() <= slot {
             self.of_account.resize(slot.saturating_add(1), 0);
         }
-        self.of_account[slot] = at.saturating_add(1);
-        self.noted.remove(record.account);
-        self.accruals.enter(at);
+        self.of_account[slot] = index.saturating_add(1);
+        self.up_to_date.remove(record.account);
+        self.accruals.enqueue(index);
         if record.wakes_on != NEVER {
-            self.wakes.insert((record.wakes_on, at));
+            self.wakes.insert((record.wakes_on, index));
         }
         if record.dormant_on != 0 && record.state & DORMANT == 0 {
-            self.looks.insert((record.dormant_on, at));
+            self.dormancy_checks.insert((record.dormant_on, index));
         }
     }
 
     /// The first day at whose beginning something is to be swept or posted, or an account may be dormant.
     pub(crate) fn first_wake(&self) -> Option<Day> {
         let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day(*on));
-        [first(&self.wakes), first(&self.looks), self.sweeps.first_look()].into_iter().flatten().min()
+        [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()].into_iter().flatten().min()
     }
 
     /// The first deposit that may be dormant by a day; it is not looked at again before [`Deposits::look_on`] says when.
-    pub(crate) fn next_look(&mut self, by: Day) -> Option<u32> {
-        let (_, at) = *self.looks.first().filter(|(on, _)| *on <= by.number())?;
-        self.look_on(at, None);
-        Some(at)
+    pub(crate) fn next_dormancy_check(&mut self, by: Day) -> Option<u32> {
+        let (_, index) = *self.dormancy_checks.first().filter(|(on, _)| *on <= by.number())?;
+        self.set_dormancy_check(index, None);
+        Some(index)
     }
 
     /// When a deposit that is not dormant is to be looked at whether it is.
-    pub(crate) fn look_on(&mut self, at: u32, on: Option<Day>) {
-        let (before, on) = (self.record(at).dormant_on, on.map_or(0, Day::number));
+    pub(crate) fn set_dormancy_check(&mut self, index: u32, on: Option<Day>) {
+        let (before, on) = (self.record(index).dormant_on, on.map_or(0, Day::number));
         if before == on {
             return;
         }
-        self.looks.remove(&(before, at));
-        self.record_mut(at).dormant_on = on;
+        self.dormancy_checks.remove(&(before, index));
+        self.record_mut(index).dormant_on = on;
         if on != 0 {
-            self.looks.insert((on, at));
+            self.dormancy_checks.insert((on, index));
         }
     }
 
     /// The first deposit that wakes by a day; it sleeps until [`Deposits::wake_on`] says when next.
     pub(crate) fn wake(&mut self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number())?;
-        let (_, at) = self.wakes.pop_first()?;
-        self.record_mut(at).wakes_on = NEVER;
-        Some(at)
+        let (_, index) = self.wakes.pop_first()?;
+        self.record_mut(index).wakes_on = NEVER;
+        Some(index)
     }
 
     /// Looks ahead: those that wake next, by a day.
     pub(crate) fn next_to_wake(&self, by: Day) -> impl Iterator<Item = u32> {
-        self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, at)| *at)
+        self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn wake_on(&mut self, at: u32, on: Option<Day>) {
-        let before = self.record(at).wakes_on;
+    pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
+        let before = self.record(index).wakes_on;
         if before != NEVER {
-            self.wakes.remove(&(before, at));
+            self.wakes.remove(&(before, index));
         }
         let on = on.map_or(NEVER, Day::number);
-        self.record_mut(at).wakes_on = on;
+        self.record_mut(index).wakes_on = on;
         if on != NEVER {
-            self.wakes.insert((on, at));
+            self.wakes.insert((on, index));
         }
     }
 
     /// Notes what stood since [`DepositRecord::since`], before it changes on a later day.
-    pub(crate) fn note_closing(&mut self, at: u32, balance: i128, today: Day) {
-        self.begin_value_day(at, balance, today);
-        let (since, idle) = (self.record(at).since, self.not_earning(at));
+    pub(crate) fn record_closing_balance(&mut self, index: u32, balance: i128, today: Day) {
+        self.begin_value_day(index, balance, today);
+        let (since, idle) = (self.record(index).since, self.non_earning_balance(index));
         if !self.sweeps.is_empty() {
-            self.sweeps.note(at, today);
+            self.sweeps.mark_changed(index, today);
         }
         if since >= today.number() {
             return;
         }
-        self.accruals.note_move(at);
-        self.push_step(at, since, balance.saturating_sub(idle));
-        self.record_mut(at).since = today.number();
+        self.accruals.mark_changed(index);
+        self.push_step(index, since, balance.saturating_sub(idle));
+        self.record_mut(index).since = today.number();
     }
 
     /// What of a deposit's balance earns nothing today.
-    pub(crate) fn not_earning(&self, at: u32) -> i128 {
-        self.record(at).idle.saturating_add(self.details.awaited(at))
+    pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
+        self.record(index).idle.saturating_add(self.details.future_valued(index))
     }
 
     /// Every version of a product, the newest first, each with its place among all.
     pub(crate) fn versions_of(&self, id: u128) -> impl Iterator<Item = (u32, &DepositProduct)> {
         let versions = self.versions.iter().enumerate().rev().filter(move |(_, product)| product.id == id);
-        versions.map(|(place, product)| (narrow(place), product))
+        versions.map(|(position, product)| (to_u32(position), product))
     }
 
     /// Savings that are open under a product.
     pub(crate) fn savings_under(&self, id: u128) -> Vec<u32> {
-        let is_one = |at: &u32| {
-            let product = self.version(self.record(*at).version);
-            self.record(*at).is_open() && product.id == id && product.terms.term.is_none()
+        let is_match = |index: &u32| {
+            let product = self.version(self.record(*index).version);
+            self.record(*index).is_open() && product.id == id && product.terms.term.is_none()
         };
-        (0..narrow(self.records.len())).filter(is_one).collect()
+        (0..to_u32(self.records.len())).filter(is_match).collect()
     }
 
     /// Adds the youngest closing balance.
-    fn push_step(&mut self, at: u32, on: i32, balance: i128) {
-        let last_step = self.record(at).last_step;
+    fn push_step(&mut self, index: u32, on: i32, balance: i128) {
+        let last_step = self.record(index).last_step;
         let step = Step { balance, on, next: 0, reserved: 0 };
         let number = if let Some(free) = self.free.checked_sub(1) {
-            let place = self.steps.get_mut(wide(free));
-            self.free = place.next;
-            *place = step;
+            let slot = self.steps.get_mut(to_usize(free));
+            self.free = slot.next;
+            *slot = step;
             free
         } else {
-            narrow(self.steps.push(step))
+            to_u32(self.steps.push(step))
         };
-        let name = number.saturating_add(1);
+        let link = number.saturating_add(1);
         match last_step.checked_sub(1) {
-            Some(last) => self.steps.get_mut(wide(last)).next = name,
-            None => self.record_mut(at).first_step = name,
+            Some(last) => self.steps.get_mut(to_usize(last)).next = link,
+            None => self.record_mut(index).first_step = link,
         }
-        self.record_mut(at).last_step = name;
+        self.record_mut(index).last_step = link;
     }
 
     /// From which day a transfer counts, where that was said.
-    pub(crate) fn valued(&self, at: u32, transfer: TransferId) -> Option<Day> {
-        self.valued.get(&(at, transfer.get())).map(|on| day(*on))
+    pub(crate) fn specified_value_date(&self, index: u32, transfer: TransferId) -> Option<Day> {
+        self.specified_value_date.get(&(index, transfer.get())).map(|on| day(*on))
     }
 
     /// All that was said so of a deposit.
-    pub(crate) fn value_dates(&self, at: u32) -> Vec<(TransferId, Day)> {
-        let own = self.valued.range((at, 0)..=(at, u128::MAX));
-        own.map(|((_, transfer), on)| (TransferId::new(*transfer), day(*on))).collect()
+    pub(crate) fn value_dates(&self, index: u32) -> Vec<(TransferId, Day)> {
+        let entries = self.specified_value_date.range((index, 0)..=(index, u128::MAX));
+        entries.map(|((_, transfer), on)| (TransferId::new(*transfer), day(*on))).collect()
     }
 
     /// The same of all deposits, with the place of each.
     pub(crate) fn all_value_dates(&self) -> impl Iterator<Item = (u32, TransferId, Day)> {
-        self.valued.iter().map(|((at, transfer), on)| (*at, TransferId::new(*transfer), day(*on)))
+        self.specified_value_date.iter().map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day(*on)))
     }
 
-    pub(crate) fn value(&mut self, at: u32, transfer: TransferId, on: Day) {
-        self.valued.insert((at, transfer.get()), on.number());
+    pub(crate) fn set_value_date(&mut self, index: u32, transfer: TransferId, on: Day) {
+        self.specified_value_date.insert((index, transfer.get()), on.number());
     }
 
     /// Adds an amount to what stood at the end of some days that are over.
-    pub(crate) fn shift(&mut self, at: u32, (from, to): (Day, Day), amount: i128) {
+    pub(crate) fn shift(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
         if from >= to || amount == 0 {
             return;
         }
-        let since = day(self.record(at).since);
-        let mut known = self.balances(at, 0);
-        known.pop();
-        let ends = known.iter().skip(1).map(|(on, _)| *on).chain([since]);
-        let mut shifted: Vec<(Day, i128)> = Vec::with_capacity(known.len().saturating_add(2));
-        for ((on, balance), end) in known.iter().zip(ends) {
+        let since = day(self.record(index).since);
+        let mut steps = self.balances(index, 0);
+        steps.pop();
+        let ends = steps.iter().skip(1).map(|(on, _)| *on).chain([since]);
+        let mut shifted: Vec<(Day, i128)> = Vec::with_capacity(steps.len().saturating_add(2));
+        for ((on, balance), end) in steps.iter().zip(ends) {
             let (first, last) = (from.clamp(*on, end), to.clamp(*on, end));
-            for (begins, ends, more) in [(*on, first, 0), (first, last, amount), (last, end, 0)] {
+            for (begins, ends, adjustment) in [(*on, first, 0), (first, last, amount), (last, end, 0)] {
                 if begins < ends {
-                    shifted.push((begins, balance.saturating_add(more)));
+                    shifted.push((begins, balance.saturating_add(adjustment)));
                 }
             }
         }
-        self.forget_before(at, Day::MAX);
+        self.prune_steps_before(index, Day::MAX);
         for (on, balance) in shifted {
-            self.push_step(at, on.number(), balance);
+            self.push_step(index, on.number(), balance);
         }
     }
 
     /// What earned before the balance last changed.
-    pub(crate) fn last_closing(&self, at: u32) -> i128 {
-        let last = self.record(at).last_step.checked_sub(1);
-        last.map_or(0, |last| self.steps.get(wide(last)).balance)
+    pub(crate) fn last_closing(&self, index: u32) -> i128 {
+        let last = self.record(index).last_step.checked_sub(1);
+        last.map_or(0, |last| self.steps.get(to_usize(last)).balance)
     }
 
     /// Whether there are deposits, open or not.
@@ -416,43 +416,43 @@ impl Deposits {
 
     /// The place of a product's first version for savings.
     pub(crate) fn savings_of(&self, id: u128) -> u32 {
-        let is_it = |product: &DepositProduct| product.id == id && product.terms.term.is_none();
-        narrow(self.versions.iter().position(is_it).unwrap_or_default())
+        let is_match = |product: &DepositProduct| product.id == id && product.terms.term.is_none();
+        to_u32(self.versions.iter().position(is_match).unwrap_or_default())
     }
 
     /// Has all deposits enter the sums of what is earned anew.
-    pub(crate) fn count_anew(&mut self) {
+    pub(crate) fn reset_accruals(&mut self) {
         self.accruals = Accruals::default();
-        (0..narrow(self.records.len())).for_each(|at| self.accruals.enter(at));
+        (0..to_u32(self.records.len())).for_each(|index| self.accruals.enqueue(index));
     }
 
     /// What earned from each day on, up to the present balance of the account.
-    pub(crate) fn balances(&self, at: u32, present: i128) -> Vec<(Day, i128)> {
-        let record = self.record(at);
+    pub(crate) fn balances(&self, index: u32, present: i128) -> Vec<(Day, i128)> {
+        let record = self.record(index);
         let mut balances = Vec::new();
         let mut next = record.first_step;
         while let Some(number) = next.checked_sub(1) {
-            let step = self.steps.get(wide(number));
+            let step = self.steps.get(to_usize(number));
             balances.push((day(step.on), step.balance));
             next = step.next;
         }
-        let earns_nothing = self.idle(at, present).saturating_add(self.details.awaited(at));
-        balances.push((day(record.since), present.saturating_sub(earns_nothing)));
+        let non_earning = self.idle(index, present).saturating_add(self.details.future_valued(index));
+        balances.push((day(record.since), present.saturating_sub(non_earning)));
         balances
     }
 
     /// Forgets closing balances that no day from `from` on needs.
-    pub(crate) fn forget_before(&mut self, at: u32, from: Day) {
-        while let Some(first) = self.record(at).first_step.checked_sub(1) {
-            let next = self.steps.get(wide(first)).next;
+    pub(crate) fn prune_steps_before(&mut self, index: u32, from: Day) {
+        while let Some(first) = self.record(index).first_step.checked_sub(1) {
+            let next = self.steps.get(to_usize(first)).next;
             let ends =
-                next.checked_sub(1).map_or(self.record(at).since, |next| self.steps.get(wide(next)).on);
+                next.checked_sub(1).map_or(self.record(index).since, |next| self.steps.get(to_usize(next)).on);
             if ends > from.number() {
                 return;
             }
-            *self.steps.get_mut(wide(first)) = Step { next: self.free, ..Step::default() };
+            *self.steps.get_mut(to_usize(first)) = Step { next: self.free, ..Step::default() };
             self.free = first.saturating_add(1);
-            let record = self.record_mut(at);
+            let record = self.record_mut(index);
             record.first_step = next;
             if next == 0 {
                 record.last_step = 0;
@@ -471,13 +471,13 @@ impl Deposits {
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        let named = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.records.take_frozen(rest).into_iter().map(named(Table::DepositRecords)));
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.steps.take_frozen(rest).into_iter().map(named(Table::DepositSteps)));
-        let rest = pages_max.saturating_sub(pages.len());
-        pages.extend(self.value_days.table.take_frozen(rest).into_iter().map(named(Table::ValueDays)));
+        let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::DepositRecords)));
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.steps.take_frozen(remaining).into_iter().map(to_page(Table::DepositSteps)));
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.value_days.table.take_frozen(remaining).into_iter().map(to_page(Table::ValueDays)));
     }
 
     pub(crate) fn has_frozen(&self) -> bool {
@@ -490,86 +490,86 @@ impl Deposits {
         if self.is_empty() {
             return writer.bytes;
         }
-        writer.u32(narrow(self.versions.len()));
+        writer.u32(to_u32(self.versions.len()));
         self.versions.iter().for_each(|product| writer.deposit_product(product));
-        writer.u32(narrow(self.records.len()));
-        writer.u32(narrow(self.steps.len()));
+        writer.u32(to_u32(self.records.len()));
+        writer.u32(to_u32(self.steps.len()));
         writer.u32(self.free);
-        writer.u32(narrow(self.accruals.posted.len()));
+        writer.u32(to_u32(self.accruals.posted.len()));
         for (group, (payable, receivable)) in &self.accruals.posted {
             writer.u32(*group);
             writer.u128(payable.cast_unsigned());
             writer.u128(receivable.cast_unsigned());
         }
-        writer.u32(narrow(self.valued.len()));
-        for ((at, transfer), on) in &self.valued {
-            writer.u32(*at);
+        writer.u32(to_u32(self.specified_value_date.len()));
+        for ((index, transfer), on) in &self.specified_value_date {
+            writer.u32(*index);
             writer.u128(*transfer);
             writer.day(day(*on));
         }
-        self.write_later(&mut writer);
+        self.write_extensions(&mut writer);
         writer.bytes
     }
 
     /// What the first books with deposits did not know; nothing where there is none of it.
-    fn write_later(&self, writer: &mut Writer) {
-        let later = self.versions.iter().enumerate().filter(|(_, product)| product.has_later_fields());
-        let later: Vec<(usize, &DepositProduct)> = later.collect();
+    fn write_extensions(&self, writer: &mut Writer) {
+        let extended = self.versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
+        let extended: Vec<(usize, &DepositProduct)> = extended.collect();
         let value_days = self.value_days.table.len();
         let has_details = value_days > 0
             || !self.details.is_empty()
             || self.versions.iter().any(|product| product.terms.has_later_fields());
-        if later.is_empty() && self.sweeps.is_empty() && !has_details {
+        if extended.is_empty() && self.sweeps.is_empty() && !has_details {
             return;
         }
         writer.u8(if has_details { 3 } else { 1 });
-        writer.list(&later, |writer, (place, product)| {
-            writer.u32(narrow(*place));
-            writer.later_fields(product);
+        writer.list(&extended, |writer, (position, product)| {
+            writer.u32(to_u32(*position));
+            writer.extended_fields(product);
         });
         self.sweeps.write(writer);
         if has_details {
             self.details.write(writer, &self.versions);
-            self.details.write_taken_back(writer);
-            writer.u32(narrow(value_days));
+            self.details.write_reversals(writer);
+            writer.u32(to_u32(value_days));
         }
     }
 
-    fn read_later(&mut self, reader: &mut Reader<'_>, mut value_days: PackedTable) -> Option<()> {
+    fn read_extensions(&mut self, reader: &mut Reader<'_>, mut value_days: PackedTable) -> Option<()> {
         if reader.has_only_zeros() {
             return value_days.restore_len(0).then_some(());
         }
-        let form = reader.u8().filter(|form| [1, 2, 3].contains(form))?;
+        let format_version = reader.u8().filter(|format_version| [1, 2, 3].contains(format_version))?;
         let versions = &mut self.versions;
         reader.list(super::PRODUCTS_MAX, |reader| {
-            let place = wide(reader.u32()?);
-            let product = reader.later_fields(versions.get(place)?.clone())?;
-            versions[place] = product;
+            let position = to_usize(reader.u32()?);
+            let product = reader.extended_fields(versions.get(position)?.clone())?;
+            versions[position] = product;
             Some(())
         })?;
         self.sweeps = Sweeps::read(reader)?;
-        if form > 1 {
+        if format_version > 1 {
             self.details = DepositDetails::read(reader, &mut self.versions)?;
         }
         let mut len = 0;
-        if form == 3 {
-            self.details.read_taken_back(reader)?;
+        if format_version == 3 {
+            self.details.read_reversals(reader)?;
             len = reader.u32()?;
         }
-        if !value_days.restore_len(wide(len)) {
+        if !value_days.restore_len(to_usize(len)) {
             return None;
         }
         self.value_days = ValueDays::restore(value_days)?;
-        if form == 2 {
+        if format_version == 2 {
             // What each deposit's days were stood here before they had pages of their own.
             let paid = reader.map(|reader| Some((reader.u32()?, PaidInterest::read(reader)?)))?;
-            for (at, paid) in &paid {
-                self.value_days.put(*at, paid);
+            for (index, paid) in &paid {
+                self.value_days.insert(*index, paid);
             }
         }
         let deposits = self.records.len();
         let fits =
-            self.sweeps.fits(deposits) && self.details.fits(deposits) && self.value_days.fits(deposits);
+            self.sweeps.indexes_in_bounds(deposits) && self.details.has_valid_indices(deposits) && self.value_days.indexes_in_bounds(deposits);
         fits.then_some(())
     }
 
@@ -600,39 +600,39 @@ impl Deposits {
                 let (group, posted) = (reader.u32()?, (reader.u128()?, reader.u128()?));
                 deposits.accruals.posted.insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
             }
-            if !deposits.records.restore_len(wide(records)) || !deposits.steps.restore_len(wide(steps)) {
+            if !deposits.records.restore_len(to_usize(records)) || !deposits.steps.restore_len(to_usize(steps)) {
                 return None;
             }
         }
         if !deposits.versions.is_empty() {
             for _ in 0..reader.u32()? {
-                let (at, transfer, on) = (reader.u32()?, reader.u128()?, reader.day()?);
-                deposits.valued.insert((at, transfer), on.number());
+                let (index, transfer, on) = (reader.u32()?, reader.u128()?, reader.day()?);
+                deposits.specified_value_date.insert((index, transfer), on.number());
             }
-            deposits.read_later(&mut reader, value_days)?;
+            deposits.read_extensions(&mut reader, value_days)?;
         }
         let versions = deposits.versions.len();
-        if deposits.accruals.posted.keys().any(|group| wide(*group) >= versions) {
+        if deposits.accruals.posted.keys().any(|group| to_usize(*group) >= versions) {
             return None;
         }
-        let makes_sense = |record: &DepositRecord| {
-            wide(record.version) < versions && wide(record.last_step) <= deposits.steps.len()
+        let is_valid = |record: &DepositRecord| {
+            to_usize(record.version) < versions && to_usize(record.last_step) <= deposits.steps.len()
         };
-        if !deposits.records.iter().all(makes_sense) || !reader.has_only_zeros() {
+        if !deposits.records.iter().all(is_valid) || !reader.has_only_zeros() {
             return None;
         }
-        (0..narrow(deposits.records.len())).for_each(|at| deposits.index(at));
+        (0..to_u32(deposits.records.len())).for_each(|index| deposits.add_to_indexes(index));
         Some(deposits)
     }
 
     /// Hands out all that deposits are, as bytes: equal for equal books.
-    pub fn feed(&self, take: &mut dyn FnMut(&[u8])) {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.is_empty() {
             return;
         }
-        take(&self.to_bytes());
-        self.records.iter().for_each(|record| take(record.as_bytes()));
-        self.steps.iter().for_each(|step| take(step.as_bytes()));
-        self.value_days.table.iter().for_each(|record| take(record.as_bytes()));
+        sink(&self.to_bytes());
+        self.records.iter().for_each(|record| sink(record.as_bytes()));
+        self.steps.iter().for_each(|step| sink(step.as_bytes()));
+        self.value_days.table.iter().for_each(|record| sink(record.as_bytes()));
     }
 }

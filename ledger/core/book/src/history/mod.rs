@@ -2,13 +2,13 @@
 
 mod callers;
 
-use crate::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use crate::book::Book;
 use crate::deposit::product::DepositProduct;
 use crate::journal::NO_SLOT;
 use crate::loan::codes::EVENT_CODE;
 use crate::loan::command::LoanCommand;
-use crate::loan::order::{LoanAct, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::{Product, ProductId};
 use crate::non_money::{
     AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, FILE_CODE, GRANTS_CODE, LIMIT_CODE,
@@ -16,7 +16,7 @@ use crate::non_money::{
 };
 use crate::opening::LimitChange;
 use crate::payment_files::BatchOrder;
-use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Stamp};
+use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp};
 use fen_terms::Day;
 use zerocopy::IntoBytes;
 
@@ -25,13 +25,13 @@ impl Book {
         assert!(non_money.body.len() <= BODY_MAX, "a command of one event fits a non-money record");
         let timestamp = self.tail.last_transfer_stamp();
         for record in non_money.records(timestamp) {
-            self.tail.make_room();
+            self.tail.reserve_record();
             self.tail.push(&record, [NO_SLOT, NO_SLOT]);
         }
     }
 
     /// Tells that an account has a limit from now on.
-    pub(crate) fn tell_limit(&mut self, account_id: AccountId, limit: Amount, stamp: Stamp) {
+    pub(crate) fn record_limit(&mut self, account_id: AccountId, limit: Amount, timestamp: Timestamp) {
         let ledger = self.accounts.slot_of(account_id).map(|slot| self.accounts.get(slot).ledger);
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(LIMIT_CODE),
@@ -39,26 +39,26 @@ impl Book {
             about: account_id.get(),
             product_id: 0,
             day: BusinessDate::default(),
-            stamp,
+            stamp: timestamp,
             body: LimitChange { account_id, limit }.as_bytes().to_vec(),
         });
     }
 
     /// Tells that a product is in force.
-    pub(crate) fn tell_product(&mut self, product: &Product, stamp: Stamp) {
+    pub(crate) fn record_product(&mut self, product: &Product, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: product.ledger,
             about: product.id,
             product_id: product.id,
             day: BusinessDate::default(),
-            stamp,
+            stamp: timestamp,
             body: LoanCommand::PutProduct(Box::new(product.clone())).encode(),
         });
     }
 
     /// Tells of a loan event that is entered.
-    pub(crate) fn tell_order(&mut self, order: &LoanOrder, product_id: ProductId, stamp: Stamp) {
+    pub(crate) fn record_loan_event(&mut self, order: &LoanOrder, product_id: ProductId, timestamp: Timestamp) {
         let ledger = self.loans.product(product_id).map(|product| product.ledger);
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(EVENT_CODE.saturating_add(order.act.number())),
@@ -66,28 +66,28 @@ impl Book {
             about: order.loan_id,
             product_id,
             day: order.effective_on,
-            stamp,
+            stamp: timestamp,
             body: LoanCommand::Orders(vec![order.clone()]).encode(),
         });
     }
 
     /// Tells that a deposit product is in force.
-    pub(crate) fn tell_deposit_product(&mut self, product: &DepositProduct, stamp: Stamp) {
+    pub(crate) fn record_deposit_product(&mut self, product: &DepositProduct, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(DEPOSIT_PRODUCT_CODE),
             ledger: product.ledger,
             about: product.id,
             product_id: product.id,
             day: BusinessDate::default(),
-            stamp,
+            stamp: timestamp,
             body: AgreementCommand::PutProduct(Box::new(product.clone())).encode(),
         });
     }
 
     /// Tells what was agreed on an account.
-    pub(crate) fn tell_agreement(&mut self, order: &AgreementOrder, stamp: Stamp) {
-        if let AgreementAct::Receivable(receivable) = &order.act {
-            return self.tell_receivable(order, receivable.receivable_id, stamp);
+    pub(crate) fn record_agreement(&mut self, order: &AgreementOrder, timestamp: Timestamp) {
+        if let AgreementAction::Receivable(receivable) = &order.act {
+            return self.record_receivable(order, receivable.receivable_id, timestamp);
         }
         let ledger = self.accounts.slot_of(order.account_id).map(|slot| self.accounts.get(slot).ledger);
         self.write_non_money(&NonMoneyRecord {
@@ -95,33 +95,33 @@ impl Book {
             ledger: ledger.unwrap_or_default(),
             about: order.account_id.get(),
             product_id: match order.act {
-                AgreementAct::OpenDeposit { product_id, .. } => product_id,
-                AgreementAct::CloseDeposit
-                | AgreementAct::SetRule(_)
-                | AgreementAct::EndRule
-                | AgreementAct::Hold { .. }
-                | AgreementAct::Release { .. }
-                | AgreementAct::Decide(_)
-                | AgreementAct::WithdrawConsent { .. }
-                | AgreementAct::ValueTransfer { .. }
-                | AgreementAct::SetCustomer(_)
-                | AgreementAct::SetSweep(_)
-                | AgreementAct::EndSweep
-                | AgreementAct::Reactivate
-                | AgreementAct::ClosePeriod { .. }
-                | AgreementAct::ReopenPeriod { .. }
-                | AgreementAct::Receivable(_) => 0,
+                AgreementAction::OpenDeposit { product_id, .. } => product_id,
+                AgreementAction::CloseDeposit
+                | AgreementAction::SetRule(_)
+                | AgreementAction::EndRule
+                | AgreementAction::Hold { .. }
+                | AgreementAction::Release { .. }
+                | AgreementAction::Decide(_)
+                | AgreementAction::WithdrawConsent { .. }
+                | AgreementAction::ValueTransfer { .. }
+                | AgreementAction::SetCustomer(_)
+                | AgreementAction::SetSweep(_)
+                | AgreementAction::EndSweep
+                | AgreementAction::Reactivate
+                | AgreementAction::ClosePeriod { .. }
+                | AgreementAction::ReopenPeriod { .. }
+                | AgreementAction::Receivable(_) => 0,
             },
             day: BusinessDate::new(self.loans.today().number()),
-            stamp,
+            stamp: timestamp,
             body: AgreementCommand::Orders(vec![order.clone()]).encode(),
         });
     }
 
     /// Tells what happened to a claim, with its debtor and under its own id.
-    fn tell_receivable(&mut self, order: &AgreementOrder, id: u128, stamp: Stamp) {
-        let known = self.receivables.find(id).map(|at| self.receivables.claim(at));
-        let (account_id, ledger) = known.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
+    fn record_receivable(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
+        let found = self.receivables.find(id).map(|at| self.receivables.claim(at));
+        let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
         let order = AgreementOrder { account_id, ..order.clone() };
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(AGREEMENT_CODE),
@@ -129,17 +129,17 @@ impl Book {
             about: id,
             product_id: 0,
             day: BusinessDate::new(self.loans.today().number()),
-            stamp,
+            stamp: timestamp,
             body: AgreementCommand::Orders(vec![order]).encode(),
         });
     }
 
     /// Tells who may do what from here on; for a keeper of a log who judges by it. At most [`BODY_MAX`] bytes.
     pub fn tell_grants(&mut self, grants: &str) {
-        self.tell_text(GRANTS_CODE, grants);
+        self.record_text(GRANTS_CODE, grants);
     }
 
-    pub(crate) fn tell_text(&mut self, code: u16, text: &str) {
+    pub(crate) fn record_text(&mut self, code: u16, text: &str) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(code),
             ledger: LedgerCode::default(),
@@ -152,20 +152,20 @@ impl Book {
     }
 
     /// Tells that the registry of payment files took an order.
-    pub(crate) fn tell_file(&mut self, order: &BatchOrder, stamp: Stamp) {
+    pub(crate) fn record_file_command(&mut self, order: &BatchOrder, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(FILE_CODE),
             ledger: LedgerCode::default(),
             about: order.key(),
             product_id: 0,
             day: BusinessDate::default(),
-            stamp,
+            stamp: timestamp,
             body: order.encode(),
         });
     }
 
     /// A business date begins and is told; one that has begun begins no more.
-    pub(crate) fn begin_day(&mut self, day: Day, last_before: Stamp) {
+    pub(crate) fn begin_day(&mut self, day: Day, last_before: Timestamp) {
         if self.loans.days.today().is_some_and(|today| day <= today) {
             return;
         }
@@ -185,20 +185,20 @@ impl Book {
 }
 
 /// Whether a loan event is told by its transfers: it pays out, or takes a repayment.
-pub(crate) fn is_told_by_transfers(act: &LoanAct) -> bool {
-    match act {
-        LoanAct::Disburse(_) | LoanAct::Repay { .. } | LoanAct::Prepay { .. } => true,
-        LoanAct::OpenLine(_)
-        | LoanAct::Charge { .. }
-        | LoanAct::Waive { .. }
-        | LoanAct::Reverse { .. }
-        | LoanAct::Chargeback { .. }
-        | LoanAct::Refund { .. }
-        | LoanAct::Reschedule(_)
-        | LoanAct::ChargeOff
-        | LoanAct::WriteOff
-        | LoanAct::Recover { .. }
-        | LoanAct::Sell { .. } => false,
+pub(crate) fn is_recorded_as_transfers(operation: &LoanAction) -> bool {
+    match operation {
+        LoanAction::Disburse(_) | LoanAction::Repay { .. } | LoanAction::Prepay { .. } => true,
+        LoanAction::OpenLine(_)
+        | LoanAction::Charge { .. }
+        | LoanAction::Waive { .. }
+        | LoanAction::Reverse { .. }
+        | LoanAction::Chargeback { .. }
+        | LoanAction::Refund { .. }
+        | LoanAction::Reschedule(_)
+        | LoanAction::ChargeOff
+        | LoanAction::WriteOff
+        | LoanAction::Recover { .. }
+        | LoanAction::Sell { .. } => false,
     }
 }
 
@@ -208,14 +208,14 @@ mod tests {
     use crate::non_money::last_in;
 
     #[test]
-    fn a_day_that_begins_tells_which_one_is_closed() {
+    fn new_day_records_the_closed_day() {
         let mut book = Book::new();
         let day = |number| Day::from_number(number).unwrap();
-        book.begin_day(day(20_001), Stamp::new(7));
-        book.begin_day(day(20_001), Stamp::new(9));
-        let told = last_in(&book.tail().open_chunk().records).unwrap();
-        assert_eq!((told.day, told.stamp), (BusinessDate::new(20_001), Stamp::new(7)));
+        book.begin_day(day(20_001), Timestamp::new(7));
+        book.begin_day(day(20_001), Timestamp::new(9));
+        let record = last_in(&book.tail().open_chunk().records).unwrap();
+        assert_eq!((record.day, record.stamp), (BusinessDate::new(20_001), Timestamp::new(7)));
         let closed = LoanCommand::DayEnd { through: BusinessDate::new(20_000), loans_max: 0 };
-        assert_eq!(LoanCommand::decode(&told.body), Ok(closed));
+        assert_eq!(LoanCommand::decode(&record.body), Ok(closed));
     }
 }

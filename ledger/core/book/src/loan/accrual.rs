@@ -18,18 +18,18 @@ pub(crate) struct Exact {
     numerator: u128,
     denominator: u128,
     /// What comes on top of the fraction.
-    beyond: Option<BigRational>,
+    overflow: Option<BigRational>,
 }
 
 impl Default for Exact {
     fn default() -> Self {
-        Self { numerator: 0, denominator: 1, beyond: None }
+        Self { numerator: 0, denominator: 1, overflow: None }
     }
 }
 
 impl From<BigRational> for Exact {
-    fn from(figure: BigRational) -> Self {
-        Self { beyond: (!figure.is_zero()).then_some(figure), ..Self::default() }
+    fn from(value: BigRational) -> Self {
+        Self { overflow: (!value.is_zero()).then_some(value), ..Self::default() }
     }
 }
 
@@ -43,8 +43,8 @@ impl Exact {
     /// Adds another figure.
     pub(crate) fn include(&mut self, other: Self) {
         self.add_fraction(other.numerator, other.denominator);
-        if let Some(beyond) = other.beyond {
-            self.add_beyond(beyond);
+        if let Some(overflow) = other.overflow {
+            self.add_overflow(overflow);
         }
     }
 
@@ -52,7 +52,7 @@ impl Exact {
     pub(crate) fn add(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {
             Some(numerator) => self.add_fraction(numerator, factor.denominator()),
-            None => self.add_beyond(exact(sum) * factor.to_rational()),
+            None => self.add_overflow(exact(sum) * factor.to_rational()),
         }
     }
 
@@ -67,24 +67,24 @@ impl Exact {
         };
         match sum {
             Some(sum) => (self.numerator, self.denominator) = sum,
-            None => self.add_beyond(BigRational::new(numerator.into(), denominator.into())),
+            None => self.add_overflow(BigRational::new(numerator.into(), denominator.into())),
         }
     }
 
-    fn add_beyond(&mut self, figure: BigRational) {
-        self.beyond = Some(self.beyond.take().unwrap_or_else(BigRational::zero) + figure);
+    fn add_overflow(&mut self, value: BigRational) {
+        self.overflow = Some(self.overflow.take().unwrap_or_else(BigRational::zero) + value);
     }
 
     /// The same as a big rational.
     pub(crate) fn to_rational(&self) -> BigRational {
         let fraction = BigRational::new(self.numerator.into(), self.denominator.into());
-        self.beyond.iter().fold(fraction, |sum, beyond| sum + beyond)
+        self.overflow.iter().fold(fraction, |sum, overflow| sum + overflow)
     }
 
     /// As money, by the product's rule.
     pub(crate) fn round(&self, contract: &Contract) -> Money {
         let rounding = &contract.terms.rounding;
-        let small = (self.beyond.is_none())
+        let small = (self.overflow.is_none())
             .then(|| rounding.mode.divide(self.numerator, self.denominator, rounding.to))
             .flatten()
             .and_then(|money| i128::try_from(money.get()).ok());
@@ -102,14 +102,14 @@ pub(crate) fn late_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) 
     if to <= from {
         return BigRational::zero();
     }
-    let percent = ratio(rate.percent.numerator(), rate.percent.denominator()) / whole(100);
+    let percent = ratio(rate.percent.numerator(), rate.percent.denominator()) / integer(100);
     match rate.basis {
-        RateBasis::Daily => percent * whole(from.days_until(to)),
+        RateBasis::Daily => percent * integer(from.days_until(to)),
         RateBasis::Annual => match contract.terms.day_count {
             DayCount::Thirty360 | DayCount::BondBasis | DayCount::EurobondBasis => {
-                percent * whole(from.days_until(to)) / whole(360)
+                percent * integer(from.days_until(to)) / integer(360)
             }
-            DayCount::Thirty365 => percent * whole(from.days_until(to)) / whole(365),
+            DayCount::Thirty365 => percent * integer(from.days_until(to)) / integer(365),
             day_count @ (DayCount::Actual365
             | DayCount::Actual360
             | DayCount::ActualActual
@@ -135,10 +135,10 @@ pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
     let (numerator, denominator) =
         (u128::from(rate.numerator()), u128::from(rate.denominator()).saturating_mul(100));
     if let Some(hundredfold) = principal.to_amount().get().checked_mul(numerator) {
-        let whole = i128::try_from(hundredfold.div_ceil(denominator));
-        return Money::new(whole.expect("a share of money is no more than the money"));
+        let rounded = i128::try_from(hundredfold.div_ceil(denominator));
+        return Money::new(rounded.expect("a share of money is no more than the money"));
     }
-    let share = exact(principal) * ratio(rate.numerator(), rate.denominator()) / whole(100);
+    let share = exact(principal) * ratio(rate.numerator(), rate.denominator()) / integer(100);
     Money::new(share.ceil().to_integer().to_i128().expect("a share of money is no more than the money"))
 }
 
@@ -157,7 +157,7 @@ pub(crate) fn ratio(numerator: u64, denominator: u64) -> BigRational {
     BigRational::new(BigInt::from(numerator), BigInt::from(denominator))
 }
 
-fn whole(number: i32) -> BigRational {
+fn integer(number: i32) -> BigRational {
     BigRational::from_integer(BigInt::from(number))
 }
 
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn provisions_round_up_however_large_the_figures() {
+    fn provisions_round_up_for_any_amount() {
         let rate = |numerator, denominator| Percent::new(numerator, denominator).unwrap();
         assert_eq!(provision(Money::new(1_001), rate(25, 1)), Money::new(251));
         let nearly_all = rate(99_999_999_999_999_999, 1_000_000_000_000_000);

@@ -106,8 +106,8 @@ pub struct Allocation {
 impl Default for Allocation {
     fn default() -> Self {
         let mut order = [Target { age: Age::PastDue, component: Component::Penalty }; TARGETS];
-        for (place, target) in order.iter_mut().zip(Target::all()) {
-            *place = target;
+        for (entry, target) in order.iter_mut().zip(Target::all()) {
+            *entry = target;
         }
         Self { order, direction: Direction::Horizontal }
     }
@@ -153,9 +153,9 @@ mod tests {
         assert_eq!(all.len(), TARGETS);
         assert!(Allocation::new(&all, Direction::Vertical).is_some());
         assert!(Allocation::new(&all[1..], Direction::Vertical).is_none());
-        let mut twice = all.clone();
-        twice[0] = twice[1];
-        assert!(Allocation::new(&twice, Direction::Vertical).is_none());
+        let mut with_duplicate = all.clone();
+        with_duplicate[0] = with_duplicate[1];
+        assert!(Allocation::new(&with_duplicate, Direction::Vertical).is_none());
         for target in all {
             assert_eq!(Target::from_name(target.name()), Some(target));
         }

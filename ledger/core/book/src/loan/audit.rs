@@ -8,7 +8,7 @@ use super::control::{Position, Role, control_account};
 use super::loans::Loans;
 use super::money::Money;
 use super::product::ProductId;
-use super::register::{LoanSlot, wide};
+use super::register::{LoanSlot, to_usize};
 use super::unbilled::{Accruals, Unbilled};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
@@ -21,7 +21,7 @@ use std::thread;
 
 /// So many threads add loans up at most, each of them at least as many loans.
 const THREADS_MAX: usize = 8;
-const LOANS_FOR_A_THREAD: usize = 20_000;
+const LOANS_PER_THREAD_MIN: usize = 20_000;
 
 /// What the loans of a product come to.
 #[derive(Default)]
@@ -35,70 +35,70 @@ struct ProductSums {
 }
 
 impl ProductSums {
-    fn include(&mut self, more: &Self) {
-        self.posted.add(&more.posted);
-        self.exposure += more.exposure;
-        self.borrowers = self.borrowers.saturating_add(more.borrowers);
-        self.listed += more.listed;
-        self.earning.include(&more.earning);
+    fn include(&mut self, other: &Self) {
+        self.posted.add(&other.posted);
+        self.exposure += other.exposure;
+        self.borrowers = self.borrowers.saturating_add(other.borrowers);
+        self.listed += other.listed;
+        self.earning.include(&other.earning);
     }
 }
 
 impl Loans {
     /// What does not agree, in words; nothing where all is well.
     pub fn audit(&self, accounts: &Accounts) -> Vec<String> {
-        let mut faults = self.audit_sums(accounts);
-        faults.extend(self.audit_lives(accounts, 0, u32::MAX));
-        faults
+        let mut errors = self.audit_sums(accounts);
+        errors.extend(self.audit_lives(accounts, 0, u32::MAX));
+        errors
     }
 
     /// Which sums do not agree, in words; nothing where all is well. Commands wait meanwhile, so all processors help.
     pub fn audit_sums(&self, accounts: &Accounts) -> Vec<String> {
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         let mut sums = self.sums(accounts);
         for (id, shelf) in &self.products {
             let ProductSums { posted: mut sum, exposure, borrowers, listed, earning } =
                 sums.remove(id).unwrap_or_default();
             if exposure != shelf.exposure || listed != exposure || borrowers != shelf.borrowers {
-                faults.push(format!("product {id}: the exposure is not that of its loans"));
+                errors.push(format!("product {id}: the exposure is not that of its loans"));
             }
-            let kept = &shelf.accruals;
-            if (&earning.lines, earning.ahead) != (&kept.lines, kept.ahead) {
-                faults.push(format!("product {id}: what its loans earn unbilled is not in its sums"));
+            let stored = &shelf.accruals;
+            if (&earning.lines, earning.recognised_early) != (&stored.lines, stored.recognised_early) {
+                errors.push(format!("product {id}: what its loans earn unbilled is not in its sums"));
             }
-            sum[Role::InterestAccrued] += kept.posted + kept.apart;
-            sum[Role::InterestIncome] -= kept.posted + kept.apart;
+            sum[Role::InterestAccrued] += stored.posted + stored.posted_for_moved_loans;
+            sum[Role::InterestIncome] -= stored.posted + stored.posted_for_moved_loans;
             for role in Role::ALL {
-                let held = balance(accounts, *id, *role);
-                if sum[*role] != shelf.posted[*role] || held != Some(sum[*role] + shelf.settled[*role]) {
+                let control_balance = balance(accounts, *id, *role);
+                if sum[*role] != shelf.posted[*role] || control_balance != Some(sum[*role] + shelf.settled[*role]) {
                     let name = role.name();
-                    faults.push(format!(
-                        "product {id}: loans come to {:?} in {name}, the control account holds {held:?}",
+                    errors.push(format!(
+                        "product {id}: loans come to {:?} in {name}, the control account holds {control_balance:?}",
                         sum[*role]
                     ));
                 }
             }
         }
-        faults
+        errors
     }
 
     /// What the loans of each product come to.
     fn sums(&self, accounts: &Accounts) -> BTreeMap<ProductId, ProductSums> {
         let loans = self.register.len();
         let threads = thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX);
-        let share = loans.div_ceil(threads).max(LOANS_FOR_A_THREAD);
+        let loans_per_thread = loans.div_ceil(threads).max(LOANS_PER_THREAD_MIN);
         let mut sums = BTreeMap::new();
         thread::scope(|scope| {
-            let parts: Vec<_> = (0..loans)
-                .step_by(share)
+            let workers: Vec<_> = (0..loans)
+                .step_by(loans_per_thread)
                 .map(|first| {
-                    let slots = self.register.slots().skip(first).take(share);
+                    let slots = self.register.slots().skip(first).take(loans_per_thread);
                     scope.spawn(move || self.sums_of(slots, accounts))
                 })
                 .collect();
-            for part in parts {
-                for (id, more) in part.join().unwrap_or_else(|panic| resume_unwind(panic)) {
-                    sums.entry(id).or_insert_with(ProductSums::default).include(&more);
+            for worker in workers {
+                for (id, other) in worker.join().unwrap_or_else(|panic| resume_unwind(panic)) {
+                    sums.entry(id).or_insert_with(ProductSums::default).include(&other);
                 }
             }
         });
@@ -113,12 +113,12 @@ impl Loans {
         let mut sums: BTreeMap<ProductId, ProductSums> = BTreeMap::new();
         for slot in slots {
             let record = self.register.record(slot);
-            let (posted, unbilled) = self.standing(slot);
-            let sum = sums.entry(self.register.agreed(slot).product_id).or_default();
+            let (posted, unbilled) = self.posted_state(slot);
+            let sum = sums.entry(self.register.agreement(slot).product_id).or_default();
             sum.posted.add(&posted);
             sum.exposure += record.owed();
-            if !record.has_left() {
-                sum.earning.shift(&Unbilled::default(), &unbilled);
+            if !record.has_moved_away() {
+                sum.earning.replace(&Unbilled::default(), &unbilled);
             }
             // Each borrower's list counts once, with its first loan.
             if record.owed().is_positive() && self.register.is_first(slot, accounts) {
@@ -131,59 +131,59 @@ impl Loans {
     }
 
     /// The position of a loan as posted, and what it earns unbilled, without its events.
-    pub(crate) fn standing(&self, slot: LoanSlot) -> (Position, Unbilled) {
+    pub(crate) fn posted_state(&self, slot: LoanSlot) -> (Position, Unbilled) {
         if let Some(loan) = self.register.folded.get(&slot) {
             return (loan.posted, loan.unbilled.clone());
         }
         let Some(mut run) = self.register.run(slot) else { return Default::default() };
         let posted = run.position();
         // In the middle of day-end a loan may be ahead of the business date.
-        run.age_to(self.today().max(self.register.record(slot).as_of()));
+        run.advance_to(self.today().max(self.register.record(slot).as_of()));
         (posted, run.unbilled())
     }
 
     /// Which of up to `count` loans from the one at `first` on, in the order in which they were made, are not what their
     /// events come to. Folds each of them anew.
     pub fn audit_lives(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
-        let slots = self.register.slots().skip(wide(first)).take(wide(count));
+        let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         // What became of those that left, another shard's audit tells.
-        let slots = slots.filter(|slot| !self.register.record(*slot).has_left());
-        slots.filter_map(|slot| self.fault_of(slot, accounts)).collect()
+        let slots = slots.filter(|slot| !self.register.record(*slot).has_moved_away());
+        slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
     }
 
-    fn fault_of(&self, slot: LoanSlot, accounts: &Accounts) -> Option<String> {
+    fn audit_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<String> {
         let (loan, record) = (self.loan_at(slot, accounts), self.register.record(slot));
         let as_of = self.today().max(record.as_of());
-        let outlook = self.outlook_as_posted(&loan, as_of);
+        let outlook = self.evaluate_as_posted(&loan, as_of);
         let mut unbilled = loan.unbilled.clone();
         let compact = self.register.run(slot).map(|mut run| {
-            run.age_to(as_of);
+            run.advance_to(as_of);
             unbilled = run.unbilled();
             run.compact
         });
         // Newer rules have it wake on the next day: see `share_anew`.
-        let is_posted_anew_next =
-            compact.is_none() && loan.rules < Behaviour::FIFTH && self.behaviour >= Behaviour::FIFTH;
-        let is_right = outlook.as_ref().is_ok_and(|outlook| {
+        let is_repost_pending =
+            compact.is_none() && loan.behaviour < Behaviour::FIFTH && self.behaviour >= Behaviour::FIFTH;
+        let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
             outlook.position == loan.posted
-                && (outlook.wakes_on == record.wakes_on() || is_posted_anew_next)
+                && (outlook.wakes_on == record.wakes_on() || is_repost_pending)
                 && outlook.compact == compact
         });
-        if !is_right {
+        if !is_consistent {
             return Some(format!("loan {}: its events come to another position than is posted", loan.id));
         }
-        let earns_alike = outlook.is_ok_and(|outlook| earn_alike(&outlook.unbilled, &unbilled, as_of));
-        let words = || format!("loan {}: its events earn otherwise than its product's sums say", loan.id);
-        (!earns_alike).then(words)
+        let accrual_matches = outlook.is_ok_and(|outlook| same_accrual(&outlook.unbilled, &unbilled, as_of));
+        let message = || format!("loan {}: its events earn otherwise than its product's sums say", loan.id);
+        (!accrual_matches).then(message)
     }
 }
 
 /// Whether two ways of saying what a loan earns unbilled come to the same on each of two days: their lines may differ.
-fn earn_alike(one: &Unbilled, other: &Unbilled, as_of: Day) -> bool {
+fn same_accrual(one: &Unbilled, other: &Unbilled, as_of: Day) -> bool {
     let mut difference = Accruals::default();
-    difference.shift(one, other);
-    let is_nothing = |days| difference.exactly(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
-    difference.is_idle() || [1, 11].into_iter().all(is_nothing)
+    difference.replace(one, other);
+    let is_zero_after = |days| difference.exact_as_of(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
+    difference.is_idle() || [1, 11].into_iter().all(is_zero_after)
 }
 
 /// Debits less credits of a control account, whose turnover knows no bound of a single loan's.

@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn classes_and_stages_begin_where_they_say() {
+    fn classes_and_stages_start_at_their_thresholds() {
         let classes = Classes::default();
         for (days, class, stage) in [
             (0, Class::Normal, 1),

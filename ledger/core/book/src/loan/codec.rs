@@ -6,8 +6,8 @@ use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use super::event::ChargeKind;
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
-use super::order::{Facts, LoanAct, LoanOrder, Opening, Reschedule};
-use super::product::{LineKind, StatedTerms};
+use super::order::{Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use super::product::{LineKind, SpecifiedTerms};
 use crate::codec::{Reader, Writer, choices};
 use crate::quantity::Amount;
 use fen_terms::{
@@ -32,7 +32,7 @@ choices! {
 }
 
 /// Choices that are stored by their place among all.
-macro_rules! placed {
+macro_rules! indexed_choices {
     ($($name:ident: $choice:ty;)*) => {
         impl Writer {
             $(pub(crate) fn $name(&mut self, value: $choice) {
@@ -48,7 +48,7 @@ macro_rules! placed {
     };
 }
 
-placed! {
+indexed_choices! {
     in_advance: InAdvance;
     direction: Direction;
     prepayment: Prepayment;
@@ -79,7 +79,7 @@ impl Writer {
     fn rounding(&mut self, value: Rounding) {
         self.rounding_mode(value.mode);
         self.u128(value.to.get());
-        self.maybe(value.instalment_to, |writer, unit| writer.u128(unit.get()));
+        self.optional(value.instalment_to, |writer, unit| writer.u128(unit.get()));
     }
 
     fn grace(&mut self, value: Grace) {
@@ -88,25 +88,25 @@ impl Writer {
         self.u16(value.interest_free);
     }
 
-    pub(crate) fn terms(&mut self, terms: &StatedTerms) {
-        self.maybe(terms.rate, Self::rate);
-        self.maybe(terms.periods, Self::u16);
-        self.maybe(terms.period, Self::period);
-        self.maybe(terms.first_due_on, Self::day);
-        self.maybe(terms.due_dates.as_deref(), |writer, days| {
+    pub(crate) fn terms(&mut self, terms: &SpecifiedTerms) {
+        self.optional(terms.rate, Self::rate);
+        self.optional(terms.periods, Self::u16);
+        self.optional(terms.period, Self::period);
+        self.optional(terms.first_due_on, Self::day);
+        self.optional(terms.due_dates.as_deref(), |writer, days| {
             // More days than a loan may have are refused as none are; so every order fits the log, and has its answer there.
             let days = if days.len() > usize::from(PERIODS_MAX) { &[] } else { days };
             writer.list(days, |writer, day| writer.day(*day));
         });
-        self.maybe(terms.amortisation, Self::amortisation);
-        self.maybe(terms.interest, Self::interest);
-        self.maybe(terms.accrual, Self::accrual);
-        self.maybe(terms.day_count, Self::day_count);
-        self.maybe(terms.rounding, Self::rounding);
-        self.maybe(terms.down_payment, Self::percent);
-        self.maybe(terms.flat_base, Self::flat_base);
-        self.maybe(terms.grace, Self::grace);
-        self.maybe(terms.later_draws, Self::later_draws);
+        self.optional(terms.amortisation, Self::amortisation);
+        self.optional(terms.interest, Self::interest);
+        self.optional(terms.accrual, Self::accrual);
+        self.optional(terms.day_count, Self::day_count);
+        self.optional(terms.rounding, Self::rounding);
+        self.optional(terms.down_payment, Self::percent);
+        self.optional(terms.flat_base, Self::flat_base);
+        self.optional(terms.grace, Self::grace);
+        self.optional(terms.later_draws, Self::later_draws);
     }
 
     fn opening(&mut self, opening: &Opening) {
@@ -130,45 +130,45 @@ impl Writer {
         self.date(order.effective_on);
         self.u16(order.act.number());
         match &order.act {
-            LoanAct::OpenLine(opening) | LoanAct::Disburse(opening) => self.opening(opening),
-            LoanAct::Repay { account_id, amount, in_advance } => {
+            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
+            LoanAction::Repay { account_id, amount, in_advance } => {
                 self.u128(account_id.get());
                 self.amount(*amount);
-                self.maybe(*in_advance, Self::in_advance);
+                self.optional(*in_advance, Self::in_advance);
             }
-            LoanAct::Prepay { account_id, amount }
-            | LoanAct::Chargeback { account_id, amount }
-            | LoanAct::Refund { account_id, amount }
-            | LoanAct::Recover { account_id, amount } => {
+            LoanAction::Prepay { account_id, amount }
+            | LoanAction::Chargeback { account_id, amount }
+            | LoanAction::Refund { account_id, amount }
+            | LoanAction::Recover { account_id, amount } => {
                 self.u128(account_id.get());
                 self.amount(*amount);
             }
-            LoanAct::Charge { kind, amount, due_on } => {
+            LoanAction::Charge { kind, amount, due_on } => {
                 self.charge_kind(*kind);
                 self.amount(*amount);
                 self.date(*due_on);
             }
-            LoanAct::Waive { event_id, forgive } => {
+            LoanAction::Waive { event_id, forgive } => {
                 self.u128(*event_id);
-                self.maybe(*forgive, |writer, (kind, amount)| {
+                self.optional(*forgive, |writer, (kind, amount)| {
                     writer.charge_kind(kind);
                     writer.amount(amount);
                 });
             }
-            LoanAct::Reverse { event_id } => self.u128(*event_id),
-            LoanAct::Reschedule(change) => {
-                self.maybe(change.shift, |writer, (from, to)| {
+            LoanAction::Reverse { event_id } => self.u128(*event_id),
+            LoanAction::Reschedule(change) => {
+                self.optional(change.shift, |writer, (from, to)| {
                     writer.date(from);
                     writer.date(to);
                 });
-                self.maybe(change.rate, Self::percent);
-                self.maybe(change.periods, Self::u16);
-                self.maybe(change.first_due_on, Self::date);
-                self.maybe(change.period, Self::period);
+                self.optional(change.rate, Self::percent);
+                self.optional(change.periods, Self::u16);
+                self.optional(change.first_due_on, Self::date);
+                self.optional(change.period, Self::period);
                 self.flag(change.is_reamortisation);
             }
-            LoanAct::ChargeOff | LoanAct::WriteOff => {}
-            LoanAct::Sell { owner } => self.u128(*owner),
+            LoanAction::ChargeOff | LoanAction::WriteOff => {}
+            LoanAction::Sell { owner } => self.u128(*owner),
         }
     }
 }
@@ -190,7 +190,7 @@ impl Reader<'_> {
 
     fn rounding(&mut self) -> Option<Rounding> {
         let (mode, to) = (self.rounding_mode()?, fen_terms::Money::new(self.u128()?));
-        let instalment_to = self.maybe(Self::u128)?.map(fen_terms::Money::new);
+        let instalment_to = self.optional(Self::u128)?.map(fen_terms::Money::new);
         Some(Rounding { mode, to, instalment_to })
     }
 
@@ -198,22 +198,22 @@ impl Reader<'_> {
         Some(Grace { principal: self.u16()?, interest: self.u16()?, interest_free: self.u16()? })
     }
 
-    pub(crate) fn terms(&mut self) -> Option<StatedTerms> {
-        Some(StatedTerms {
-            rate: self.maybe(Self::rate)?,
-            periods: self.maybe(Self::u16)?,
-            period: self.maybe(Self::period)?,
-            first_due_on: self.maybe(Self::day)?,
-            due_dates: self.maybe(|reader| reader.list(usize::from(PERIODS_MAX), Self::day))?,
-            amortisation: self.maybe(Self::amortisation)?,
-            interest: self.maybe(Self::interest)?,
-            accrual: self.maybe(Self::accrual)?,
-            day_count: self.maybe(Self::day_count)?,
-            rounding: self.maybe(Self::rounding)?,
-            down_payment: self.maybe(Self::percent)?,
-            flat_base: self.maybe(Self::flat_base)?,
-            grace: self.maybe(Self::grace)?,
-            later_draws: self.maybe(Self::later_draws)?,
+    pub(crate) fn terms(&mut self) -> Option<SpecifiedTerms> {
+        Some(SpecifiedTerms {
+            rate: self.optional(Self::rate)?,
+            periods: self.optional(Self::u16)?,
+            period: self.optional(Self::period)?,
+            first_due_on: self.optional(Self::day)?,
+            due_dates: self.optional(|reader| reader.list(usize::from(PERIODS_MAX), Self::day))?,
+            amortisation: self.optional(Self::amortisation)?,
+            interest: self.optional(Self::interest)?,
+            accrual: self.optional(Self::accrual)?,
+            day_count: self.optional(Self::day_count)?,
+            rounding: self.optional(Self::rounding)?,
+            down_payment: self.optional(Self::percent)?,
+            flat_base: self.optional(Self::flat_base)?,
+            grace: self.optional(Self::grace)?,
+            later_draws: self.optional(Self::later_draws)?,
         })
     }
 
@@ -237,56 +237,56 @@ impl Reader<'_> {
     pub(crate) fn order(&mut self) -> Option<LoanOrder> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
-        Some(LoanOrder { id, loan_id, effective_on, act: self.act(number)? })
+        Some(LoanOrder { id, loan_id, effective_on, act: self.operation(number)? })
     }
 
     /// The id of an order, and of the event that it takes back; the rest is read and not kept.
     pub(crate) fn order_ids(&mut self) -> Option<(u128, Option<u128>)> {
         let (id, _loan_id, _effective_on) = (self.u128()?, self.u128()?, self.date()?);
-        let taken_back = match self.u16()? {
+        let reversed_id = match self.u16()? {
             // Most are these; in a box, they would cost twice as much.
             OPEN_LINE | DISBURSE => {
                 drop(self.opening()?);
                 None
             }
             number => {
-                let act = self.act(number)?;
-                if let LoanAct::Reverse { event_id } = act { Some(event_id) } else { None }
+                let operation = self.operation(number)?;
+                if let LoanAction::Reverse { event_id } = operation { Some(event_id) } else { None }
             }
         };
-        Some((id, taken_back))
+        Some((id, reversed_id))
     }
 
-    fn act(&mut self, number: u16) -> Option<LoanAct> {
+    fn operation(&mut self, number: u16) -> Option<LoanAction> {
         Some(match number {
-            OPEN_LINE => LoanAct::OpenLine(Box::new(self.opening()?)),
-            DISBURSE => LoanAct::Disburse(Box::new(self.opening()?)),
-            3 => LoanAct::Repay {
+            OPEN_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
+            DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
+            3 => LoanAction::Repay {
                 account_id: self.account()?,
                 amount: self.amount()?,
-                in_advance: self.maybe(Self::in_advance)?,
+                in_advance: self.optional(Self::in_advance)?,
             },
-            4 => LoanAct::Prepay { account_id: self.account()?, amount: self.amount()? },
-            5 => LoanAct::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? },
-            6 => LoanAct::Waive {
+            4 => LoanAction::Prepay { account_id: self.account()?, amount: self.amount()? },
+            5 => LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? },
+            6 => LoanAction::Waive {
                 event_id: self.u128()?,
-                forgive: self.maybe(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,
+                forgive: self.optional(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,
             },
-            7 => LoanAct::Reverse { event_id: self.u128()? },
-            8 => LoanAct::Chargeback { account_id: self.account()?, amount: self.amount()? },
-            9 => LoanAct::Refund { account_id: self.account()?, amount: self.amount()? },
-            10 => LoanAct::Reschedule(Reschedule {
-                shift: self.maybe(|reader| Some((reader.date()?, reader.date()?)))?,
-                rate: self.maybe(Self::percent)?,
-                periods: self.maybe(Self::u16)?,
-                first_due_on: self.maybe(Self::date)?,
-                period: self.maybe(Self::period)?,
+            7 => LoanAction::Reverse { event_id: self.u128()? },
+            8 => LoanAction::Chargeback { account_id: self.account()?, amount: self.amount()? },
+            9 => LoanAction::Refund { account_id: self.account()?, amount: self.amount()? },
+            10 => LoanAction::Reschedule(Reschedule {
+                shift: self.optional(|reader| Some((reader.date()?, reader.date()?)))?,
+                rate: self.optional(Self::percent)?,
+                periods: self.optional(Self::u16)?,
+                first_due_on: self.optional(Self::date)?,
+                period: self.optional(Self::period)?,
                 is_reamortisation: self.flag()?,
             }),
-            11 => LoanAct::ChargeOff,
-            12 => LoanAct::WriteOff,
-            13 => LoanAct::Recover { account_id: self.account()?, amount: self.amount()? },
-            14 => LoanAct::Sell { owner: self.u128()? },
+            11 => LoanAction::ChargeOff,
+            12 => LoanAction::WriteOff,
+            13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
+            14 => LoanAction::Sell { owner: self.u128()? },
             _ => return None,
         })
     }

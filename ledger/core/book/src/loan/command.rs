@@ -3,7 +3,7 @@
 //! The bytes are a kind, a count, and then each order's fields in turn, little-endian, optional ones behind a byte that
 //! says whether they are there. What decodes is exactly what encodes: no spare bits, no trailing bytes.
 
-use super::day_end::{DayEndReply, STAMPS_PER_CHUNK};
+use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
 use super::order::LoanOrder;
 use super::product::Product;
 use super::product_status::ProductStatus;
@@ -20,12 +20,12 @@ const KIND_ORDERS: u8 = 2;
 const KIND_DAY_END: u8 = 3;
 
 /// How many stamps a product takes: one for each control account.
-const STAMPS_PER_PRODUCT: usize = 32;
+const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
-const _: () = assert!(super::control::ROLES <= STAMPS_PER_PRODUCT, "each control account has its stamp");
+const _: () = assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its stamp");
 
 /// How many stamps each loan event takes: one for each transfer that it can come to.
-pub const STAMPS_PER_EVENT: u64 = 32;
+pub const TIMESTAMPS_PER_EVENT: u64 = 32;
 
 const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than it has stamps");
 
@@ -99,7 +99,7 @@ impl LoanCommand {
     /// # Errors
     /// In words, where they are none of this release.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| unknown(body))
+        Self::read(body).ok_or_else(|| decode_error(body))
     }
 
     fn read(body: &[u8]) -> Option<Self> {
@@ -123,9 +123,9 @@ impl LoanCommand {
     /// # Errors
     /// As [`LoanCommand::decode`].
     pub fn check(body: &[u8]) -> Result<(), String> {
-        let is_known =
+        let is_valid =
             Orders::of(body).map_or_else(|| Self::read(body).is_some(), |orders| orders.ids().is_some());
-        if is_known { Ok(()) } else { Err(unknown(body)) }
+        if is_valid { Ok(()) } else { Err(decode_error(body)) }
     }
 
     /// How many orders some bytes hold, and how many stamps those take; nothing where they are no command.
@@ -133,12 +133,12 @@ impl LoanCommand {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let stamps = match kind {
-            KIND_PRODUCT => STAMPS_PER_PRODUCT,
-            KIND_DAY_END => STAMPS_PER_CHUNK,
-            _ => usize::try_from(STAMPS_PER_EVENT).unwrap_or(usize::MAX),
+        let timestamps = match kind {
+            KIND_PRODUCT => TIMESTAMPS_PER_PRODUCT,
+            KIND_DAY_END => TIMESTAMPS_PER_CHUNK,
+            _ => usize::try_from(TIMESTAMPS_PER_EVENT).unwrap_or(usize::MAX),
         };
-        (count, count.saturating_mul(stamps))
+        (count, count.saturating_mul(timestamps))
     }
 
     /// The transfer ids that clients chose in some bytes.
@@ -147,41 +147,41 @@ impl LoanCommand {
     }
 }
 
-fn unknown(body: &[u8]) -> String {
+fn decode_error(body: &[u8]) -> String {
     format!("{} bytes are not a loan command of this release", body.len())
 }
 
 /// The orders of a command, made one after the other as they are asked for.
 pub(crate) struct Orders<'a> {
     reader: Reader<'a>,
-    left: u32,
+    remaining: u32,
 }
 
 impl<'a> Orders<'a> {
     /// Those of some bytes; nothing where these are another command, or none.
     pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader::new(body);
-        let (kind, left) = (reader.u8()?, reader.u32()?);
-        (kind == KIND_ORDERS && usize::try_from(left).ok()? <= ORDERS_MAX).then_some(Self { reader, left })
+        let (kind, remaining) = (reader.u8()?, reader.u32()?);
+        (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX).then_some(Self { reader, remaining })
     }
 
     /// How many are to come.
-    pub(crate) fn left(&self) -> u32 {
-        self.left
+    pub(crate) fn remaining(&self) -> u32 {
+        self.remaining
     }
 
     /// Whether all were read, and nothing is behind them.
     pub(crate) fn is_at_end(&self) -> bool {
-        self.left == 0 && self.reader.is_at_end()
+        self.remaining == 0 && self.reader.is_at_end()
     }
 
     /// The ids of all, and of events that they take back; nothing where one of them can't be read.
     fn ids(mut self) -> Option<Vec<TransferId>> {
-        let mut ids = Vec::with_capacity(usize::try_from(self.left).unwrap_or(0));
-        for _ in 0..self.left {
-            let (id, taken_back) = self.reader.order_ids()?;
+        let mut ids = Vec::with_capacity(usize::try_from(self.remaining).unwrap_or(0));
+        for _ in 0..self.remaining {
+            let (id, reversed_id) = self.reader.order_ids()?;
             ids.push(TransferId::new(id));
-            ids.extend(taken_back.map(TransferId::new));
+            ids.extend(reversed_id.map(TransferId::new));
         }
         self.reader.is_at_end().then_some(ids)
     }
@@ -192,9 +192,13 @@ impl Iterator for Orders<'_> {
 
     /// Nothing more either where one can't be read; see [`Orders::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
-        let left = self.left.checked_sub(1)?;
+        let remaining = self.remaining.checked_sub(1)?;
         let order = self.reader.order()?;
-        self.left = left;
+        self.remaining = remaining;
         Some(order)
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};

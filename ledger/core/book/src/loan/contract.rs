@@ -3,7 +3,7 @@
 use super::allocation::{Allocation, InAdvance};
 use super::fees::Fees;
 use super::holidays::Holidays;
-use super::life::{from_terms, to_terms};
+use super::lifecycle::{from_terms, to_terms};
 use super::money::{Money, Parts};
 use super::subsidy::Subsidy;
 use crate::behaviour::Behaviour;

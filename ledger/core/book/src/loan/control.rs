@@ -79,8 +79,8 @@ const _: () = assert!(Role::ALL.len() == ROLES && ROLES == 19 + FUNDERS_MAX, "ea
 
 impl Role {
     /// The account of the funder at a place of the product's list.
-    pub fn funder(place: usize) -> Option<Self> {
-        if place < FUNDERS_MAX { Self::ALL.get(place.checked_add(16)?).copied() } else { None }
+    pub fn funder(index: usize) -> Option<Self> {
+        if index < FUNDERS_MAX { Self::ALL.get(index.checked_add(16)?).copied() } else { None }
     }
 }
 
@@ -107,7 +107,7 @@ pub fn control_account(product: ProductId, role: Role) -> AccountId {
 /// The part that names a product in the id of what would be its control account, whether there is such a product or
 /// not.
 #[inline]
-pub(crate) fn controlled(account: AccountId) -> Option<u64> {
+pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
     let id = account.get();
     if id >> 64 != ONES {
         return None;
@@ -120,10 +120,10 @@ pub(crate) fn controlled(account: AccountId) -> Option<u64> {
 /// The product and the role of a control account that says how an outside party stands with the bank: a funder, who
 /// subsidises interest or makes losses good, who buys loans. What it owes or is owed, money settles.
 #[inline]
-pub(crate) fn settled_by_money(account: AccountId) -> Option<(u64, Role)> {
-    let product = controlled(account)?;
+pub(crate) fn counterparty_control(account: AccountId) -> Option<(u64, Role)> {
+    let product = control_product_bits(account)?;
     let role = Role::ALL.get(usize::try_from(account.get() & 0xff).ok()?)?;
-    let is_of_a_party = matches!(
+    let is_counterparty_role = matches!(
         role,
         Role::Funder0
             | Role::Funder1
@@ -137,7 +137,7 @@ pub(crate) fn settled_by_money(account: AccountId) -> Option<(u64, Role)> {
             | Role::CompensationReceivable
             | Role::Sold
     );
-    is_of_a_party.then_some((product, *role))
+    is_counterparty_role.then_some((product, *role))
 }
 
 /// What a loan, or all loans of a product, come to in each control account: debits positive, credits negative.
@@ -227,12 +227,12 @@ pub(crate) struct Leg {
 
 /// Roles that an accountant books against each other: a provision is made from its expense, and interest that was accrued
 /// is income.
-const PAIRS: [(Role, Role); 2] =
+const ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
 /// Since the fifth behaviour also income that is suspended, or no more.
-const PAIRS_FIFTH: [(Role, Role); 4] =
-    [PAIRS[0], PAIRS[1], (Role::InterestIncome, Role::Suspense), (Role::PenaltyIncome, Role::Suspense)];
+const ROLE_PAIRS_V5: [(Role, Role); 4] =
+    [ROLE_PAIRS[0], ROLE_PAIRS[1], (Role::InterestIncome, Role::Suspense), (Role::PenaltyIncome, Role::Suspense)];
 
 /// Writes the transfers that bring a change about, so that equal changes are posted alike everywhere: what belongs together
 /// by itself, and before it all else as [`legs_by_role`] pairs it.
@@ -242,27 +242,27 @@ const PAIRS_FIFTH: [(Role, Role); 4] =
 pub(crate) fn legs(
     slots: &ControlSlots,
     change: &Position,
-    outside: Option<(AccountSlot, Money)>,
+    external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
-    legs_with(PAIRS_FIFTH, slots, change, outside, legs);
+    legs_with(ROLE_PAIRS_V5, slots, change, external, legs);
 }
 
 /// The same by the rules of the second to the fourth behaviour.
-pub(crate) fn legs_before_fifth(
+pub(crate) fn legs_before_v5(
     slots: &ControlSlots,
     change: &Position,
-    outside: Option<(AccountSlot, Money)>,
+    external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
-    legs_with(PAIRS, slots, change, outside, legs);
+    legs_with(ROLE_PAIRS, slots, change, external, legs);
 }
 
 fn legs_with<const COUNT: usize>(
     pairs: [(Role, Role); COUNT],
     slots: &ControlSlots,
     change: &Position,
-    outside: Option<(AccountSlot, Money)>,
+    external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
     let mut rest = *change;
@@ -278,7 +278,7 @@ fn legs_with<const COUNT: usize>(
         let slot = |role: Role| slots[usize::from(role.number())];
         Some(Leg { debit: slot(debited), credit: slot(credited), amount })
     });
-    legs_by_role(slots, &rest, outside, legs);
+    legs_by_role(slots, &rest, external, legs);
     legs.extend(pairs.into_iter().flatten());
 }
 
@@ -289,26 +289,26 @@ fn legs_with<const COUNT: usize>(
 pub(crate) fn legs_by_role(
     slots: &ControlSlots,
     change: &Position,
-    outside: Option<(AccountSlot, Money)>,
+    external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
-    let outside_money = outside.map_or(Money::ZERO, |(_, money)| money);
-    assert!((change.sum() + outside_money).is_zero(), "a loan's postings balance");
+    let external_amount = external.map_or(Money::ZERO, |(_, money)| money);
+    assert!((change.sum() + external_amount).is_zero(), "a loan's postings balance");
     legs.clear();
     let sides = || {
         let of_role = |role: Role| (slots[usize::from(role.number())], change[role]);
-        let sides = outside.into_iter().chain(roles_of(change.touched).map(of_role));
+        let sides = external.into_iter().chain(roles_of(change.touched).map(of_role));
         sides.filter(|(_, money)| !money.is_zero())
     };
     let mut debits = sides().filter(|(_, money)| money.is_positive());
     let mut credits = sides().filter(|(_, money)| !money.is_positive());
     let (mut debit, mut credit) = (debits.next(), credits.next());
-    while let (Some((debited, owed)), Some((credited, given))) = (debit, credit) {
-        let amount = owed.min(-given);
+    while let (Some((debited, debit_left)), Some((credited, credit_left))) = (debit, credit) {
+        let amount = debit_left.min(-credit_left);
         legs.push(Leg { debit: debited, credit: credited, amount });
-        let (owed, given) = (owed - amount, given + amount);
-        debit = if owed.is_zero() { debits.next() } else { Some((debited, owed)) };
-        credit = if given.is_zero() { credits.next() } else { Some((credited, given)) };
+        let (debit_left, credit_left) = (debit_left - amount, credit_left + amount);
+        debit = if debit_left.is_zero() { debits.next() } else { Some((debited, debit_left)) };
+        credit = if credit_left.is_zero() { credits.next() } else { Some((credited, credit_left)) };
     }
 }
 
@@ -317,22 +317,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_tell_products_and_roles_apart() {
+    fn ids_distinguish_products_and_roles() {
         let principal = control_account(7, Role::Principal).get();
         assert_eq!(principal >> 64, u128::from(u64::MAX));
         assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);
         assert_ne!(product_bits(u128::MAX - 1), product_bits(u128::MAX - 2));
         assert_eq!(product_bits(u128::MAX - 1) >> 55, 1, "hashed ids keep apart from plain ones");
-        for (place, role) in Role::ALL.iter().enumerate() {
-            assert_eq!(usize::from(role.number()), place);
+        for (index, role) in Role::ALL.iter().enumerate() {
+            assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {
-                assert_eq!(controlled(control_account(product, *role)), Some(product_bits(product)));
+                assert_eq!(control_product_bits(control_account(product, *role)), Some(product_bits(product)));
             }
         }
     }
 
     #[test]
-    fn a_change_is_posted_in_as_few_transfers_as_pairs_allow() {
+    fn change_is_posted_in_fewest_transfers() {
         let mut change = Position::default();
         change[Role::Principal] = Money::new(-90);
         change[Role::InterestReceivable] = Money::new(-10);
@@ -340,8 +340,8 @@ mod tests {
         let slots = core::array::from_fn(|role| AccountSlot::new(u32::try_from(role).unwrap()));
         let mut pairs = Vec::new();
         legs(&slots, &change, Some((borrower, Money::new(100))), &mut pairs);
-        let told: Vec<(u32, i128)> = pairs.iter().map(|leg| (leg.credit.get(), leg.amount.get())).collect();
-        assert_eq!(told, [(0, 90), (1, 10)]);
+        let actual: Vec<(u32, i128)> = pairs.iter().map(|leg| (leg.credit.get(), leg.amount.get())).collect();
+        assert_eq!(actual, [(0, 90), (1, 10)]);
         assert!(pairs.iter().all(|leg| leg.debit == borrower));
     }
 
@@ -361,9 +361,9 @@ mod tests {
         let mut pairs = Vec::new();
         legs(&slots, &change, None, &mut pairs);
         let role = |slot: AccountSlot| Role::ALL[usize::try_from(slot.get()).unwrap()];
-        let told = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
+        let actual = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
         assert_eq!(
-            told.collect::<Vec<_>>(),
+            actual.collect::<Vec<_>>(),
             [
                 (Role::WrittenOff, Role::Principal, 900),
                 (Role::WrittenOff, Role::InterestReceivable, 30),
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_off_is_posted_in_entries_that_an_accountant_books() {
+    fn write_off_is_posted_as_conventional_entries() {
         let mut change = Position::default();
         for (role, amount) in [
             (Role::Principal, -2_763_454),
@@ -389,9 +389,9 @@ mod tests {
         let mut pairs = Vec::new();
         legs(&slots, &change, None, &mut pairs);
         let role = |slot: AccountSlot| Role::ALL[usize::try_from(slot.get()).unwrap()];
-        let told = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
+        let actual = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
         assert_eq!(
-            told.collect::<Vec<_>>(),
+            actual.collect::<Vec<_>>(),
             [
                 (Role::WrittenOff, Role::Principal, 2_763_454),
                 (Role::InterestIncome, Role::InterestAccrued, 10_697),

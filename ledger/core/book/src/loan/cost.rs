@@ -4,7 +4,7 @@
 //! no part of what was agreed. A change of the schedule is, and so is a fee that was charged and not forgiven.
 
 use super::event::{ChargeKind, Event, EventId, EventKind};
-use super::life::{Life, from_terms};
+use super::lifecycle::{LoanLifecycle, from_terms};
 use super::loans::Loan;
 use super::money::Money;
 use super::row::Row;
@@ -12,7 +12,7 @@ use fen_terms::Day;
 
 /// What the borrower gets (negative) and pays, each on its day: nothing without a draw, but of a line that nothing was
 /// drawn of yet, as it would be were it drawn in full on the day it was opened.
-pub(super) fn payments_agreed(loan: &Loan) -> Vec<(Day, Money)> {
+pub(super) fn contractual_cash_flows(loan: &Loan) -> Vec<(Day, Money)> {
     let events = match loan.line {
         Some(amount) if loan.events.is_empty() => {
             let kind = EventKind::Disburse { amount };
@@ -20,9 +20,9 @@ pub(super) fn payments_agreed(loan: &Loan) -> Vec<(Day, Money)> {
         }
         Some(_) | None => loan.events.clone(),
     };
-    let life = punctual(loan, &events);
-    let lent = life.draws.iter().map(|draw| (draw.on, -from_terms(draw.amount)));
-    lent.chain(life.rows.iter().map(|row| (row.due_on, owed_by_borrower(row)))).collect()
+    let lifecycle = paid_on_time(loan, &events);
+    let disbursements = lifecycle.draws.iter().map(|draw| (draw.on, -from_terms(draw.amount)));
+    disbursements.chain(lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row)))).collect()
 }
 
 /// What a row asks of the borrower, but for lateness.
@@ -31,36 +31,36 @@ fn owed_by_borrower(row: &Row) -> Money {
 }
 
 /// The loan had each instalment been paid on its day.
-fn punctual<'a>(loan: &'a Loan, events: &[Event]) -> Life<'a> {
-    let mut agreed: Vec<&Event> = events.iter().filter(|event| is_agreed(event, events)).collect();
-    agreed.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
-    let mut life = Life::new(&loan.contract);
-    for event in agreed {
-        let mut next = life.clone();
+fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
+    let mut contractual: Vec<&Event> = events.iter().filter(|event| is_contractual(event, events)).collect();
+    contractual.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
+    let mut lifecycle = LoanLifecycle::new(&loan.contract);
+    for event in contractual {
+        let mut next = lifecycle.clone();
         // What was spread anew of a late loan may leave nothing to spread of a punctual one.
         if pay_until(&mut next, event.takes_effect_on()).and_then(|()| next.apply(event).ok()).is_some() {
-            life = next;
+            lifecycle = next;
         }
     }
-    life
+    lifecycle
 }
 
 /// Pays what falls due up to a day, each on its own; `None` where that does not settle it.
-fn pay_until(life: &mut Life<'_>, until: Day) -> Option<()> {
-    for _ in 0..=life.rows.len() {
-        let due = life.rows.iter().filter(|row| !row.is_settled()).map(|row| row.due_on).min();
+fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
+    for _ in 0..=lifecycle.rows.len() {
+        let due = lifecycle.rows.iter().filter(|row| !row.is_settled()).map(|row| row.due_on).min();
         let Some(on) = due.filter(|on| *on <= until) else { return Some(()) };
-        let of_the_day = life.rows.iter().filter(|row| row.due_on == on);
-        let amount = of_the_day.map(|row| row.outstanding().total().or_zero()).sum();
+        let due_that_day = lifecycle.rows.iter().filter(|row| row.due_on == on);
+        let amount = due_that_day.map(|row| row.outstanding().total().or_zero()).sum();
         let kind = EventKind::Repay { amount, in_advance: None };
-        life.apply(&Event { id: 0, effective_on: on, sequence: 0, kind }).ok()?;
+        lifecycle.apply(&Event { id: 0, effective_on: on, sequence: 0, kind }).ok()?;
     }
     None
 }
 
 /// Whether an event changes what was agreed.
-fn is_agreed(event: &Event, events: &[Event]) -> bool {
-    let is_forgiven = |id: EventId| {
+fn is_contractual(event: &Event, events: &[Event]) -> bool {
+    let is_waived = |id: EventId| {
         events.iter().any(|event| matches!(event.kind, EventKind::Waive { charge } if charge == id))
     };
     match event.kind {
@@ -70,7 +70,7 @@ fn is_agreed(event: &Event, events: &[Event]) -> bool {
         | EventKind::ChangePeriods { .. }
         | EventKind::Restructure { .. }
         | EventKind::Reamortise => true,
-        EventKind::Charge { kind: ChargeKind::Fee, .. } => !is_forgiven(event.id),
+        EventKind::Charge { kind: ChargeKind::Fee, .. } => !is_waived(event.id),
         EventKind::Charge { kind: ChargeKind::Penalty, .. }
         | EventKind::Repay { .. }
         | EventKind::Prepay { .. }

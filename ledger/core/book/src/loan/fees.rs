@@ -36,10 +36,10 @@ pub struct Fees {
 impl FeeRule {
     /// The fee on a base, its share rounded once by the product's rule.
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
-        let hundredth = accrual::ratio(self.percent.numerator(), self.percent.denominator());
-        let share = accrual::exact(base.or_zero()) * hundredth / accrual::ratio(100, 1);
+        let percent = accrual::ratio(self.percent.numerator(), self.percent.denominator());
+        let share = accrual::exact(base.or_zero()) * percent / accrual::ratio(100, 1);
         let rounded = rounding.mode.round(&share, rounding.to).expect("a share of bounded money is bounded");
-        self.amount + super::life::from_terms(rounded)
+        self.amount + super::lifecycle::from_terms(rounded)
     }
 }
 
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fee_is_an_amount_and_a_share_rounded_once() {
+    fn fee_is_fixed_amount_plus_percentage_rounded_once() {
         let rule = FeeRule { amount: Money::new(100), percent: Percent::new(1, 2).unwrap() };
         assert_eq!(rule.of(Money::new(1_000_100), &Rounding::BANKERS), Money::new(100 + 5_000));
         assert_eq!(rule.of(Money::new(1_000_300), &Rounding::BANKERS), Money::new(100 + 5_002));

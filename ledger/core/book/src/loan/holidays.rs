@@ -68,18 +68,18 @@ impl Holidays {
     }
 
     fn next(&self, day: Day, step: i64) -> Day {
-        let mut found = day;
-        while !self.is_business_day(found) {
-            let Some(next) = found.plus_days(step) else { return day };
-            found = next;
+        let mut candidate = day;
+        while !self.is_business_day(candidate) {
+            let Some(next) = candidate.plus_days(step) else { return day };
+            candidate = next;
         }
-        found
+        candidate
     }
 
     /// Whether the lists rise, so that they can be searched.
     pub fn rises(&self) -> bool {
-        let rises = |days: &[Day]| days.windows(2).all(|pair| pair[0] < pair[1]);
-        rises(&self.days_off) && rises(&self.working_days)
+        let is_ascending = |days: &[Day]| days.windows(2).all(|pair| pair[0] < pair[1]);
+        is_ascending(&self.days_off) && is_ascending(&self.working_days)
     }
 }
 
@@ -92,19 +92,19 @@ mod tests {
     }
 
     #[test]
-    fn a_due_day_moves_to_a_business_day() {
-        let mut table = Holidays {
+    fn due_date_rolls_to_a_business_day() {
+        let mut calendar = Holidays {
             roll: Roll::Following,
             weekend: vec![Weekday::Saturday, Weekday::Sunday],
             days_off: vec![day("2026-10-01"), day("2026-10-02")],
             working_days: vec![day("2026-10-10")],
         };
-        assert_eq!(table.rolled(day("2026-10-01")), day("2026-10-05"), "two days off and a weekend");
-        assert_eq!(table.rolled(day("2026-10-10")), day("2026-10-10"), "a worked Saturday");
-        table.roll = Roll::Preceding;
-        assert_eq!(table.rolled(day("2026-10-04")), day("2026-09-30"));
-        table.roll = Roll::ModifiedFollowing;
-        assert_eq!(table.rolled(day("2026-05-31")), day("2026-05-29"), "not into June");
-        assert_eq!(table.rolled(day("2026-10-03")), day("2026-10-05"));
+        assert_eq!(calendar.rolled(day("2026-10-01")), day("2026-10-05"), "two days off and a weekend");
+        assert_eq!(calendar.rolled(day("2026-10-10")), day("2026-10-10"), "a worked Saturday");
+        calendar.roll = Roll::Preceding;
+        assert_eq!(calendar.rolled(day("2026-10-04")), day("2026-09-30"));
+        calendar.roll = Roll::ModifiedFollowing;
+        assert_eq!(calendar.rolled(day("2026-05-31")), day("2026-05-29"), "not into June");
+        assert_eq!(calendar.rolled(day("2026-10-03")), day("2026-10-05"));
     }
 }

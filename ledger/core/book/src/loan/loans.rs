@@ -1,24 +1,24 @@
 //! The loans of a book: products, the register of loans, and the business date.
 
 use super::bank_days::BankDays;
-use super::compact::{CompactState, Ordinary};
+use super::compact::{CompactState, CompactTerms};
 use super::contract::Contract;
 use super::control::{
-    ControlSlots, Position, ROLES, Role, control_account, controlled, product_bits, settled_by_money,
+    ControlSlots, Position, ROLES, Role, control_account, control_product_bits, product_bits, counterparty_control,
 };
 use super::event::{Event, EventId, EventKind};
-use super::life::Life;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::order::{Facts, LoanAct, LoanId, LoanOrder, Opening, Reschedule};
+use super::order::{Facts, LoanAction, LoanId, LoanOrder, Opening, Reschedule};
 use super::position::{next_change, position};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
-use super::register::{Line, LoanRecord, LoanSlot, Register, customer, wide};
+use super::register::{CreditLine, LoanRecord, LoanSlot, Register, customer, to_usize};
 use super::status::LoanStatus;
 use super::unbilled::{Accruals, Unbilled};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::quantity::{AccountId, AccountSlot, BusinessDate, Stamp};
+use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
 use fen_terms::Day;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +53,7 @@ pub struct Loan {
     /// What it holds of its borrower's cap for the subsidy, as it is in its product's sums.
     pub(crate) subsidy_held: Money,
     /// The rules by which these are posted.
-    pub(crate) rules: Behaviour,
+    pub(crate) behaviour: Behaviour,
 }
 
 /// A product's versions, and what its loans come to.
@@ -84,7 +84,7 @@ impl ProductVersions {
     }
 
     /// Whether a new version would put another funder in the place, and so the account, of one before.
-    fn moves_a_funder(&self, product: &Product) -> bool {
+    fn reassigns_funder(&self, product: &Product) -> bool {
         self.versions.iter().any(|version| {
             version.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
         })
@@ -99,7 +99,7 @@ pub struct Loans {
     pub(crate) product_bits: BTreeSet<u64>,
     /// Products that did not come into force because an account is open under the id of one of their control accounts.
     /// At most as many as there are such accounts.
-    pub(crate) withheld: BTreeSet<ProductId>,
+    pub(crate) blocked_products: BTreeSet<ProductId>,
     pub(crate) register: Register,
     /// The bank's day; none before the first event.
     pub(crate) business_date: Option<Day>,
@@ -133,29 +133,29 @@ impl Loans {
     /// Whether an account is a control account of one of the products.
     #[inline]
     pub fn controls(&self, account: AccountId) -> bool {
-        controlled(account).is_some_and(|bits| self.product_bits.contains(&bits))
+        control_product_bits(account).is_some_and(|bits| self.product_bits.contains(&bits))
     }
 
     /// Whether only the book itself moves an account: a control account, but for those that say how an outside party stands
     /// with the bank. These, money settles that is posted at once.
     #[inline]
-    pub(crate) fn is_withheld_from_clients(&self, account: AccountId, is_reservation: bool) -> bool {
-        let is_settled = || self.behaviour >= Behaviour::FIFTH && settled_by_money(account).is_some();
+    pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_reservation: bool) -> bool {
+        let is_settled = || self.behaviour >= Behaviour::FIFTH && counterparty_control(account).is_some();
         self.controls(account) && (is_reservation || !is_settled())
     }
 
     /// Notes what an outside party paid (negative) or was paid, if the account says how one stands with the bank.
-    pub(crate) fn note_settlement(&mut self, account: AccountId, paid: Money) {
-        let Some((product, role)) = settled_by_money(account) else { return };
-        let shelf = self.products.iter_mut().find(|(id, _)| product_bits(**id) == product);
-        if let Some((_, shelf)) = shelf {
-            shelf.settled[role] += paid;
+    pub(crate) fn record_settlement(&mut self, account: AccountId, paid: Money) {
+        let Some((product, role)) = counterparty_control(account) else { return };
+        let entry = self.products.iter_mut().find(|(id, _)| product_bits(**id) == product);
+        if let Some((_, entry)) = entry {
+            entry.settled[role] += paid;
         }
     }
 
     /// The number of a product's version in force, from one.
     pub fn product_version(&self, id: ProductId) -> Option<u32> {
-        self.products.get(&id).and_then(|shelf| u32::try_from(shelf.versions.len()).ok())
+        self.products.get(&id).and_then(|entry| u32::try_from(entry.versions.len()).ok())
     }
 
     /// How many loans there are.
@@ -181,7 +181,7 @@ impl Loans {
     /// Whether an order of that id was taken for one of the loans.
     pub fn holds_event(&self, id: EventId) -> bool {
         let event = self.register.events.find(id).map(|event| self.register.events.record(event));
-        event.is_some_and(|event| !self.register.record(event.loan).has_left())
+        event.is_some_and(|event| !self.register.record(event.loan).has_moved_away())
     }
 
     /// A loan with its events.
@@ -198,8 +198,8 @@ impl Loans {
     pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanId> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
         let records = self.register.slots().map(|slot| self.register.record(slot));
-        let own = records.filter(|record| record.account == account && !record.has_left());
-        own.map(|record| record.id).collect()
+        let matching = records.filter(|record| record.account == account && !record.has_moved_away());
+        matching.map(|record| record.id).collect()
     }
 
     /// Whose a loan is, or was before another shard had it.
@@ -212,47 +212,47 @@ impl Loans {
     pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
         match self.register.folded.get(&slot) {
             Some(loan) => Cow::Borrowed(loan),
-            None => Cow::Owned(self.loan_of_record(slot, accounts)),
+            None => Cow::Owned(self.rebuild_loan(slot, accounts)),
         }
     }
 
     /// A loan as its record, its agreement and its orders tell it; with its position, where it has a compact state.
-    pub(crate) fn loan_of_record(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
+    pub(crate) fn rebuild_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
         let record = self.register.record(slot);
-        let agreed = self.register.agreed(slot);
-        let mut contract = agreed.contract.clone();
-        contract.subsidy_room = record.subsidy_room();
+        let agreement = self.register.agreement(slot);
+        let mut contract = agreement.contract.clone();
+        contract.subsidy_room = record.subsidy_allowance();
         let run = self.register.run(slot).map(|run| (run.position(), run.unbilled()));
         let is_compact = run.is_some();
         let (posted, unbilled) = run.unwrap_or_default();
-        let line = if is_compact { Line::None } else { self.register.line_of(slot, accounts) };
+        let line = if is_compact { CreditLine::None } else { self.register.credit_line_of(slot, accounts) };
         let opened_on = self.register.first_event(slot).map(|event| self.register.events.record(event).on);
         Loan {
             id: record.id,
-            product_id: agreed.product_id,
-            product_version: agreed.version,
+            product_id: agreement.product_id,
+            product_version: agreement.version,
             account_id: accounts.get(record.account).id,
             contract,
-            facts: (*self.register.facts.get(wide(slot))).into(),
+            facts: (*self.register.facts.get(to_usize(slot))).into(),
             line: match line {
-                Line::Open(amount) => Some(amount),
-                Line::None | Line::Cancelled => None,
+                CreditLine::Open(amount) => Some(amount),
+                CreditLine::None | CreditLine::Cancelled => None,
             },
-            is_cancelled: line == Line::Cancelled,
+            is_cancelled: line == CreditLine::Cancelled,
             opened_on: opened_on.and_then(Day::from_number).unwrap_or(Day::MIN),
             events: self.register.events_of(slot, accounts),
             posted,
             unbilled,
             subsidy_held: Money::ZERO,
-            rules: record.rules(),
+            behaviour: record.behaviour(),
         }
     }
 
     /// A product in one of its versions.
     pub(crate) fn version(&self, product_id: ProductId, version: u32) -> &Product {
-        let shelf = self.products.get(&product_id).expect("a loan's product is on the shelf");
+        let entry = self.products.get(&product_id).expect("a loan's product is on the shelf");
         let index = usize::try_from(version).unwrap_or(usize::MAX).saturating_sub(1);
-        shelf.versions.get(index).expect("a loan's version of its product is kept")
+        entry.versions.get(index).expect("a loan's version of its product is kept")
     }
 
     /// The product a loan was made under, in its version.
@@ -261,53 +261,53 @@ impl Loans {
     }
 
     /// An order that was taken, and when.
-    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Stamp)> {
+    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
         let event = self.register.events.find(id)?;
-        Some((self.register.order_at(event, accounts), self.register.events.record(event).stamp))
+        Some((self.register.order_at(event, accounts), self.register.events.record(event).timestamp))
     }
 
     /// The life of a loan as of the business date.
-    pub fn life<'a>(&self, loan: &'a Loan) -> Life<'a> {
-        let life = Life::fold(&loan.contract, &loan.events, self.today());
-        let life = life.expect("the events of a loan were folded before they were taken");
-        Life { rules: loan.rules, ..life }
+    pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
+        let state_of = LoanLifecycle::fold(&loan.contract, &loan.events, self.today());
+        let state_of = state_of.expect("the events of a loan were folded before they were taken");
+        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
     }
 
     /// Fills in what an order leaves out: from the first time it was taken, else the loan from the event that it waives
     /// or reverses, and the day from the business date (for a charge's due day, from the event's day).
-    pub(crate) fn complete(&self, order: &mut LoanOrder) {
-        let taken =
+    pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder) {
+        let find_event =
             |id: EventId| self.register.events.find(id).map(|event| self.register.events.record(event));
-        if order.loan_id == 0 {
-            let of_event = order.act.event().and_then(taken);
-            let event = taken(order.id).or(of_event);
-            order.loan_id = event.map_or(0, |event| self.register.record(event.loan).id);
+        if operation.loan_id == 0 {
+            let referenced_event = operation.act.event().and_then(find_event);
+            let event = find_event(operation.id).or(referenced_event);
+            operation.loan_id = event.map_or(0, |event| self.register.record(event.loan).id);
         }
-        if order.effective_on.is_zero() {
-            order.effective_on = taken(order.id)
-                .map_or(self.business_date().unwrap_or_default(), |known| BusinessDate::new(known.on));
+        if operation.effective_on.is_zero() {
+            operation.effective_on = find_event(operation.id)
+                .map_or(self.business_date().unwrap_or_default(), |existing| BusinessDate::new(existing.on));
         }
-        if let LoanAct::Charge { due_on, .. } = &mut order.act
+        if let LoanAction::Charge { due_on, .. } = &mut operation.act
             && due_on.is_zero()
         {
-            *due_on = order.effective_on;
+            *due_on = operation.effective_on;
         }
     }
 
     /// Whether a product may come on the shelf, and what hinders it.
     pub(crate) fn plan_product(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
-        let shelf = self.products.get(&product.id);
-        let changes_ledger = shelf.is_some_and(|shelf| shelf.current().ledger != product.ledger);
+        let entry = self.products.get(&product.id);
+        let changes_ledger = entry.is_some_and(|entry| entry.current().ledger != product.ledger);
         match product.first_contradiction() {
             Some(status) if status < ProductStatus::LedgerMustNotChange || !changes_ledger => return status,
             Some(_) | None if changes_ledger => return ProductStatus::LedgerMustNotChange,
             Some(_) | None => {}
         }
-        if let Some(shelf) = shelf {
-            if shelf.moves_a_funder(product) {
+        if let Some(entry) = entry {
+            if entry.reassigns_funder(product) {
                 return ProductStatus::FundersMustKeepTheirPlace;
             }
-            if shelf.current() == product {
+            if entry.current() == product {
                 return ProductStatus::Exists;
             }
             return ProductStatus::Created;
@@ -326,13 +326,13 @@ impl Loans {
     }
 
     /// Puts a product on the shelf, as its first version or a further one; `None` where a control account is missing.
-    pub(crate) fn shelve(&mut self, product: &Product, accounts: &Accounts) -> Option<()> {
+    pub(crate) fn register_product(&mut self, product: &Product, accounts: &Accounts) -> Option<()> {
         let mut controls = [AccountSlot::ZERO; ROLES];
         for (slot, role) in controls.iter_mut().zip(Role::ALL) {
             *slot = accounts.slot_of(control_account(product.id, *role))?;
         }
         self.product_bits.insert(product_bits(product.id));
-        let shelf = self.products.entry(product.id).or_insert_with(|| ProductVersions {
+        let entry = self.products.entry(product.id).or_insert_with(|| ProductVersions {
             versions: Vec::new(),
             controls,
             posted: Position::default(),
@@ -342,156 +342,156 @@ impl Loans {
             subsidies: BTreeMap::new(),
             accruals: Accruals::default(),
         });
-        shelf.versions.push(product.clone());
+        entry.versions.push(product.clone());
         Some(())
     }
 
     /// What a loan comes to as of a day, with given events, by the rules in force.
-    pub(crate) fn outlook(&self, loan: &Loan, events: &[Event], as_of: Day) -> Result<Outlook, LoanStatus> {
-        Self::outlook_of(loan, self.product_of(loan), events, as_of, self.behaviour)
+    pub(crate) fn evaluate(&self, loan: &Loan, events: &[Event], as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
+        Self::evaluate_with(loan, self.product_of(loan), events, as_of, self.behaviour)
     }
 
     /// What it came to when its position was posted last.
-    pub(crate) fn outlook_as_posted(&self, loan: &Loan, as_of: Day) -> Result<Outlook, LoanStatus> {
-        Self::outlook_of(loan, self.product_of(loan), &loan.events, as_of, loan.rules)
+    pub(crate) fn evaluate_as_posted(&self, loan: &Loan, as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
+        Self::evaluate_with(loan, self.product_of(loan), &loan.events, as_of, loan.behaviour)
     }
 
     /// The loans of which funders bear a part change on the next day, where newer rules split them otherwise.
-    pub(crate) fn share_anew(&mut self, accounts: &Accounts) {
+    pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
         let Some(tomorrow) = self.business_date.and_then(|today| today.plus_days(1)) else { return };
         let has_funders = |loan: &Loan| !self.product_of(loan).funders.is_empty();
         let folded = self.register.folded.iter().filter(|(_, loan)| has_funders(loan));
         let slots: Vec<LoanSlot> = folded.map(|(slot, _)| *slot).collect();
         for slot in slots {
             let before = *self.register.record(slot);
-            if !before.has_left() && before.wakes_on().is_none_or(|day| day > tomorrow) {
-                self.register.records.get_mut(wide(slot)).set_wakes_on(Some(tomorrow));
-                self.register.follow(slot, &before, accounts);
+            if !before.has_moved_away() && before.wakes_on().is_none_or(|day| day > tomorrow) {
+                self.register.records.get_mut(to_usize(slot)).set_wakes_on(Some(tomorrow));
+                self.register.update_indexes(slot, &before, accounts);
             }
         }
     }
 
     /// The same for a loan that is not in the book yet, of a given product.
-    pub(crate) fn outlook_of(
+    pub(crate) fn evaluate_with(
         loan: &Loan,
         product: &Product,
         events: &[Event],
         as_of: Day,
-        rules: Behaviour,
-    ) -> Result<Outlook, LoanStatus> {
-        let life = Life { rules, ..Life::fold(&loan.contract, events, as_of)? };
-        let given_up = life.charged_off.is_some() || life.sold.is_some();
-        let ordinary = if loan.line.is_none() { Ordinary::of(&loan.contract, product) } else { None };
-        Ok(Outlook {
-            position: position(&life, product, as_of),
-            exposure: if given_up { Money::ZERO } else { life.outstanding().principal },
-            wakes_on: next_change(&life, product, as_of),
-            compact: ordinary.and_then(|ordinary| CompactState::of_life(&life, &ordinary, as_of)),
-            unbilled: life.unbilled(product, as_of),
-            subsidy_held: life.subsidy_held(),
+        behaviour: Behaviour,
+    ) -> Result<LoanEvaluation, LoanStatus> {
+        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..LoanLifecycle::fold(&loan.contract, events, as_of)? };
+        let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
+        let ordinary = if loan.line.is_none() { CompactTerms::of(&loan.contract, product) } else { None };
+        Ok(LoanEvaluation {
+            position: position(&state_of, product, as_of),
+            exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
+            wakes_on: next_change(&state_of, product, as_of),
+            compact: ordinary.and_then(|ordinary| CompactState::from_lifecycle(&state_of, &ordinary, as_of)),
+            unbilled: state_of.unbilled(product, as_of),
+            subsidy_held: state_of.subsidy_reserved(),
         })
     }
 
     /// What a loan comes to after its last event. Where its schedule asks for subsidy again that it had left to its borrower's other
     /// loans, it claims no more than they leave.
-    pub(crate) fn outlook_within_cap(
+    pub(crate) fn evaluate_within_cap(
         &self,
         loan: &mut Loan,
         product: &Product,
         as_of: Day,
-    ) -> Result<Outlook, LoanStatus> {
-        let outlook = Self::outlook_of(loan, product, &loan.events, as_of, self.behaviour)?;
+    ) -> Result<LoanEvaluation, LoanStatus> {
+        let evaluate = Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)?;
         let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
-        let within_reach = cap.map(|cap| self.subsidy_within_reach(loan, cap));
-        match within_reach.filter(|most| outlook.subsidy_held > *most) {
-            Some(most) if loan.contract.behaviour >= Behaviour::FIFTH => {
-                loan.contract.subsidy_room = most;
-                Self::outlook_of(loan, product, &loan.events, as_of, self.behaviour)
+        let available = cap.map(|cap| self.subsidy_available(loan, cap));
+        match available.filter(|available_max| evaluate.subsidy_held > *available_max) {
+            Some(available_max) if loan.contract.behaviour >= Behaviour::FIFTH => {
+                loan.contract.subsidy_room = available_max;
+                Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)
             }
-            Some(_) | None => Ok(outlook),
+            Some(_) | None => Ok(evaluate),
         }
     }
 
     /// What a loan can hold of its borrower's cap: what it holds, and what is left.
-    fn subsidy_within_reach(&self, loan: &Loan, cap: Money) -> Money {
-        let shelf = self.products.get(&loan.product_id);
-        let held = shelf.and_then(|shelf| shelf.subsidies.get(&customer(loan.account_id)));
+    fn subsidy_available(&self, loan: &Loan, cap: Money) -> Money {
+        let entry = self.products.get(&loan.product_id);
+        let held = entry.and_then(|entry| entry.subsidies.get(&customer(loan.account_id)));
         loan.subsidy_held + (cap - held.copied().unwrap_or_default()).or_zero()
     }
 
     /// What a loan may claim of its subsidy after a further draw or with another schedule, which is the last of its events: as much as
     /// the plan then asks for, within what the borrower's cap has left. What it could claim before, it still can.
     pub(crate) fn subsidy_room(&self, loan: &Loan, product: &Product, on: Day) -> Result<Money, LoanStatus> {
-        let room = loan.contract.subsidy_room;
-        let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else { return Ok(room) };
+        let allowance = loan.contract.subsidy_room;
+        let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else { return Ok(allowance) };
         let mut unbounded = loan.contract.clone();
         unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
         let planned =
-            Life::fold(&unbounded, &loan.events, on)?.rows.iter().map(|row| row.subsidised).sum::<Money>();
-        Ok(planned.min(self.subsidy_within_reach(loan, cap)).max(room))
+            LoanLifecycle::fold(&unbounded, &loan.events, on)?.rows.iter().map(|row| row.subsidised).sum::<Money>();
+        Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
     }
 
     /// Notes by how much more, or less, a loan holds of its borrower's cap.
-    pub(crate) fn hold_subsidy(&mut self, product_id: ProductId, account_id: AccountId, more: Money) {
-        if more.is_zero() {
+    pub(crate) fn hold_subsidy(&mut self, product_id: ProductId, account_id: AccountId, delta: Money) {
+        if delta.is_zero() {
             return;
         }
-        let shelf = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
-        let held = shelf.subsidies.entry(customer(account_id)).or_default();
-        *held += more;
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        let held = entry.subsidies.entry(customer(account_id)).or_default();
+        *held += delta;
         if held.is_zero() {
-            shelf.subsidies.remove(&customer(account_id));
+            entry.subsidies.remove(&customer(account_id));
         }
     }
 
     /// Opens a record for the loan that an order makes.
-    pub(crate) fn open(&mut self, order: &LoanOrder, accounts: &Accounts) -> LoanSlot {
-        let opening = opening_of(order);
+    pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
+        let opening = opening_of(operation);
         let account = accounts.slot_of(opening.account_id).expect("a plan knows the borrower's account");
-        let shelf = self.products.get(&opening.product_id).expect("a plan knows the product");
-        let version = u32::try_from(shelf.versions.len()).unwrap_or(u32::MAX);
-        let agreed = self.register.agreements.keep(shelf.current(), version, &opening.terms, self.behaviour);
-        self.open_agreed(order, agreed, account)
+        let entry = self.products.get(&opening.product_id).expect("a plan knows the product");
+        let version = u32::try_from(entry.versions.len()).unwrap_or(u32::MAX);
+        let agreement = self.register.agreements.intern(entry.current(), version, &opening.terms, self.behaviour);
+        self.open_with_agreement(operation, agreement, account)
     }
 
     /// The same where the agreement is known.
-    pub(crate) fn open_agreed(&mut self, order: &LoanOrder, agreed: u32, account: AccountSlot) -> LoanSlot {
-        let record = LoanRecord::new(order.loan_id, account, agreed);
-        self.register.add(record, opening_of(order).facts.into())
+    pub(crate) fn open_with_agreement(&mut self, operation: &LoanOrder, agreement: u32, account: AccountSlot) -> LoanSlot {
+        let record = LoanRecord::new(operation.loan_id, account, agreement);
+        self.register.add(record, opening_of(operation).facts.into())
     }
 
     /// Enters the new outlook of a loan that was folded: its position, its product's sums, its place in the calendar;
     /// and that its compact state is back, where it is.
-    pub(crate) fn settle(
+    pub(crate) fn store_evaluation(
         &mut self,
         slot: LoanSlot,
         mut loan: Loan,
-        outlook: &Outlook,
+        evaluate: &LoanEvaluation,
         as_of: Day,
         accounts: &Accounts,
     ) {
-        let change = outlook.position.since(&loan.posted);
-        self.accrue_otherwise(loan.product_id, &loan.unbilled, &outlook.unbilled);
+        let change = evaluate.position.since(&loan.posted);
+        self.update_accruals(loan.product_id, &loan.unbilled, &evaluate.unbilled);
         let before = *self.register.record(slot);
-        let record = self.register.records.get_mut(wide(slot));
-        record.set_wakes_on(outlook.wakes_on);
-        if let Some(compact) = &outlook.compact {
+        let record = self.register.records.get_mut(to_usize(slot));
+        record.set_wakes_on(evaluate.wakes_on);
+        if let Some(compact) = &evaluate.compact {
             record.set_compact(compact);
-            self.register.drop_folded(slot);
+            self.register.remove_folded(slot);
         } else {
-            let more = outlook.subsidy_held - loan.subsidy_held;
-            record.set_folded(outlook.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
-            (loan.posted, loan.rules) = (outlook.position, self.behaviour);
-            (loan.unbilled, loan.subsidy_held) = (outlook.unbilled.clone(), outlook.subsidy_held);
+            let delta = evaluate.subsidy_held - loan.subsidy_held;
+            record.set_folded(evaluate.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
+            (loan.posted, loan.behaviour) = (evaluate.position, self.behaviour);
+            (loan.unbilled, loan.subsidy_held) = (evaluate.unbilled.clone(), evaluate.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
-            self.register.keep_folded(slot, loan);
-            self.hold_subsidy(product_id, account_id, more);
+            self.register.insert_folded(slot, loan);
+            self.hold_subsidy(product_id, account_id, delta);
         }
-        self.enter(slot, &before, &change, accounts);
+        self.update_totals(slot, &before, &change, accounts);
     }
 
     /// Carries a loan's compact state on: the same for a loan that was not folded.
-    pub(crate) fn proceed(
+    pub(crate) fn store_compact(
         &mut self,
         slot: LoanSlot,
         (compact, wakes_on): (&CompactState, Option<Day>),
@@ -499,52 +499,52 @@ impl Loans {
         (earned_before, earns): (&Unbilled, &Unbilled),
         accounts: &Accounts,
     ) {
-        let product_id = self.register.agreed(slot).product_id;
-        self.accrue_otherwise(product_id, earned_before, earns);
+        let product_id = self.register.agreement(slot).product_id;
+        self.update_accruals(product_id, earned_before, earns);
         let before = *self.register.record(slot);
-        let record = self.register.records.get_mut(wide(slot));
+        let record = self.register.records.get_mut(to_usize(slot));
         record.set_compact(compact);
         record.set_wakes_on(wakes_on);
-        self.enter(slot, &before, change, accounts);
+        self.update_totals(slot, &before, change, accounts);
     }
 
     /// A loan earns otherwise than before.
-    fn accrue_otherwise(&mut self, product_id: ProductId, before: &Unbilled, after: &Unbilled) {
-        let shelf = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
-        shelf.accruals.shift(before, after);
+    fn update_accruals(&mut self, product_id: ProductId, before: &Unbilled, after: &Unbilled) {
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        entry.accruals.replace(before, after);
     }
 
-    fn enter(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
-        let borrowers = self.register.follow(slot, before, accounts);
+    fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
+        let borrowers = self.register.update_indexes(slot, before, accounts);
         let owed = self.register.record(slot).owed();
-        let product_id = self.register.agreed(slot).product_id;
-        let shelf = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
-        shelf.posted.add(change);
-        shelf.exposure += owed - before.owed();
-        let count = shelf.borrowers.checked_add_signed(borrowers);
-        shelf.borrowers = count.expect("a borrower who goes had come");
+        let product_id = self.register.agreement(slot).product_id;
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        entry.posted.add(change);
+        entry.exposure += owed - before.owed();
+        let count = entry.borrowers.checked_add_signed(borrowers);
+        entry.borrowers = count.expect("a borrower who goes had come");
     }
 
     /// Lets a loan change of itself no more, until the next event on it.
-    pub(crate) fn let_sleep(&mut self, slot: LoanSlot) {
-        self.register.records.get_mut(wide(slot)).set_wakes_on(None);
+    pub(crate) fn unschedule(&mut self, slot: LoanSlot) {
+        self.register.records.get_mut(to_usize(slot)).set_wakes_on(None);
     }
 
     /// The first day on which a loan changes of itself.
     pub(crate) fn first_wake(&mut self) -> Option<Day> {
         let records = &self.register.records;
-        self.register.calendar.first_day(|slot| records.get(wide(slot)).wakes_on())
+        self.register.calendar.first_day(|slot| records.get(to_usize(slot)).wakes_on())
     }
 
     /// At most `room` loans that change of themselves on a day.
-    pub(crate) fn wake(&mut self, day: Day, room: usize) -> Vec<LoanSlot> {
+    pub(crate) fn wake(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
-        self.register.calendar.take(day, room, |slot| records.get(wide(slot)).wakes_on())
+        self.register.calendar.take(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
     }
 }
 
-fn opening_of(order: &LoanOrder) -> &Opening {
-    let (LoanAct::OpenLine(opening) | LoanAct::Disburse(opening)) = &order.act else {
+fn opening_of(operation: &LoanOrder) -> &Opening {
+    let (LoanAction::OpenLine(opening) | LoanAction::Disburse(opening)) = &operation.act else {
         panic!("only a line's opening or a draw makes a loan")
     };
     opening
@@ -552,7 +552,7 @@ fn opening_of(order: &LoanOrder) -> &Opening {
 
 /// What a loan comes to.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Outlook {
+pub(crate) struct LoanEvaluation {
     pub(crate) position: Position,
     pub(crate) exposure: Money,
     pub(crate) wakes_on: Option<Day>,
@@ -565,30 +565,30 @@ pub(crate) struct Outlook {
 }
 
 /// The event that an order makes, if it makes one.
-pub(crate) fn event_kind(act: &LoanAct, amount: Money) -> Option<EventKind> {
+pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind> {
     let day = |date: BusinessDate| Day::from_number(date.get());
-    Some(match act {
-        LoanAct::Disburse(_) => EventKind::Disburse { amount },
-        LoanAct::Repay { in_advance, .. } => EventKind::Repay { amount, in_advance: *in_advance },
-        LoanAct::Prepay { .. } => EventKind::Prepay { amount },
-        LoanAct::Charge { kind, due_on, .. } => {
+    Some(match action {
+        LoanAction::Disburse(_) => EventKind::Disburse { amount },
+        LoanAction::Repay { in_advance, .. } => EventKind::Repay { amount, in_advance: *in_advance },
+        LoanAction::Prepay { .. } => EventKind::Prepay { amount },
+        LoanAction::Charge { kind, due_on, .. } => {
             EventKind::Charge { kind: *kind, amount, due_on: day(*due_on)? }
         }
-        LoanAct::Waive { forgive: Some((kind, _)), .. } => EventKind::Forgive { kind: *kind, amount },
-        LoanAct::Waive { event_id, forgive: None } => EventKind::Waive { charge: *event_id },
-        LoanAct::Chargeback { .. } => EventKind::Chargeback { amount },
-        LoanAct::Refund { .. } => EventKind::Refund { amount },
-        LoanAct::Reschedule(change) => rescheduled(change)?,
-        LoanAct::ChargeOff => EventKind::ChargeOff,
-        LoanAct::WriteOff => EventKind::WriteOff,
-        LoanAct::Recover { .. } => EventKind::Recover { amount },
-        LoanAct::Sell { owner } => EventKind::Sell { owner: *owner },
-        LoanAct::OpenLine(_) | LoanAct::Reverse { .. } => return None,
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => EventKind::Forgive { kind: *kind, amount },
+        LoanAction::Waive { event_id, forgive: None } => EventKind::Waive { charge: *event_id },
+        LoanAction::Chargeback { .. } => EventKind::Chargeback { amount },
+        LoanAction::Refund { .. } => EventKind::Refund { amount },
+        LoanAction::Reschedule(change) => reschedule_event(change)?,
+        LoanAction::ChargeOff => EventKind::ChargeOff,
+        LoanAction::WriteOff => EventKind::WriteOff,
+        LoanAction::Recover { .. } => EventKind::Recover { amount },
+        LoanAction::Sell { owner } => EventKind::Sell { owner: *owner },
+        LoanAction::OpenLine(_) | LoanAction::Reverse { .. } => return None,
     })
 }
 
 /// The event that a change of the schedule makes; `None` where it names nothing.
-fn rescheduled(change: &Reschedule) -> Option<EventKind> {
+fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
     let day = |date: BusinessDate| Day::from_number(date.get());
     let Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation } = *change;
     Some(if is_reamortisation {

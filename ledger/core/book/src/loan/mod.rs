@@ -22,7 +22,7 @@ pub mod day_end;
 pub mod event;
 pub mod fees;
 pub mod holidays;
-pub mod life;
+pub mod lifecycle;
 pub mod loans;
 pub mod money;
 pub mod order;
@@ -34,7 +34,7 @@ pub mod product;
 mod product_codec;
 pub mod product_status;
 pub(crate) mod register;
-mod replan;
+mod reschedule;
 mod reprice;
 mod restructure;
 pub mod row;
@@ -50,5 +50,13 @@ pub(crate) use register::{LoanCounts, LoanTables};
 #[doc(hidden)]
 pub mod apply {
     pub use super::codes::{CONTROL_CODE, DAY_END_CODE, EVENT_CODE};
-    pub use super::command::STAMPS_PER_EVENT;
+    pub use super::command::TIMESTAMPS_PER_EVENT;
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{lifecycle as life};

@@ -2,7 +2,7 @@
 
 use super::allocation::InAdvance;
 use super::event::{ChargeKind, EventId};
-use super::product::{ProductId, StatedTerms};
+use super::product::{ProductId, SpecifiedTerms};
 use super::status::LoanStatus;
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Percent, Period};
@@ -40,7 +40,7 @@ pub struct Opening {
     /// The whole loan, a draw of it, or the line.
     pub amount: Amount,
     /// What the product leaves open.
-    pub terms: StatedTerms,
+    pub terms: SpecifiedTerms,
     /// What is kept with the loan.
     pub facts: Facts,
 }
@@ -55,12 +55,12 @@ pub struct LoanOrder {
     /// The day it counts from; zero (1970-01-01) is the business date.
     pub effective_on: BusinessDate,
     /// What is asked.
-    pub act: LoanAct,
+    pub act: LoanAction,
 }
 
 /// What is asked. Zero in an account means the loan's own account.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum LoanAct {
+pub enum LoanAction {
     /// Opens a line that is drawn upon later.
     OpenLine(Box<Opening>),
     /// Pays out the loan, or a draw.
@@ -155,7 +155,7 @@ pub struct Reschedule {
     pub is_reamortisation: bool,
 }
 
-impl LoanAct {
+impl LoanAction {
     /// The number under which the event's transfers are coded in the journal.
     pub const fn number(&self) -> u16 {
         match self {
@@ -233,12 +233,12 @@ impl LoanOrder {
             (self.act.amount() != other.act.amount(), Status::ExistsWithDifferentAmount),
             (self.effective_on != other.effective_on, Status::ExistsWithDifferentEffectiveOn),
         ];
-        let of_all = differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
-        of_all.or_else(|| self.act.own_difference(&other.act))
+        let common_difference = differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
+        common_difference.or_else(|| self.act.action_difference(&other.act))
     }
 }
 
-impl LoanAct {
+impl LoanAction {
     /// The event that a waiver or a reversal names; zero in a waiver that names none.
     pub const fn event(&self) -> Option<EventId> {
         match self {
@@ -278,14 +278,14 @@ impl LoanAct {
     }
 
     /// In what two acts of one kind differ first, beside product, account and amount.
-    fn own_difference(&self, other: &Self) -> Option<LoanStatus> {
+    fn action_difference(&self, other: &Self) -> Option<LoanStatus> {
         use LoanStatus as Status;
         if self == other {
             return None;
         }
         Some(match (self, other) {
-            (Self::OpenLine(own) | Self::Disburse(own), Self::OpenLine(new) | Self::Disburse(new)) => {
-                if own.terms == new.terms {
+            (Self::OpenLine(existing) | Self::Disburse(existing), Self::OpenLine(new) | Self::Disburse(new)) => {
+                if existing.terms == new.terms {
                     Status::ExistsWithDifferentFacts
                 } else {
                     Status::ExistsWithDifferentTerms
@@ -306,3 +306,7 @@ impl LoanAct {
         })
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{LoanAction as LoanAct};

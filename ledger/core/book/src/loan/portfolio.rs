@@ -5,15 +5,15 @@
 //! off is counted apart: it is no asset of the bank any more.
 
 use super::classes::Class;
-use super::compact::Glance;
+use super::compact::CompactSummary;
 use super::control::{Position, Role};
-use super::life::Life;
+use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::Money;
 use super::order::{Facts, LoanId};
-use super::position::{Standing, position, standing};
+use super::position::{Classification, position, classify};
 use super::product::ProductId;
-use super::register::{LoanSlot, wide};
+use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
 use crate::quantity::{BusinessDate, LedgerCode};
 use fen_terms::Day;
@@ -119,30 +119,30 @@ impl ProductPortfolio {
     /// The principal of open loans in the classes that do not perform.
     pub fn non_performing(&self) -> Money {
         let classes = Class::ALL.iter().zip(&self.classes);
-        classes.filter(|(class, _)| class.is_non_performing()).map(|(_, slice)| slice.principal).sum()
+        classes.filter(|(class, _)| class.is_non_performing()).map(|(_, totals)| totals.principal).sum()
     }
 
     /// What others have at stake, are owed or were billed.
-    fn take_parties(&mut self, at: &Position) {
-        self.subsidy_billed += at[Role::SubsidyReceivable];
-        self.compensation_billed += at[Role::CompensationReceivable];
-        for (place, (_, stake)) in self.funders.iter_mut().enumerate() {
-            *stake += Role::funder(place).map_or(Money::ZERO, |role| at[role]);
+    fn add_third_parties(&mut self, control_position: &Position) {
+        self.subsidy_billed += control_position[Role::SubsidyReceivable];
+        self.compensation_billed += control_position[Role::CompensationReceivable];
+        for (index, (_, stake)) in self.funders.iter_mut().enumerate() {
+            *stake += Role::funder(index).map_or(Money::ZERO, |role| control_position[role]);
         }
     }
 
-    fn take(&mut self, told: &PortfolioLoan) {
-        let Some(first_drawn_on) = told.first_drawn_on else {
-            self.approved = self.approved.saturating_add(u64::from(told.kept != PortfolioState::Cancelled));
+    fn add_loan(&mut self, entry: &PortfolioLoan) {
+        let Some(first_drawn_on) = entry.first_drawn_on else {
+            self.approved = self.approved.saturating_add(u64::from(entry.category != PortfolioState::Cancelled));
             return;
         };
-        let PortfolioLoan { drawn, principal, standing, provision, .. } = *told;
-        if let Some(at) = &told.at {
-            self.take_parties(at);
+        let PortfolioLoan { drawn, principal, classification, provision, .. } = *entry;
+        if let Some(control_position) = &entry.control_position {
+            self.add_third_parties(control_position);
         }
         self.drawn_loans = self.drawn_loans.saturating_add(1);
         self.drawn += drawn;
-        if told.is_first_time_borrower {
+        if entry.is_first_time_borrower {
             self.first_time_loans = self.first_time_loans.saturating_add(1);
             self.first_time_drawn += drawn;
         }
@@ -150,33 +150,33 @@ impl ProductPortfolio {
         let vintage = self.vintages.entry((year, month)).or_default();
         vintage.loans = vintage.loans.saturating_add(1);
         vintage.drawn += drawn;
-        if let Some(lost) = told.given_up {
+        if let Some(lost) = entry.lost_principal {
             vintage.written_off += lost;
             self.given_up.add(lost, Money::ZERO);
-            self.recovered += told.recovered;
-        } else if told.kept == PortfolioState::Sold {
+            self.recovered += entry.recovered;
+        } else if entry.category == PortfolioState::Sold {
             self.sold.add(principal, Money::ZERO);
-        } else if told.kept == PortfolioState::Closed {
+        } else if entry.category == PortfolioState::Closed {
             self.closed = self.closed.saturating_add(1);
         } else {
             vintage.principal += principal;
-            if standing.days_past_due >= 30 {
+            if classification.days_past_due >= 30 {
                 vintage.principal_past_due_30 += principal;
             }
-            if standing.days_past_due >= 90 {
+            if classification.days_past_due >= 90 {
                 vintage.principal_past_due_90 += principal;
             }
             self.open.add(principal, provision);
-            let class = Class::ALL.iter().position(|class| *class == standing.class);
-            let stage = usize::from(standing.stage.saturating_sub(1));
-            let age = AGEING.iter().position(|(_, last)| standing.days_past_due <= *last);
-            for slice in [class.and_then(|place| self.classes.get_mut(place)), self.stages.get_mut(stage)]
+            let class = Class::ALL.iter().position(|class| *class == classification.class);
+            let stage = usize::from(classification.stage.saturating_sub(1));
+            let age = AGEING.iter().position(|(_, last)| classification.days_past_due <= *last);
+            for totals in [class.and_then(|index| self.classes.get_mut(index)), self.stages.get_mut(stage)]
                 .into_iter()
-                .chain([age.and_then(|place| self.ageing.get_mut(place))])
-                .chain([standing.is_non_accrual.then_some(&mut self.non_accrual)])
+                .chain([age.and_then(|index| self.ageing.get_mut(index))])
+                .chain([classification.is_non_accrual.then_some(&mut self.non_accrual)])
                 .flatten()
             {
-                slice.add(principal, provision);
+                totals.add(principal, provision);
             }
         }
     }
@@ -189,14 +189,14 @@ struct PortfolioLoan {
     drawn: Money,
     principal: Money,
     /// Where it stands in the control accounts, if others than the bank may have a part in it.
-    at: Option<Position>,
-    standing: Standing,
+    control_position: Option<Position>,
+    classification: Classification,
     provision: Money,
     /// What of the principal was given up, if the loan was.
-    given_up: Option<Money>,
+    lost_principal: Option<Money>,
     /// What came back since, the funders' shares included.
     recovered: Money,
-    kept: PortfolioState,
+    category: PortfolioState,
 }
 
 /// Where a loan that was not given up is counted.
@@ -211,32 +211,32 @@ enum PortfolioState {
 
 impl Loans {
     /// A loan as its portfolio sees it: from its record, or where it has no compact state, from its life.
-    fn told(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
-        let is_first_time_borrower = Facts::from(*self.register.facts.get(wide(slot))).is_first_time_borrower;
-        if let Some((compact, Glance { standing, provision, is_closed })) =
-            self.register.glance(slot, self.today())
+    fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
+        let is_first_time_borrower = Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
+        if let Some((compact, CompactSummary { status: classification, provision, is_closed })) =
+            self.register.compact_summary(slot, self.today())
         {
             return PortfolioLoan {
                 is_first_time_borrower,
                 first_drawn_on: Some(compact.disbursed_on),
                 drawn: compact.principal,
                 principal: compact.owed,
-                at: None,
-                standing,
+                control_position: None,
+                classification,
                 provision,
-                given_up: None,
+                lost_principal: None,
                 recovered: Money::ZERO,
-                kept: if is_closed { PortfolioState::Closed } else { PortfolioState::Open },
+                category: if is_closed { PortfolioState::Closed } else { PortfolioState::Open },
             };
         }
         let loan = self.loan_at(slot, accounts);
-        let (life, product) = (self.life(&loan), self.product_of(&loan));
-        let at = position(&life, product, self.today());
-        let kept = if loan.is_cancelled {
+        let (state, product) = (self.life(&loan), self.product_of(&loan));
+        let control_position = position(&state, product, self.today());
+        let category = if loan.is_cancelled {
             PortfolioState::Cancelled
-        } else if life.sold.is_some() {
+        } else if state.sold.is_some() {
             PortfolioState::Sold
-        } else if !life.outstanding().total().is_positive() {
+        } else if !state.outstanding().total().is_positive() {
             // What was paid too much is owed to the borrower, and no loan of his.
             PortfolioState::Closed
         } else {
@@ -244,15 +244,15 @@ impl Loans {
         };
         PortfolioLoan {
             is_first_time_borrower,
-            first_drawn_on: life.draws.first().map(|draw| draw.on),
-            drawn: life.drawn(),
-            principal: life.outstanding().principal,
-            at: Some(at),
-            standing: standing(&life, product, self.today()),
-            provision: -at[Role::Provision],
-            given_up: given_up(&life),
-            recovered: recovered(&life),
-            kept,
+            first_drawn_on: state.draws.first().map(|draw| draw.on),
+            drawn: state.drawn(),
+            principal: state.outstanding().principal,
+            control_position: Some(control_position),
+            classification: classify(&state, product, self.today()),
+            provision: -control_position[Role::Provision],
+            lost_principal: lost_principal(&state),
+            recovered: recovered(&state),
+            category,
         }
     }
 }
@@ -260,16 +260,16 @@ impl Loans {
 impl Loans {
     /// What became of every loan that was drawn.
     pub(crate) fn outcomes<'l>(&'l self, accounts: &'l Accounts) -> impl Iterator<Item = LoanOutcome> + 'l {
-        let served = self.register.slots().filter(|slot| !self.register.record(*slot).has_left());
+        let served = self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away());
         served.filter_map(|slot| {
-            let told = self.told(slot, accounts);
-            told.first_drawn_on?;
-            let is_bad = told.kept == PortfolioState::Open && told.standing.class.is_non_performing();
+            let portfolio_entry = self.portfolio_entry(slot, accounts);
+            portfolio_entry.first_drawn_on?;
+            let is_defaulted = portfolio_entry.category == PortfolioState::Open && portfolio_entry.classification.class.is_non_performing();
             Some(LoanOutcome {
-                decision: Facts::from(*self.register.facts.get(wide(slot))).decision,
-                is_first_time_borrower: told.is_first_time_borrower,
-                drawn: told.drawn,
-                bad: told.given_up.or(is_bad.then_some(told.principal)),
+                decision: Facts::from(*self.register.facts.get(to_usize(slot))).decision,
+                is_first_time_borrower: portfolio_entry.is_first_time_borrower,
+                drawn: portfolio_entry.drawn,
+                defaulted: portfolio_entry.lost_principal.or(is_defaulted.then_some(portfolio_entry.principal)),
             })
         })
     }
@@ -281,22 +281,22 @@ pub(crate) struct LoanOutcome {
     pub(crate) is_first_time_borrower: bool,
     pub(crate) drawn: Money,
     /// What of it is bad, if it is.
-    pub(crate) bad: Option<Money>,
+    pub(crate) defaulted: Option<Money>,
 }
 
 /// What of the principal was given up, if the loan was.
-fn given_up(life: &Life<'_>) -> Option<Money> {
-    let charged_off = life.charged_off.as_ref().map(|snapshot| snapshot.outstanding.principal);
+fn lost_principal(state: &LoanLifecycle<'_>) -> Option<Money> {
+    let charged_off = state.charged_off.as_ref().map(|snapshot| snapshot.outstanding.principal);
     let written_off =
-        life.written_off_on.map(|_| life.rows.iter().map(|row| row.written_off.principal).sum());
+        state.written_off_on.map(|_| state.rows.iter().map(|row| row.written_off.principal).sum());
     charged_off.or(written_off)
 }
 
 /// What came back of a loan since it was given up.
-fn recovered(life: &Life<'_>) -> Money {
-    let paid: Money = life.rows.iter().map(|row| row.paid.total()).sum();
-    let since = life.charged_off.as_ref().map_or(Money::ZERO, |snapshot| paid - snapshot.paid.total());
-    life.recovered + since
+fn recovered(state: &LoanLifecycle<'_>) -> Money {
+    let paid: Money = state.rows.iter().map(|row| row.paid.total()).sum();
+    let since = state.charged_off.as_ref().map_or(Money::ZERO, |snapshot| paid - snapshot.paid.total());
+    state.recovered + since
 }
 
 /// Every product with its loans, as of the business date.
@@ -312,33 +312,33 @@ impl Loans {
     /// The loan book as it stands. Reads every loan's record, and folds those that have no compact state.
     pub(crate) fn portfolio(&self, accounts: &Accounts) -> Portfolio {
         let mut products: BTreeMap<ProductId, ProductPortfolio> = BTreeMap::new();
-        for (id, shelf) in &self.products {
-            let product = shelf.current();
+        for (id, versions) in &self.products {
+            let product = versions.current();
             let funders = product.funders.iter().map(|funder| (funder.id, Money::ZERO)).collect();
-            let (ledger, borrowers) = (product.ledger, u64::from(shelf.borrowers));
+            let (ledger, borrowers) = (product.ledger, u64::from(versions.borrowers));
             let empty =
                 ProductPortfolio { product_id: *id, ledger, funders, borrowers, ..Default::default() };
             products.insert(*id, empty);
         }
-        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_left()) {
-            let product_id = self.register.agreed(slot).product_id;
+        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
+            let product_id = self.register.agreement(slot).product_id;
             let product = products.get_mut(&product_id).expect("a loan's product is on the shelf");
-            product.take(&self.told(slot, accounts));
+            product.add_loan(&self.portfolio_entry(slot, accounts));
         }
         Portfolio { as_of: self.business_date(), products: products.into_values().collect() }
     }
     /// Loans that somebody should look at, the latest payers first, and `most` at most: what is past due, and what counts as no sound loan
     /// for another reason, such as a restructured one that is watched. Reads every loan's record, as a portfolio does.
-    pub fn to_watch(&self, accounts: &Accounts, most: usize) -> Vec<LoanId> {
+    pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
-        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_left()) {
-            let PortfolioLoan { standing, given_up, kept, .. } = self.told(slot, accounts);
-            let is_open = kept == PortfolioState::Open && given_up.is_none();
-            if is_open && (standing.days_past_due > 0 || standing.class != Class::Normal) {
-                found.push((Reverse(standing.days_past_due), self.register.record(slot).id));
+        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
+            let PortfolioLoan { classification, lost_principal, category, .. } = self.portfolio_entry(slot, accounts);
+            let is_open = category == PortfolioState::Open && lost_principal.is_none();
+            if is_open && (classification.days_past_due > 0 || classification.class != Class::Normal) {
+                found.push((Reverse(classification.days_past_due), self.register.record(slot).id));
             }
         }
         found.sort_unstable();
-        found.into_iter().take(most).map(|(_, id)| id).collect()
+        found.into_iter().take(limit).map(|(_, id)| id).collect()
     }
 }

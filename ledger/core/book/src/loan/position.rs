@@ -7,7 +7,7 @@
 use super::accrual;
 use super::classes::{Class, Watch};
 use super::control::{Position, Role};
-use super::life::{ChargedOff, Life};
+use super::lifecycle::{ChargedOff, LoanLifecycle};
 use super::money::{Money, Parts};
 use super::product::Product;
 use super::row::{Row, RowKind};
@@ -17,7 +17,7 @@ use fen_terms::Day;
 
 /// How a loan stands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct Classification {
     /// Days past due of the oldest unpaid row.
     pub days_past_due: u32,
     /// The class.
@@ -29,22 +29,22 @@ pub struct Standing {
 }
 
 /// How a loan stands as of a day.
-pub fn standing(life: &Life<'_>, product: &Product, as_of: Day) -> Standing {
-    let days = life.days_past_due(as_of);
+pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
+    let days = state.days_past_due(as_of);
     let (class, stage) = (product.classes.class(days), product.classes.stage(days));
-    let (least_class, least_stage) = watched_as(life, product, as_of);
-    Standing {
+    let (floor_class, floor_stage) = watch_floor(state, product, as_of);
+    Classification {
         days_past_due: days,
-        class: class.max(least_class),
-        stage: stage.max(least_stage),
+        class: class.max(floor_class),
+        stage: stage.max(floor_stage),
         is_non_accrual: product.classes.is_non_accrual(days),
     }
 }
 
 /// The soundest that a loan may count as: while it is watched, no sounder than the product says and than it was before.
-fn watched_as(life: &Life<'_>, product: &Product, as_of: Day) -> (Class, u8) {
-    let is_watched = watch_ends(life, product).is_some_and(|end| as_of < end);
-    let Some(watched) = life.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
+fn watch_floor(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Class, u8) {
+    let is_watched = watch_ends(state, product).is_some_and(|end| as_of < end);
+    let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
     let Watch { class, stage, .. } = product.watch.unwrap_or_default();
     let (classes, days) = (&product.classes, watched.days_past_due);
     (class.max(classes.class(days)), stage.max(classes.stage(days)))
@@ -52,18 +52,18 @@ fn watched_as(life: &Life<'_>, product: &Product, as_of: Day) -> (Class, u8) {
 
 /// The first day on which a loan is watched no more, if nothing falls past due until then. A watch begins with the first
 /// repayment date after the loan was spread anew, or was late again, and lasts at least to the end of the second.
-pub fn watch_ends(life: &Life<'_>, product: &Product) -> Option<Day> {
+pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
     // What is all paid back needs no watching.
-    let watched = life.watched.filter(|_| life.outstanding().principal.is_positive())?;
-    if life.rules < Behaviour::FIFTH || months == 0 {
+    let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
+    if state.posting_behaviour < Behaviour::FIFTH || months == 0 {
         return watched.since.plus_months(months);
     }
-    let is_to_come = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > watched.since;
-    let mut due = life.rows.iter().filter(is_to_come).map(|row| row.due_on);
+    let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > watched.since;
+    let mut due = state.rows.iter().filter(is_future).map(|row| row.due_on);
     let first = due.next().unwrap_or(watched.since);
-    let behind_second = due.next().and_then(|second| second.plus_days(1));
-    first.plus_months(months).max(behind_second)
+    let after_second = due.next().and_then(|second| second.plus_days(1));
+    first.plus_months(months).max(after_second)
 }
 
 /// What was recognised of a row's interest, and what of that is unpaid, forgiven and written off.
@@ -90,10 +90,10 @@ pub(super) fn recognised(row: &Row, until: Day) -> Recognised {
 }
 
 /// What was earned of a loan by a day: interest billed or paid, fees and penalties charged.
-pub(super) fn earned(life: &Life<'_>, until: Day) -> Parts {
-    let interest = life.rows.iter().map(|row| recognised(row, until).earned).sum();
-    let due: Parts = life.rows.iter().map(|row| row.due).sum();
-    let deferred = fees_deferred(life, until);
+pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
+    let interest = state.rows.iter().map(|row| recognised(row, until).earned).sum();
+    let due: Parts = state.rows.iter().map(|row| row.due).sum();
+    let deferred = fees_deferred(state, until);
     Parts {
         principal: Money::ZERO,
         interest,
@@ -102,55 +102,55 @@ pub(super) fn earned(life: &Life<'_>, until: Day) -> Parts {
     }
 }
 
-fn fees_deferred(life: &Life<'_>, until: Day) -> (Money, Money) {
-    life.rows
+fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Money) {
+    state.rows
         .iter()
         .map(|row| row.fees_deferred(until))
         .fold((Money::ZERO, Money::ZERO), |sum, row| (sum.0 + row.0, sum.1 + row.1))
 }
 
 /// What the subsidising party is billed for the interest of rows due by a day.
-pub(super) fn subsidised(life: &Life<'_>, until: Day) -> Money {
-    life.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
+pub(super) fn subsidised(state: &LoanLifecycle<'_>, until: Day) -> Money {
+    state.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
 }
 
 /// The position of a loan.
-pub fn position(life: &Life<'_>, product: &Product, as_of: Day) -> Position {
-    let mut position = match &life.charged_off {
-        Some(snapshot) => charged_off(life, snapshot),
-        None => on_the_books(life, product, as_of),
+pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
+    let mut position = match &state.charged_off {
+        Some(snapshot) => charged_off(state, snapshot),
+        None => on_balance_sheet(state, product, as_of),
     };
-    position[Role::Overpaid] = -life.overpaid;
-    position[Role::Recovery] -= life.recovered;
+    position[Role::Overpaid] = -state.overpaid;
+    position[Role::Recovery] -= state.recovered;
     compensate(&mut position, product);
     if product.funders.is_empty() {
         // All of it is the bank's.
-    } else if life.rules >= Behaviour::FIFTH {
-        share::share_with_funders(&mut position, life, product, as_of);
+    } else if state.posting_behaviour >= Behaviour::FIFTH {
+        share::share_with_funders(&mut position, state, product, as_of);
     } else {
-        share_all_alike(&mut position, life, product);
+        share_pro_rata_legacy(&mut position, state, product);
     }
-    if let Some(sold) = &life.sold {
-        let accrued = if life.rules >= Behaviour::FIFTH { sold.accrued } else { Money::ZERO };
-        hand_over(&mut position, life, (sold.earned, accrued), as_of);
+    if let Some(sold) = &state.sold {
+        let accrued = if state.posting_behaviour >= Behaviour::FIFTH { sold.accrued } else { Money::ZERO };
+        transfer_to_buyer(&mut position, state, (sold.earned, accrued), as_of);
     }
-    provide(&mut position, product, standing(life, product, as_of).class);
+    apply_provision(&mut position, product, classify(state, product, as_of).class);
     position
 }
 
-fn on_the_books(life: &Life<'_>, product: &Product, as_of: Day) -> Position {
-    let until = life.written_off_on.map_or(as_of, |day| day.min(as_of));
-    let interest: Vec<Recognised> = life.rows.iter().map(|row| recognised(row, until)).collect();
+fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
+    let until = state.written_off_on.map_or(as_of, |day| day.min(as_of));
+    let interest: Vec<Recognised> = state.rows.iter().map(|row| recognised(row, until)).collect();
     let sum = |part: fn(&Recognised) -> Money| interest.iter().map(part).sum::<Money>();
-    let due: Parts = life.rows.iter().map(|row| row.due).sum();
-    let waived: Parts = life.rows.iter().map(|row| row.waived).sum();
-    let written_off: Parts = life.rows.iter().map(|row| row.written_off).sum();
-    let outstanding = life.outstanding();
+    let due: Parts = state.rows.iter().map(|row| row.due).sum();
+    let waived: Parts = state.rows.iter().map(|row| row.waived).sum();
+    let written_off: Parts = state.rows.iter().map(|row| row.written_off).sum();
+    let outstanding = state.outstanding();
     let mut position = Position::default();
     position[Role::Principal] = outstanding.principal;
     position[Role::InterestReceivable] = sum(|row| row.unpaid);
-    let deferred = fees_deferred(life, until);
-    position[Role::SubsidyReceivable] = subsidised(life, until);
+    let deferred = fees_deferred(state, until);
+    position[Role::SubsidyReceivable] = subsidised(state, until);
     position[Role::FeeReceivable] = outstanding.fees - deferred.0;
     position[Role::PenaltyReceivable] = outstanding.penalties;
     position[Role::InterestIncome] = -sum(|row| row.earned);
@@ -161,8 +161,8 @@ fn on_the_books(life: &Life<'_>, product: &Product, as_of: Day) -> Position {
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
     // The buyer of a loan owes what the borrower does: nothing of it is in doubt any more.
-    let is_paid_for = life.sold.is_some() && life.rules >= Behaviour::FIFTH;
-    if standing(life, product, as_of).is_non_accrual && !is_paid_for {
+    let is_paid_for = state.sold.is_some() && state.posting_behaviour >= Behaviour::FIFTH;
+    if classify(state, product, as_of).is_non_accrual && !is_paid_for {
         let (interest, penalties) = (position[Role::InterestReceivable], position[Role::PenaltyReceivable]);
         position[Role::InterestIncome] += interest;
         position[Role::PenaltyIncome] += penalties;
@@ -172,14 +172,14 @@ fn on_the_books(life: &Life<'_>, product: &Product, as_of: Day) -> Position {
 }
 
 /// A loan that is no asset any more: what was outstanding is an expense, what came in since is recovery.
-fn charged_off(life: &Life<'_>, snapshot: &ChargedOff) -> Position {
+fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
     let ChargedOff { on, outstanding, paid, credited } = snapshot;
-    let borne = subsidised(life, *on);
-    let paid_now: Parts = life.rows.iter().map(|row| row.paid).sum();
-    let credited_now: Money = life.rows.iter().map(|row| row.credited).sum();
+    let subsidy = subsidised(state, *on);
+    let paid_now: Parts = state.rows.iter().map(|row| row.paid).sum();
+    let credited_now: Money = state.rows.iter().map(|row| row.credited).sum();
     let mut position = Position::default();
-    position[Role::InterestIncome] = -(paid.interest + borne);
-    position[Role::SubsidyReceivable] = borne;
+    position[Role::InterestIncome] = -(paid.interest + subsidy);
+    position[Role::SubsidyReceivable] = subsidy;
     position[Role::FeeIncome] = -paid.fees;
     position[Role::PenaltyIncome] = -paid.penalties;
     position[Role::WrittenOff] = outstanding.principal + credited_now - *credited;
@@ -196,9 +196,9 @@ fn compensate(position: &mut Position, product: &Product) {
 }
 
 /// As before the fifth rules: each funder bears its part of all that was written off, interest that nobody paid among it.
-fn share_all_alike(position: &mut Position, life: &Life<'_>, product: &Product) {
-    let paid: Money = life.rows.iter().map(|row| row.paid.interest).sum();
-    let until = life.charged_off.as_ref().map(|snapshot| snapshot.on);
+fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product) {
+    let paid: Money = state.rows.iter().map(|row| row.paid.interest).sum();
+    let until = state.charged_off.as_ref().map(|snapshot| snapshot.on);
     let paid = match until {
         Some(_) => -position[Role::InterestIncome],
         None => paid + position[Role::SubsidyReceivable],
@@ -207,9 +207,9 @@ fn share_all_alike(position: &mut Position, life: &Life<'_>, product: &Product) 
     let losses = split(position[Role::WrittenOff].or_zero(), &product.funders);
     let recovered = split((-position[Role::Recovery]).or_zero(), &product.funders);
     let interest = split(paid, &product.funders);
-    for (place, stake) in stakes.into_iter().enumerate() {
-        let Some(role) = Role::funder(place) else { continue };
-        let part = |parts: &[Money]| parts.get(place).copied().unwrap_or_default();
+    for (index, stake) in stakes.into_iter().enumerate() {
+        let Some(role) = Role::funder(index) else { continue };
+        let part = |parts: &[Money]| parts.get(index).copied().unwrap_or_default();
         position[role] = stake + part(&losses) - part(&interest) - part(&recovered);
         position[Role::Principal] -= stake;
         position[Role::WrittenOff] -= part(&losses);
@@ -219,16 +219,16 @@ fn share_all_alike(position: &mut Position, life: &Life<'_>, product: &Product) 
 }
 
 /// The buyer bears what was an asset, interest of the days before the sale among it, and has what was earned since.
-fn hand_over(position: &mut Position, life: &Life<'_>, (billed, accrued): (Parts, Money), as_of: Day) {
+fn transfer_to_buyer(position: &mut Position, state: &LoanLifecycle<'_>, (billed, accrued): (Parts, Money), as_of: Day) {
     for role in [Role::Principal, Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable] {
         let amount = position[role];
         position[role] = Money::ZERO;
         position[Role::Sold] += amount;
     }
-    if life.charged_off.is_some() {
+    if state.charged_off.is_some() {
         return;
     }
-    let now = earned(life, as_of);
+    let now = earned(state, as_of);
     let before = Parts { interest: billed.interest + accrued, ..billed };
     let since = Parts { principal: Money::ZERO, ..now - before };
     position[Role::InterestIncome] += since.interest;
@@ -237,33 +237,33 @@ fn hand_over(position: &mut Position, life: &Life<'_>, (billed, accrued): (Parts
     position[Role::Sold] -= since.total();
 }
 
-fn provide(position: &mut Position, product: &Product, class: Class) {
+fn apply_provision(position: &mut Position, product: &Product, class: Class) {
     let provision = accrual::provision(position[Role::Principal], product.classes.provision_of(class));
     position[Role::ProvisionExpense] = provision;
     position[Role::Provision] = -provision;
 }
 
 /// The next day, after `as_of`, on which the position changes without an event.
-pub fn next_change(life: &Life<'_>, product: &Product, as_of: Day) -> Option<Day> {
-    let open = life.rows.iter().filter(|row| !row.is_settled());
-    let billed = life.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
+pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Day> {
+    let open = state.rows.iter().filter(|row| !row.is_settled());
+    let billed = state.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
     let missed = open.clone().filter(|row| row.due_on >= as_of).filter_map(|row| row.due_on.plus_days(1));
-    let overdue = life.overdue_since(as_of);
-    let runs_daily = overdue.is_some() && (life.bears_lateness() || product.collects);
+    let overdue = state.overdue_since(as_of);
+    let runs_daily = overdue.is_some() && (state.bears_lateness() || product.collects);
     let tomorrow = if runs_daily { as_of.plus_days(1) } else { None };
     let late_fee = product.fees.late.and_then(|late| {
         let unpaid = open.clone().filter(|row| !row.has_late_fee && row.kind == RowKind::Instalment);
         let days = unpaid.filter_map(|row| row.due_on.plus_days(i64::from(late.after_days)));
         days.filter(|day| *day > as_of).min()
     });
-    let given_up = overdue.and_then(|since| since.plus_days(i64::from(product.write_off_days?)));
+    let write_off_on = overdue.and_then(|since| since.plus_days(i64::from(product.write_off_days?)));
     let aged = overdue.and_then(|since| {
         let days = since.days_until(as_of).max(0).unsigned_abs();
         since.plus_days(i64::from(product.classes.next_threshold(days)?))
     });
     // A watch does not end while anything is past due.
-    let watched = watch_ends(life, product).filter(|_| overdue.is_none());
-    if life.written_off_on.is_some() {
+    let watched = watch_ends(state, product).filter(|_| overdue.is_none());
+    if state.written_off_on.is_some() {
         return None;
     }
     billed
@@ -271,8 +271,12 @@ pub fn next_change(life: &Life<'_>, product: &Product, as_of: Day) -> Option<Day
         .chain(missed)
         .chain(tomorrow)
         .chain(late_fee)
-        .chain(given_up)
+        .chain(write_off_on)
         .chain(aged)
         .filter(|day| *day > as_of)
         .min()
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{Classification as Standing, classify as standing};

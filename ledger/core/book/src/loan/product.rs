@@ -33,7 +33,7 @@ pub const REGIONS_MAX: usize = 1_024;
 
 /// Terms as one side states them; `None` leaves a term open.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct StatedTerms {
+pub struct SpecifiedTerms {
     /// The rate.
     pub rate: Option<Rate>,
     /// How many instalments.
@@ -128,7 +128,7 @@ pub struct Product {
     /// The currency: the ISO 4217 number.
     pub ledger: LedgerCode,
     /// The terms that it states.
-    pub terms: StatedTerms,
+    pub terms: SpecifiedTerms,
     /// How large a loan may be, all draws together.
     pub amount: Band<Money>,
     /// How many instalments a loan may have.
@@ -206,22 +206,22 @@ fn exceeds_by_days((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> 
     product(a.numerator(), b.denominator(), a_days) > product(b.numerator(), a.denominator(), b_days)
 }
 
-impl StatedTerms {
+impl SpecifiedTerms {
     /// The first rules that know all that is stated: a cluster of mixed releases takes no more than its oldest member reads.
     pub fn needs(&self) -> Behaviour {
-        let is_later = matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
-        if is_later { Behaviour::SECOND } else { Behaviour::FIRST }
+        let is_newer_day_count = matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
+        if is_newer_day_count { Behaviour::SECOND } else { Behaviour::FIRST }
     }
 }
 
 impl Product {
     /// The first rules that know all that is stated, as [`StatedTerms::needs`].
     pub fn needs(&self) -> Behaviour {
-        let has_later_fields = self.rate_per.is_some() || self.watch.is_some();
-        if has_later_fields { Behaviour::SECOND } else { self.terms.needs() }
+        let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
+        if has_extended_fields { Behaviour::SECOND } else { self.terms.needs() }
     }
 
-    pub(super) fn leaves_the_bank_a_share(&self) -> bool {
+    pub(super) fn bank_retains_a_share(&self) -> bool {
         let shares = self
             .funders
             .iter()
@@ -229,7 +229,7 @@ impl Product {
         shares.sum::<num_rational::BigRational>() < super::accrual::ratio(100, 1)
     }
 
-    pub(super) fn has_funder_twice(&self) -> bool {
+    pub(super) fn has_duplicate_funder(&self) -> bool {
         let mut ids: Vec<u128> = self.funders.iter().map(|funder| funder.id).collect();
         ids.sort_unstable();
         ids.windows(2).any(|pair| pair[0] == pair[1])
@@ -248,9 +248,9 @@ impl Product {
         let band = self.rate_per.unwrap_or(rate.basis);
         let is_converted = band != rate.basis;
         let days = |basis| if is_converted && basis == RateBasis::Daily { day_count.year_days() } else { 1 };
-        let (own, of_band) = (days(rate.basis), days(band));
-        self.rate.min.is_some_and(|min| exceeds_by_days((min, of_band), (rate.percent, own)))
-            || self.rate.max.is_some_and(|max| exceeds_by_days((rate.percent, own), (max, of_band)))
+        let (rate_days, band_days) = (days(rate.basis), days(band));
+        self.rate.min.is_some_and(|min| exceeds_by_days((min, band_days), (rate.percent, rate_days)))
+            || self.rate.max.is_some_and(|max| exceeds_by_days((rate.percent, rate_days), (max, band_days)))
     }
 
     pub(super) fn is_periods_outside(&self, periods: u16) -> bool {
@@ -261,42 +261,42 @@ impl Product {
     ///
     /// # Errors
     /// Where the loan states otherwise what the product states, or a term is missing, or outside its band.
-    pub fn contract(&self, own: &StatedTerms) -> Result<Contract, LoanStatus> {
-        self.contract_under(own, Behaviour::NEWEST)
+    pub fn contract(&self, loan_terms: &SpecifiedTerms) -> Result<Contract, LoanStatus> {
+        self.contract_under(loan_terms, Behaviour::NEWEST)
     }
 
     /// The same under the rules of a version.
     ///
     /// # Errors
     /// As [`Product::contract`].
-    pub fn contract_under(&self, own: &StatedTerms, behaviour: Behaviour) -> Result<Contract, LoanStatus> {
+    pub fn contract_under(&self, loan_terms: &SpecifiedTerms, behaviour: Behaviour) -> Result<Contract, LoanStatus> {
         let product = &self.terms;
         let has_product_count = product.periods.is_some() || product.due_dates.is_some();
-        let has_own_count = own.periods.is_some() || own.due_dates.is_some();
+        let has_loan_count = loan_terms.periods.is_some() || loan_terms.due_dates.is_some();
         if has_product_count
-            && has_own_count
-            && (product.periods, &product.due_dates) != (own.periods, &own.due_dates)
+            && has_loan_count
+            && (product.periods, &product.due_dates) != (loan_terms.periods, &loan_terms.due_dates)
         {
             return Err(LoanStatus::TermFixedByProduct);
         }
         let terms = Terms {
             principal: fen_terms::Money::ZERO,
-            rate: stated(product.rate, own.rate)?.unwrap_or(Rate::annual(Percent::ZERO)),
-            amortisation: stated(product.amortisation, own.amortisation)?
+            rate: merge_term(product.rate, loan_terms.rate)?.unwrap_or(Rate::annual(Percent::ZERO)),
+            amortisation: merge_term(product.amortisation, loan_terms.amortisation)?
                 .unwrap_or(Amortisation::EqualInstalment),
-            interest: stated(product.interest, own.interest)?.unwrap_or(InterestMethod::Declining),
-            accrual: stated(product.accrual, own.accrual)?.unwrap_or(Accrual::Daily),
-            day_count: stated(product.day_count, own.day_count)?.unwrap_or(DayCount::Actual365),
+            interest: merge_term(product.interest, loan_terms.interest)?.unwrap_or(InterestMethod::Declining),
+            accrual: merge_term(product.accrual, loan_terms.accrual)?.unwrap_or(Accrual::Daily),
+            day_count: merge_term(product.day_count, loan_terms.day_count)?.unwrap_or(DayCount::Actual365),
             disbursed_on: Day::MIN,
-            rounding: stated(product.rounding, own.rounding)?.unwrap_or(Rounding::BANKERS),
-            down_payment: stated(product.down_payment, own.down_payment)?,
-            flat_base: stated(product.flat_base, own.flat_base)?.unwrap_or(FlatBase::Financed),
-            grace: stated(product.grace, own.grace)?.unwrap_or_default(),
+            rounding: merge_term(product.rounding, loan_terms.rounding)?.unwrap_or(Rounding::BANKERS),
+            down_payment: merge_term(product.down_payment, loan_terms.down_payment)?,
+            flat_base: merge_term(product.flat_base, loan_terms.flat_base)?.unwrap_or(FlatBase::Financed),
+            grace: merge_term(product.grace, loan_terms.grace)?.unwrap_or_default(),
             disbursements: Vec::new(),
-            later_draws: stated(product.later_draws, own.later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
+            later_draws: merge_term(product.later_draws, loan_terms.later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
             fees: Vec::new(),
             // Last, so that a term that both sides state is told before one that none does.
-            timing: self.timing(own)?,
+            timing: self.timing(loan_terms)?,
         };
         if self.is_outside_band(terms.rate, terms.day_count) {
             return Err(LoanStatus::RateOutsideProduct);
@@ -321,26 +321,30 @@ impl Product {
         })
     }
 
-    fn timing(&self, own: &StatedTerms) -> Result<Timing, LoanStatus> {
+    fn timing(&self, loan_terms: &SpecifiedTerms) -> Result<Timing, LoanStatus> {
         let product = &self.terms;
-        let period = stated(product.period, own.period)?;
-        if let Some(due_dates) = product.due_dates.as_ref().or(own.due_dates.as_ref()) {
+        let period = merge_term(product.period, loan_terms.period)?;
+        if let Some(due_dates) = product.due_dates.as_ref().or(loan_terms.due_dates.as_ref()) {
             return Ok(Timing::Dates { due_dates: due_dates.clone(), period });
         }
-        let periods = product.periods.or(own.periods).ok_or(LoanStatus::TermMissing)?;
+        let periods = product.periods.or(loan_terms.periods).ok_or(LoanStatus::TermMissing)?;
         if self.is_periods_outside(periods) {
             return Err(LoanStatus::PeriodsOutsideProduct);
         }
-        let first_due_on = stated(product.first_due_on, own.first_due_on)?;
+        let first_due_on = merge_term(product.first_due_on, loan_terms.first_due_on)?;
         Ok(Timing::Regular { periods, period: period.ok_or(LoanStatus::TermMissing)?, first_due_on })
     }
 }
 
 /// What both sides together state of one term.
-fn stated<T: PartialEq>(product: Option<T>, own: Option<T>) -> Result<Option<T>, LoanStatus> {
-    match (product, own) {
-        (Some(product), Some(own)) if product != own => Err(LoanStatus::TermFixedByProduct),
+fn merge_term<T: PartialEq>(product: Option<T>, loan_terms: Option<T>) -> Result<Option<T>, LoanStatus> {
+    match (product, loan_terms) {
+        (Some(product), Some(loan_terms)) if product != loan_terms => Err(LoanStatus::TermFixedByProduct),
         (Some(product), _) => Ok(Some(product)),
-        (None, own) => Ok(own),
+        (None, loan_terms) => Ok(loan_terms),
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{SpecifiedTerms as StatedTerms};

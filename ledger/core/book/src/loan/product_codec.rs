@@ -16,27 +16,27 @@ use std::sync::Arc;
 
 /// The bits of the last byte of the first release's fields.
 const COLLECTS_IN_FULL: u8 = 1;
-const HAS_LATER_FIELDS: u8 = 2;
+const HAS_EXTENSIONS: u8 = 2;
 
 /// The bits of later fields.
 const HAS_RATE_PER: u16 = 1;
 const HAS_WATCH: u16 = 2;
-const LATER_FIELDS: u16 = HAS_RATE_PER | HAS_WATCH;
+const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH;
 
 impl Writer {
     pub(crate) fn product(&mut self, product: &Product) {
         self.u128(product.id);
         self.u32(product.ledger.get());
         self.terms(&product.terms);
-        self.maybe(product.amount.min, Self::money);
-        self.maybe(product.amount.max, Self::money);
-        self.maybe(product.periods.min, Self::u16);
-        self.maybe(product.periods.max, Self::u16);
-        self.maybe(product.rate.min, Self::percent);
-        self.maybe(product.rate.max, Self::percent);
+        self.optional(product.amount.min, Self::money);
+        self.optional(product.amount.max, Self::money);
+        self.optional(product.periods.min, Self::u16);
+        self.optional(product.periods.max, Self::u16);
+        self.optional(product.rate.min, Self::percent);
+        self.optional(product.rate.max, Self::percent);
         for target in product.allocation.order() {
-            let place = Target::all().position(|other| other == *target);
-            self.u8(place.and_then(|place| u8::try_from(place).ok()).unwrap_or(0));
+            let index = Target::all().position(|other| other == *target);
+            self.u8(index.and_then(|index| u8::try_from(index).ok()).unwrap_or(0));
         }
         self.direction(product.allocation.direction);
         self.in_advance(product.in_advance);
@@ -44,7 +44,7 @@ impl Writer {
         self.interest_on(product.interest_on);
         self.settlement_day(product.settlement_day);
         self.down_payment_from(product.down_payment_from);
-        self.maybe(product.penalty_multiple, Self::percent);
+        self.optional(product.penalty_multiple, Self::percent);
         self.flag(product.collects);
         let Classes { more_days_than, stage_days, non_accrual_days, provision } = product.classes;
         for days in more_days_than.into_iter().chain(stage_days).chain([non_accrual_days]) {
@@ -53,54 +53,54 @@ impl Writer {
         for rate in provision {
             self.percent(rate);
         }
-        self.maybe(product.limits.borrowers, Self::u32);
-        self.maybe(product.limits.exposure, Self::money);
-        self.maybe(product.limits.exposure_per_borrower, Self::money);
+        self.optional(product.limits.borrowers, Self::u32);
+        self.optional(product.limits.exposure, Self::money);
+        self.optional(product.limits.exposure_per_borrower, Self::money);
         self.list(&product.limits.regions, |writer, region| writer.u32(*region));
-        self.maybe(product.limits.ends_on, Self::day);
+        self.optional(product.limits.ends_on, Self::day);
         self.list(&product.funders, |writer, funder| {
             writer.u128(funder.id);
             writer.percent(funder.share);
         });
         self.flag(product.is_stopped);
-        self.more_of_product(product);
+        self.product_options(product);
     }
 
-    fn more_of_product(&mut self, product: &Product) {
-        self.maybe(product.fees.disbursement, Self::fee);
-        self.maybe(product.fees.instalment, Self::fee);
-        self.maybe(product.fees.late, |writer, late| {
+    fn product_options(&mut self, product: &Product) {
+        self.optional(product.fees.disbursement, Self::fee);
+        self.optional(product.fees.instalment, Self::fee);
+        self.optional(product.fees.late, |writer, late| {
             writer.fee(late.rule);
             writer.u16(late.after_days);
         });
-        self.maybe(product.holidays.as_deref(), Self::holidays);
-        self.maybe(product.draws_max, Self::u16);
+        self.optional(product.holidays.as_deref(), Self::holidays);
+        self.optional(product.draws_max, Self::u16);
         self.line_kind(product.line);
-        self.maybe(product.write_off_days, Self::u16);
-        self.maybe(product.subsidy, |writer, subsidy| {
+        self.optional(product.write_off_days, Self::u16);
+        self.optional(product.subsidy, |writer, subsidy| {
             writer.u128(subsidy.party);
             writer.percent(subsidy.points);
             writer.percent(subsidy.share_max);
-            writer.maybe(subsidy.borrower_max, Self::money);
+            writer.optional(subsidy.borrower_max, Self::money);
         });
-        self.maybe(product.compensation, |writer, compensation| {
+        self.optional(product.compensation, |writer, compensation| {
             writer.u128(compensation.party);
             writer.percent(compensation.share);
-            writer.maybe(compensation.loan_max, Self::money);
+            writer.optional(compensation.loan_max, Self::money);
         });
-        self.later_of_product(product);
+        self.product_extensions(product);
     }
 
-    fn later_of_product(&mut self, product: &Product) {
+    fn product_extensions(&mut self, product: &Product) {
         let Product { rate_per, watch, .. } = product;
-        let has = if rate_per.is_some() { HAS_RATE_PER } else { 0 };
-        let has = has | if watch.is_some() { HAS_WATCH } else { 0 };
+        let present = if rate_per.is_some() { HAS_RATE_PER } else { 0 };
+        let present = present | if watch.is_some() { HAS_WATCH } else { 0 };
         let collects_in_full = if product.collects_in_full { COLLECTS_IN_FULL } else { 0 };
-        if has == 0 {
+        if present == 0 {
             return self.u8(collects_in_full);
         }
-        self.u8(collects_in_full | HAS_LATER_FIELDS);
-        self.u16(has);
+        self.u8(collects_in_full | HAS_EXTENSIONS);
+        self.u16(present);
         if let Some(basis) = rate_per {
             self.rate_basis(*basis);
         }
@@ -118,9 +118,9 @@ impl Writer {
 
     fn holidays(&mut self, table: &Holidays) {
         self.roll(table.roll);
-        let places = (0_u8..).zip(WEEKDAYS).filter(|(_, (day, _))| table.weekend.contains(day));
-        let places: Vec<u8> = places.map(|(place, _)| place).collect();
-        self.list(&places, |writer, place| writer.u8(*place));
+        let indices = (0_u8..).zip(WEEKDAYS).filter(|(_, (day, _))| table.weekend.contains(day));
+        let indices: Vec<u8> = indices.map(|(index, _)| index).collect();
+        self.list(&indices, |writer, index| writer.u8(*index));
         self.list(&table.days_off, |writer, day| writer.day(*day));
         self.list(&table.working_days, |writer, day| writer.day(*day));
     }
@@ -132,76 +132,76 @@ impl Reader<'_> {
             id: self.u128()?,
             ledger: LedgerCode::new(self.u32()?),
             terms: self.terms()?,
-            amount: Band { min: self.maybe(Self::money)?, max: self.maybe(Self::money)? },
-            periods: Band { min: self.maybe(Self::u16)?, max: self.maybe(Self::u16)? },
-            rate: Band { min: self.maybe(Self::percent)?, max: self.maybe(Self::percent)? },
+            amount: Band { min: self.optional(Self::money)?, max: self.optional(Self::money)? },
+            periods: Band { min: self.optional(Self::u16)?, max: self.optional(Self::u16)? },
+            rate: Band { min: self.optional(Self::percent)?, max: self.optional(Self::percent)? },
             allocation: self.allocation()?,
             in_advance: self.in_advance()?,
             prepayment: self.prepayment()?,
             interest_on: self.interest_on()?,
             settlement_day: self.settlement_day()?,
             down_payment_from: self.down_payment_from()?,
-            penalty_multiple: self.maybe(Self::percent)?,
+            penalty_multiple: self.optional(Self::percent)?,
             collects: self.flag()?,
             classes: self.classes()?,
             limits: Limits {
-                borrowers: self.maybe(Self::u32)?,
-                exposure: self.maybe(Self::money)?,
-                exposure_per_borrower: self.maybe(Self::money)?,
+                borrowers: self.optional(Self::u32)?,
+                exposure: self.optional(Self::money)?,
+                exposure_per_borrower: self.optional(Self::money)?,
                 regions: self.list(REGIONS_MAX, Self::u32)?,
-                ends_on: self.maybe(Self::day)?,
+                ends_on: self.optional(Self::day)?,
             },
             funders: self
                 .list(FUNDERS_MAX, |reader| Some(Funder { id: reader.u128()?, share: reader.percent()? }))?,
             is_stopped: self.flag()?,
             fees: Fees {
-                disbursement: self.maybe(Self::fee)?,
-                instalment: self.maybe(Self::fee)?,
+                disbursement: self.optional(Self::fee)?,
+                instalment: self.optional(Self::fee)?,
                 late: self
-                    .maybe(|reader| Some(LateFee { rule: reader.fee()?, after_days: reader.u16()? }))?,
+                    .optional(|reader| Some(LateFee { rule: reader.fee()?, after_days: reader.u16()? }))?,
             },
-            holidays: self.maybe(Self::holidays)?.map(Arc::new),
-            draws_max: self.maybe(Self::u16)?,
+            holidays: self.optional(Self::holidays)?.map(Arc::new),
+            draws_max: self.optional(Self::u16)?,
             line: self.line_kind()?,
-            write_off_days: self.maybe(Self::u16)?,
-            subsidy: self.maybe(|reader| {
+            write_off_days: self.optional(Self::u16)?,
+            subsidy: self.optional(|reader| {
                 Some(Subsidy {
                     party: reader.u128()?,
                     points: reader.percent()?,
                     share_max: reader.percent()?,
-                    borrower_max: reader.maybe(Self::money)?,
+                    borrower_max: reader.optional(Self::money)?,
                 })
             })?,
-            compensation: self.maybe(|reader| {
+            compensation: self.optional(|reader| {
                 Some(Compensation {
                     party: reader.u128()?,
                     share: reader.percent()?,
-                    loan_max: reader.maybe(Self::money)?,
+                    loan_max: reader.optional(Self::money)?,
                 })
             })?,
             collects_in_full: false,
             rate_per: None,
             watch: None,
         };
-        self.later_of_product(&mut product)?;
+        self.product_extensions(&mut product)?;
         Some(product)
     }
 
-    fn later_of_product(&mut self, product: &mut Product) -> Option<()> {
-        let last = self.u8()?;
-        if last & !(COLLECTS_IN_FULL | HAS_LATER_FIELDS) != 0 {
+    fn product_extensions(&mut self, product: &mut Product) -> Option<()> {
+        let flags = self.u8()?;
+        if flags & !(COLLECTS_IN_FULL | HAS_EXTENSIONS) != 0 {
             return None;
         }
-        product.collects_in_full = last & COLLECTS_IN_FULL != 0;
-        if last & HAS_LATER_FIELDS == 0 {
+        product.collects_in_full = flags & COLLECTS_IN_FULL != 0;
+        if flags & HAS_EXTENSIONS == 0 {
             return Some(());
         }
         // None at all would be another way to write a product of the first release.
-        let has = self.u16().filter(|has| *has != 0 && *has & !LATER_FIELDS == 0)?;
-        if has & HAS_RATE_PER != 0 {
+        let present = self.u16().filter(|present| *present != 0 && *present & !EXTENSION_MASK == 0)?;
+        if present & HAS_RATE_PER != 0 {
             product.rate_per = Some(self.rate_basis()?);
         }
-        if has & HAS_WATCH != 0 {
+        if present & HAS_WATCH != 0 {
             let (months, class, stage) = (self.u16()?, self.class()?, self.u8()?);
             product.watch = Some(Watch { months, class, stage }).filter(|_| (1..=3).contains(&stage));
             product.watch?;
@@ -215,8 +215,8 @@ impl Reader<'_> {
 
     fn holidays(&mut self) -> Option<Holidays> {
         let roll = self.roll()?;
-        let places = self.list(WEEKDAYS.len(), Self::u8)?;
-        let weekend = places.iter().map(|place| WEEKDAYS.get(usize::from(*place)).map(|(day, _)| *day));
+        let indices = self.list(WEEKDAYS.len(), Self::u8)?;
+        let weekend = indices.iter().map(|index| WEEKDAYS.get(usize::from(*index)).map(|(day, _)| *day));
         Some(Holidays {
             roll,
             weekend: weekend.collect::<Option<Vec<_>>>()?,

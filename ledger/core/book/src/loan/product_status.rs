@@ -70,17 +70,17 @@ impl ProductStatus {
 impl Product {
     /// What is wrong with the product by itself, if anything.
     pub fn first_contradiction(&self) -> Option<ProductStatus> {
-        let rules = self.of_identity_and_timing().into_iter();
-        let rules = rules.chain(self.of_bands_and_terms()).chain(self.of_classes()).chain(self.of_parties());
-        let mut rules = rules.chain(self.of_limits_and_fees());
-        rules.find(|(is_broken, _)| *is_broken).map(|(_, status)| status)
+        let rules = self.identity_and_timing_rules().into_iter();
+        let rules = rules.chain(self.band_and_term_rules()).chain(self.classification_rules()).chain(self.funder_rules());
+        let mut rules = rules.chain(self.limit_and_fee_rules());
+        rules.find(|(is_violated, _)| *is_violated).map(|(_, status)| status)
     }
 
-    fn of_identity_and_timing(&self) -> [(bool, ProductStatus); 7] {
+    fn identity_and_timing_rules(&self) -> [(bool, ProductStatus); 7] {
         use ProductStatus as Status;
         let due_dates = self.terms.due_dates.as_deref().unwrap_or_default();
         let counts = [self.terms.periods, self.periods.min, self.periods.max].into_iter().flatten();
-        let is_count_wrong = counts.clone().any(|count| count == 0 || count > PERIODS_MAX)
+        let is_count_invalid = counts.clone().any(|count| count == 0 || count > PERIODS_MAX)
             || due_dates.len() > usize::from(PERIODS_MAX)
             || self.terms.due_dates.as_ref().is_some_and(Vec::is_empty);
         [
@@ -91,13 +91,13 @@ impl Product {
                 self.terms.periods.is_some() && self.terms.due_dates.is_some(),
                 Status::PeriodsAndDueDatesAreExclusive,
             ),
-            (is_count_wrong, Status::PeriodsOutOfRange),
+            (is_count_invalid, Status::PeriodsOutOfRange),
             (self.terms.period.is_some_and(|period| period.every == 0), Status::PeriodMustNotBeZero),
             (due_dates.windows(2).any(|pair| pair[0] >= pair[1]), Status::DueDatesMustRise),
         ]
     }
 
-    fn of_bands_and_terms(&self) -> [(bool, ProductStatus); 10] {
+    fn band_and_term_rules(&self) -> [(bool, ProductStatus); 10] {
         use ProductStatus as Status;
         let terms = &self.terms;
         let is_daily_above_hundred =
@@ -133,7 +133,7 @@ impl Product {
     /// Every amount that the product states.
     fn amounts(&self) -> impl Iterator<Item = Money> {
         let limits = &self.limits;
-        let stated = [
+        let specified = [
             self.amount.min,
             self.amount.max,
             limits.exposure,
@@ -141,10 +141,10 @@ impl Product {
             self.subsidy.and_then(|subsidy| subsidy.borrower_max),
             self.compensation.and_then(|compensation| compensation.loan_max),
         ];
-        stated.into_iter().flatten().chain(self.fees.rules().map(|rule| rule.amount))
+        specified.into_iter().flatten().chain(self.fees.rules().map(|rule| rule.amount))
     }
 
-    fn of_classes(&self) -> [(bool, ProductStatus); 5] {
+    fn classification_rules(&self) -> [(bool, ProductStatus); 5] {
         use ProductStatus as Status;
         let loss_after = self.classes.more_days_than[3];
         let provision = &self.classes.provision;
@@ -157,26 +157,26 @@ impl Product {
         ]
     }
 
-    fn of_parties(&self) -> [(bool, ProductStatus); 4] {
+    fn funder_rules(&self) -> [(bool, ProductStatus); 4] {
         use ProductStatus as Status;
         [
-            (!self.leaves_the_bank_a_share(), Status::FunderSharesMustStayBelowHundred),
+            (!self.bank_retains_a_share(), Status::FunderSharesMustStayBelowHundred),
             (self.funders.iter().any(|funder| funder.share.is_zero()), Status::FunderShareMustNotBeZero),
             (self.funders.len() > FUNDERS_MAX, Status::TooManyFunders),
-            (self.has_funder_twice(), Status::FundersMustDiffer),
+            (self.has_duplicate_funder(), Status::FundersMustDiffer),
         ]
     }
 
-    fn of_limits_and_fees(&self) -> [(bool, ProductStatus); 10] {
+    fn limit_and_fee_rules(&self) -> [(bool, ProductStatus); 10] {
         use ProductStatus as Status;
         let limits = &self.limits;
-        let ladder = [self.amount.min, limits.exposure_per_borrower, limits.exposure];
-        let rungs: Vec<_> = ladder.into_iter().flatten().collect();
+        let ascending_limits = [self.amount.min, limits.exposure_per_borrower, limits.exposure];
+        let specified_limits: Vec<_> = ascending_limits.into_iter().flatten().collect();
         let holidays = self.holidays.as_deref();
-        let is_share_wrong = |share: Option<Percent>| share.is_some_and(Percent::exceeds_hundred);
+        let is_share_invalid = |share: Option<Percent>| share.is_some_and(Percent::exceeds_hundred);
         [
             (limits.regions.len() > REGIONS_MAX, Status::TooManyRegions),
-            (rungs.windows(2).any(|pair| pair[0] > pair[1]), Status::LimitsContradict),
+            (specified_limits.windows(2).any(|pair| pair[0] > pair[1]), Status::LimitsContradict),
             (self.fees.rules().any(|rule| rule.percent.exceeds_hundred()), Status::FeeShareAboveHundred),
             (self.fees.late.is_some_and(|late| late.after_days == 0), Status::LateFeeMustFollowDueDay),
             (
@@ -189,13 +189,13 @@ impl Product {
                 holidays.is_some_and(|table| WEEKDAYS.iter().all(|(day, _)| table.weekend.contains(day))),
                 Status::WeekHasNoBusinessDay,
             ),
-            (is_share_wrong(self.subsidy.map(|subsidy| subsidy.share_max)), Status::SubsidyShareAboveHundred),
+            (is_share_invalid(self.subsidy.map(|subsidy| subsidy.share_max)), Status::SubsidyShareAboveHundred),
             (
                 self.subsidy.is_some() && self.interest_on != InterestOn::Schedule,
                 Status::SubsidyNeedsPlannedInterest,
             ),
             (
-                is_share_wrong(self.compensation.map(|compensation| compensation.share)),
+                is_share_invalid(self.compensation.map(|compensation| compensation.share)),
                 Status::CompensationShareAboveHundred,
             ),
         ]

@@ -2,9 +2,9 @@
 
 use super::accrual::{self, Exact};
 use super::contract::InterestOn;
-use super::life::{Begun, Life, from_terms, to_terms};
+use super::lifecycle::{ScheduleStart, LoanLifecycle, from_terms, to_terms};
 use super::money::Money;
-use super::owed::{self, Owed};
+use super::owed::{self, BalanceIndex};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
@@ -12,44 +12,44 @@ use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Rate, Terms, Ti
 use num_rational::BigRational;
 use num_traits::Zero;
 
-impl Life<'_> {
+impl LoanLifecycle<'_> {
     /// Takes a draw into the schedule: every row gets the difference between the plans without and with it. One on or
     /// after the last due day has a schedule of its own, behind the instalments that were due before.
     pub(super) fn draw(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
-        let begins = is_first || self.has_ended(on);
-        if begins && !is_first {
+        let starts_schedule = is_first || self.has_ended(on);
+        if starts_schedule && !is_first {
             self.begin_schedule();
         }
-        if begins {
-            self.avoid_days_off(on)?;
+        if starts_schedule {
+            self.roll_due_dates(on)?;
         } else {
-            self.reckon_bullet_by_day();
+            self.switch_bullet_to_daily();
         }
-        let before = if begins { Vec::new() } else { self.plan()? };
+        let before = if starts_schedule { Vec::new() } else { self.plan()? };
         self.draws.push(Draw { on, amount: to_terms(amount) });
         let after = self.plan()?;
         let is_instalment = |row: &&Instalment| row.kind == fen_terms::RowKind::Instalment;
         let old: Vec<&Instalment> = before.iter().filter(is_instalment).collect();
-        let spreads_over_past = !begins && self.terms.later_draws == LaterDraws::WholeTerm;
+        let spreads_over_past = !starts_schedule && self.terms.later_draws == LaterDraws::WholeTerm;
         let keeps_past = spreads_over_past && self.contract.behaviour >= Behaviour::SECOND;
-        let past = if keeps_past { self.first_to_bear_a_draw(on) } else { 0 };
-        let to_come = past.saturating_sub(self.begun().instalments);
-        for (ordinal, planned) in after.iter().filter(is_instalment).enumerate().skip(to_come) {
-            self.lay(ordinal, old.get(ordinal).copied(), planned);
+        let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
+        let first_affected = past.saturating_sub(self.schedule_start().instalments);
+        for (ordinal, planned) in after.iter().filter(is_instalment).enumerate().skip(first_affected) {
+            self.apply_planned_instalment(ordinal, old.get(ordinal).copied(), planned);
         }
-        self.keep_what_was_paid();
+        self.preserve_paid_principal();
         self.level_last();
-        self.lay_down_payments(&before, &after);
+        self.add_down_payments(&before, &after);
         self.sort_rows();
-        self.lay_spans(self.first_due_after(on))?;
+        self.assign_spans(self.first_due_after(on))?;
         self.movements.push((on, -amount));
         if keeps_past {
             // What the instalments that were due before would have borne of the draw goes to the last one.
             self.reprice(past, self.as_of_for_plan());
         }
-        self.lay_fees(on);
+        self.apply_instalment_fees(on);
         if self.contract.interest_on == InterestOn::Balance {
             self.reprice(0, Some(on));
         }
@@ -57,7 +57,7 @@ impl Life<'_> {
     }
 
     /// The place of the first instalment that bears a part of a draw over the whole term: one due that very day does.
-    fn first_to_bear_a_draw(&self, on: Day) -> usize {
+    fn first_instalment_for_draw(&self, on: Day) -> usize {
         if self.contract.behaviour < Behaviour::FIFTH {
             return self.first_due_after(on);
         }
@@ -74,7 +74,7 @@ impl Life<'_> {
 
     /// Lets a schedule begin as agreed, at the rate of the day, from the draw that comes next.
     fn begin_schedule(&mut self) {
-        self.later_schedules.push(Begun { instalments: self.instalments().count(), draws: self.draws.len() });
+        self.later_schedules.push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
         self.terms.grace = self.contract.terms.grace;
         self.terms.timing = self.contract.terms.timing.clone();
         if let Timing::Regular { first_due_on, .. } = &mut self.terms.timing {
@@ -83,23 +83,23 @@ impl Life<'_> {
     }
 
     /// Where the schedule that holds an instalment begins.
-    pub(super) fn begun_before(&self, ordinal: usize) -> Begun {
-        let of_it = self.later_schedules.iter().rfind(|begun| begun.instalments <= ordinal);
-        of_it.copied().unwrap_or_default()
+    pub(super) fn schedule_start_for(&self, ordinal: usize) -> ScheduleStart {
+        let containing = self.later_schedules.iter().rfind(|start| start.instalments <= ordinal);
+        containing.copied().unwrap_or_default()
     }
 
     /// Where the schedule in force begins.
-    pub(super) fn begun(&self) -> Begun {
+    pub(super) fn schedule_start(&self) -> ScheduleStart {
         self.later_schedules.last().copied().unwrap_or_default()
     }
 
     /// The day from which the schedule in force runs.
-    pub(super) fn begun_on(&self) -> Day {
-        self.draws.get(self.begun().draws).map_or(self.terms.disbursed_on, |draw| draw.on)
+    pub(super) fn schedule_start_date(&self) -> Day {
+        self.draws.get(self.schedule_start().draws).map_or(self.terms.disbursed_on, |draw| draw.on)
     }
 
     /// Moves the due days that follow from the first draw off the days on which the bank does no business.
-    pub(super) fn avoid_days_off(&mut self, on: Day) -> Result<(), LoanStatus> {
+    pub(super) fn roll_due_dates(&mut self, on: Day) -> Result<(), LoanStatus> {
         if self.contract.holidays.is_some() {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
             let spans = spans(&terms).map_err(LoanStatus::Terms)?;
@@ -115,7 +115,7 @@ impl Life<'_> {
     }
 
     /// Gives the instalments due after a day the product's own fee, as they are planned.
-    pub(super) fn lay_fees(&mut self, on: Day) {
+    pub(super) fn apply_instalment_fees(&mut self, on: Day) {
         let Some(rule) = self.contract.fees.instalment else { return };
         let rounding = &self.contract.terms.rounding;
         for row in &mut self.rows {
@@ -130,13 +130,13 @@ impl Life<'_> {
     /// The plan of the draws so far, on the terms as they stand.
     pub(super) fn plan(&self) -> Result<Vec<Instalment>, LoanStatus> {
         let mut terms = self.terms.clone();
-        terms.disbursements = self.draws.iter().skip(self.begun().draws).copied().collect();
+        terms.disbursements = self.draws.iter().skip(self.schedule_start().draws).copied().collect();
         terms.principal = to_terms(terms.disbursements.iter().map(|draw| from_terms(draw.amount)).sum());
-        terms.disbursed_on = self.begun_on();
+        terms.disbursed_on = self.schedule_start_date();
         let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
-        let counts_on_its_day =
+        let includes_due_day_draws =
             self.terms.later_draws == LaterDraws::WholeTerm && self.contract.behaviour >= Behaviour::FIFTH;
-        if counts_on_its_day {
+        if includes_due_day_draws {
             Self::plan_draws_of_due_days(&terms, &mut planned)?;
         }
         Ok(planned)
@@ -163,14 +163,14 @@ impl Life<'_> {
         Ok(())
     }
 
-    fn lay(&mut self, ordinal: usize, before: Option<&Instalment>, after: &Instalment) {
+    fn apply_planned_instalment(&mut self, ordinal: usize, before: Option<&Instalment>, after: &Instalment) {
         let principal =
             from_terms(after.principal) - before.map_or(Money::ZERO, |row| from_terms(row.principal));
         let interest =
             from_terms(after.interest) - before.map_or(Money::ZERO, |row| from_terms(row.interest));
         let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
         let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
-        let ordinal = self.begun().instalments.saturating_add(ordinal);
+        let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
         let index = self.instalments().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
             let row = Row::new(self.next_key(), RowKind::Instalment, after.from, after.due);
@@ -198,14 +198,14 @@ impl Life<'_> {
     }
 
     /// Gives the instalments from a place on, of the schedule in force, their periods, as the due days make them.
-    pub(super) fn lay_spans(&mut self, first: usize) -> Result<(), LoanStatus> {
-        let terms = Terms { disbursed_on: self.begun_on(), ..self.terms.clone() };
+    pub(super) fn assign_spans(&mut self, first: usize) -> Result<(), LoanStatus> {
+        let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-        let begun = self.begun().instalments;
-        let spans = self.spans_of_instalments(spans, self.instalments().skip(begun).count());
+        let first_ordinal = self.schedule_start().instalments;
+        let spans = self.spans_of_instalments(spans, self.instalments().skip(first_ordinal).count());
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
-        let rows = self.rows.iter_mut().filter(is_instalment).skip(begun);
-        for (row, span) in rows.zip(spans).skip(first.saturating_sub(begun)) {
+        let rows = self.rows.iter_mut().filter(is_instalment).skip(first_ordinal);
+        for (row, span) in rows.zip(spans).skip(first.saturating_sub(first_ordinal)) {
             if row.span.is_none_or(|before| before.from != span.from) {
                 row.from = span.from;
                 row.planned_from = span.from;
@@ -215,7 +215,7 @@ impl Life<'_> {
         Ok(())
     }
 
-    fn lay_down_payments(&mut self, before: &[Instalment], after: &[Instalment]) {
+    fn add_down_payments(&mut self, before: &[Instalment], after: &[Instalment]) {
         let is_down_payment = |row: &&Instalment| row.kind == fen_terms::RowKind::DownPayment;
         let known = before.iter().filter(is_down_payment).count();
         for planned in after.iter().filter(is_down_payment).skip(known) {
@@ -237,29 +237,29 @@ impl Life<'_> {
     /// all is as planned.
     pub(super) fn reprice(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalments().collect();
-        let total = self.drawn() - self.principal_beside_instalments();
+        let total = self.drawn() - self.non_instalment_principal();
         let scheduled =
-            |life: &Self, index: &usize| life.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled);
+            |state: &Self, index: &usize| state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled);
         let mut assigned: Money = indices.iter().take(first).map(|index| scheduled(self, index)).sum();
-        let paid = |life: &Self, index: &usize| {
-            life.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
+        let paid = |state: &Self, index: &usize| {
+            state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
         };
         let mut paid_later: Money = indices.iter().skip(first).map(|index| paid(self, index)).sum();
         let mut carried = Money::ZERO;
         let mut withheld = Exact::default();
-        let mut owed = Owed::new(self, as_of);
+        let mut owed = BalanceIndex::new(self, as_of);
         for (ordinal, index) in indices.iter().enumerate().skip(first) {
             let mut exact = self.interest_exact_of(*index, ordinal, &owed);
             exact.include(withheld);
-            let place = ordinal.saturating_sub(self.begun_before(ordinal).instalments);
-            let is_withheld = place < usize::from(self.grace_of_instalments().interest);
+            let schedule_index = ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments);
+            let is_withheld = schedule_index < usize::from(self.grace_of_instalments().interest);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { Exact::default() };
             paid_later -= paid(self, index);
             let Some(row) = self.rows.get_mut(*index) else { continue };
             row.interest_carried = carried;
-            let own = (interest - carried).or_zero();
-            let principal = reprice_row(row, (own, interest), total - assigned - paid_later);
+            let own_interest = (interest - carried).or_zero();
+            let principal = reprice_row(row, (own_interest, interest), total - assigned - paid_later);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             assigned += principal;
             owed.update(*index, row);
@@ -270,52 +270,52 @@ impl Life<'_> {
                     < row.principal_scheduled() + row.due.interest
             })
         };
-        let rest = indices.iter().skip(first).rev().find(is_open).or_else(|| indices.last()).copied();
-        if let Some(row) = rest.and_then(|index| self.rows.get_mut(index)) {
+        let remainder_index = indices.iter().skip(first).rev().find(is_open).or_else(|| indices.last()).copied();
+        if let Some(row) = remainder_index.and_then(|index| self.rows.get_mut(index)) {
             row.due.principal += total - assigned;
         }
-        self.keep_what_was_paid();
+        self.preserve_paid_principal();
     }
 
     /// Where a plan leaves an instalment less principal than was paid of it, the last open ones owe so much less.
-    fn keep_what_was_paid(&mut self) {
-        let mut over = Money::ZERO;
+    fn preserve_paid_principal(&mut self) {
+        let mut excess_total = Money::ZERO;
         for row in &mut self.rows {
-            let beyond = (-row.outstanding().principal).or_zero();
-            row.due.principal += beyond;
-            over += beyond;
+            let excess = (-row.outstanding().principal).or_zero();
+            row.due.principal += excess;
+            excess_total += excess;
         }
         for row in self.rows.iter_mut().rev().filter(|row| row.kind == RowKind::Instalment) {
-            let part = row.outstanding().principal.or_zero().min(over);
+            let part = row.outstanding().principal.or_zero().min(excess_total);
             row.due.principal -= part;
-            over -= part;
+            excess_total -= part;
         }
     }
 
-    pub(super) fn principal_beside_instalments(&self) -> Money {
-        let beside = |row: &&Row| matches!(row.kind, RowKind::DownPayment | RowKind::Prepayment);
-        self.rows.iter().filter(beside).map(Row::principal_scheduled).sum()
+    pub(super) fn non_instalment_principal(&self) -> Money {
+        let is_non_instalment = |row: &&Row| matches!(row.kind, RowKind::DownPayment | RowKind::Prepayment);
+        self.rows.iter().filter(is_non_instalment).map(Row::principal_scheduled).sum()
     }
 
-    fn interest_exact_of(&self, index: usize, ordinal: usize, owed: &Owed) -> Exact {
-        let place = ordinal.saturating_sub(self.begun_before(ordinal).instalments);
-        if place < usize::from(self.grace_of_instalments().interest_free) {
+    fn interest_exact_of(&self, index: usize, ordinal: usize, owed: &BalanceIndex) -> Exact {
+        let schedule_index = ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments);
+        if schedule_index < usize::from(self.grace_of_instalments().interest_free) {
             return Exact::default();
         }
         let Some(row) = self.rows.get(index) else { return Exact::default() };
-        let stretches = owed.stretches(row.from, row.due_on);
+        let intervals = owed.intervals(row.from, row.due_on);
         self.interest_over(
             row,
             row.due_on,
-            stretches.map(|(from, to)| (from, to, owed.bearing_on(self, from))),
+            intervals.map(|(from, to)| (from, to, owed.interest_base_on(self, from))),
         )
     }
 
     /// The interest of an instalment from the first day it bears up to a day.
     pub(super) fn interest_exact(&self, index: usize, until: Day, as_of: Option<Day>) -> Exact {
         let Some(row) = self.rows.get(index) else { return Exact::default() };
-        let stretches = self.stretches(row.from, until, as_of).into_iter();
-        self.interest_over(row, until, stretches.map(|(from, to)| (from, to, self.bearing_on(from, as_of))))
+        let intervals = self.intervals(row.from, until, as_of).into_iter();
+        self.interest_over(row, until, intervals.map(|(from, to)| (from, to, self.accruing_balance_on(from, as_of))))
     }
 
     /// The same, from what is owed over each of its stretches of days.
@@ -323,15 +323,15 @@ impl Life<'_> {
         &self,
         row: &Row,
         until: Day,
-        stretches: impl Iterator<Item = (Day, Day, Money)>,
+        intervals: impl Iterator<Item = (Day, Day, Money)>,
     ) -> Exact {
         let mut exact = Exact::from(row.interest_settled);
         if self.is_interest_fixed() {
-            exact.include(Exact::from(interest_of_the_plan(row, until)));
+            exact.include(Exact::from(prorated_planned_interest(row, until)));
             return exact;
         }
         let Some(span) = &row.span else { return exact };
-        for (from, to, owed) in stretches {
+        for (from, to, owed) in intervals {
             if owed.is_positive() {
                 exact.add(owed, accrual::accruing(self.contract, self.rate_on(from)).factor(span, from, to));
             }
@@ -341,7 +341,7 @@ impl Life<'_> {
 
     /// What bears ordinary interest at the end of a day. Where interest is as planned, principal that is paid late bears
     /// interest for lateness instead, so no more than was planned; and what was paid early bears none.
-    pub(super) fn bearing_on(&self, day: Day, as_of: Option<Day>) -> Money {
+    pub(super) fn accruing_balance_on(&self, day: Day, as_of: Option<Day>) -> Money {
         let owed = self.owed_on(day, as_of);
         match self.contract.interest_on {
             InterestOn::Schedule => owed.min(self.owed_on(day, None)),
@@ -350,8 +350,8 @@ impl Life<'_> {
     }
 
     /// The days between which neither what is owed nor the rate changes.
-    pub(super) fn stretches(&self, from: Day, to: Day, as_of: Option<Day>) -> Vec<(Day, Day)> {
-        let mut days: Vec<Day> = self.changes(as_of).filter(|day| *day > from && *day < to).collect();
+    pub(super) fn intervals(&self, from: Day, to: Day, as_of: Option<Day>) -> Vec<(Day, Day)> {
+        let mut days: Vec<Day> = self.change_dates(as_of).filter(|day| *day > from && *day < to).collect();
         days.extend([from, to]);
         days.sort_unstable();
         days.dedup();
@@ -359,7 +359,7 @@ impl Life<'_> {
     }
 
     /// The days on which what is owed or the rate changes, in no order.
-    pub(super) fn changes(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
+    pub(super) fn change_dates(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
         (self.movements.iter().map(|(day, _)| *day))
             .chain(self.rates.iter().map(|(day, _)| *day))
             .chain(self.rows.iter().map(|row| row.due_on))
@@ -378,12 +378,12 @@ impl Life<'_> {
         let settlement = self.settlements.iter().rfind(|(on, _)| *on <= day);
         let settled =
             |key: u32| settlement.map_or(Money::ZERO, |(_, principal)| owed::settled(principal, key));
-        let gone = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
+        let repaid = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
             (true, _) => row.principal_scheduled(),
             (false, Some(_)) => owed::paid_ahead(row),
             (false, None) => settled(row.key),
         });
-        drawn - gone.sum::<Money>()
+        drawn - repaid.sum::<Money>()
     }
 
     pub(super) fn rate_on(&self, day: Day) -> Rate {
@@ -393,18 +393,18 @@ impl Life<'_> {
 
     /// Lets interest for lateness run up to a day, at the product's multiple of the rate. On days on which overdue principal bears ordinary
     /// interest already, lateness bears only what goes beyond that.
-    pub(super) fn accrue_lateness(&mut self, to: Day) {
+    pub(super) fn accrue_penalty_interest(&mut self, to: Day) {
         let Some(multiple) = self.contract.penalty_multiple else { return };
-        let whole = accrual::ratio(multiple.numerator(), multiple.denominator());
-        let beyond = (&whole - accrual::ratio(1, 1)).max(BigRational::zero());
-        let (aged_to, rate) = (self.aged_to, self.rate_on(to));
-        let ordinary_until = self.overdue_bears_interest_until().min(to);
+        let full_multiple = accrual::ratio(multiple.numerator(), multiple.denominator());
+        let excess_multiple = (&full_multiple - accrual::ratio(1, 1)).max(BigRational::zero());
+        let (aged_to, rate) = (self.penalties_accrued_to, self.rate_on(to));
+        let ordinary_until = self.overdue_accrues_until().min(to);
         for row in &mut self.rows {
             let overdue = row.outstanding().principal;
             if row.due_on < to && overdue.is_positive() {
                 let from = row.due_on.max(aged_to);
-                let stretches = [(from, ordinary_until, &beyond), (from.max(ordinary_until), to, &whole)];
-                for (from, to, multiple) in stretches.into_iter().filter(|(from, to, _)| from < to) {
+                let intervals = [(from, ordinary_until, &excess_multiple), (from.max(ordinary_until), to, &full_multiple)];
+                for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
                     let factor = accrual::late_factor(self.contract, &rate, from, to);
                     row.late_exact += accrual::exact(overdue) * factor * multiple;
                 }
@@ -417,7 +417,7 @@ impl Life<'_> {
 
     /// The first day on which overdue principal bears no ordinary interest. Where that follows the balance, instalments bill it, up to the
     /// last one. Loans of earlier rules count as bearing it for ever.
-    pub(super) fn overdue_bears_interest_until(&self) -> Day {
+    pub(super) fn overdue_accrues_until(&self) -> Day {
         match self.contract.interest_on {
             InterestOn::Schedule => Day::MIN,
             InterestOn::Balance if self.contract.behaviour < Behaviour::FIFTH => Day::MAX,
@@ -432,25 +432,25 @@ impl Life<'_> {
     pub(super) fn as_of_for_plan(&self) -> Option<Day> {
         match self.contract.interest_on {
             InterestOn::Schedule => None,
-            InterestOn::Balance => Some(self.aged_to),
+            InterestOn::Balance => Some(self.penalties_accrued_to),
         }
     }
 }
 
 /// Interest that was fixed at the outset, by the days that it was fixed for.
-fn interest_of_the_plan(row: &Row, until: Day) -> BigRational {
+fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
     let part = row.from.days_until(until).max(0).unsigned_abs();
     accrual::exact(row.interest_planned) * accrual::ratio(u64::from(part), row.planned_days())
 }
 
 /// Sets a row's interest and, within what is left of the loan, its principal; says the principal. Of interest that was
 /// carried to it beside its own, a level row takes no more than its level holds.
-fn reprice_row(row: &mut Row, (own, interest): (Money, Money), left: Money) -> Money {
+fn reprice_row(row: &mut Row, (own_interest, interest): (Money, Money), remaining: Money) -> Money {
     let paid = row.principal_scheduled_paid();
     let principal = match row.level {
         Level::Total(total) => {
             let is_ahead = paid.is_positive() && paid > total - interest && row.credited.is_zero();
-            let billed = interest.min(total.max(own));
+            let billed = interest.min(total.max(own_interest));
             row.due.interest = if is_ahead { row.paid.interest } else { billed.max(row.paid.interest) };
             (total - row.due.interest).or_zero()
         }
@@ -459,7 +459,7 @@ fn reprice_row(row: &mut Row, (own, interest): (Money, Money), left: Money) -> M
             principal
         }
     };
-    let principal = principal.min(left).max(paid);
+    let principal = principal.min(remaining).max(paid);
     row.due.principal = principal + row.credited;
     principal
 }

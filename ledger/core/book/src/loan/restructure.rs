@@ -9,14 +9,14 @@
 
 use super::accrual;
 use super::contract::SettlementDay;
-use super::life::{Life, from_terms};
+use super::lifecycle::{LoanLifecycle, from_terms};
 use super::money::{Money, Parts};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
 
-impl Life<'_> {
+impl LoanLifecycle<'_> {
     /// Spreads what is owed over `periods` instalments, the first due on `first_due_on`.
     pub(super) fn restructure(
         &mut self,
@@ -27,20 +27,20 @@ impl Life<'_> {
     ) -> Result<(), LoanStatus> {
         let period = period.or_else(|| self.period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
         let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
-        self.spread_anew((due_dates, Some(period)), percent, on)
+        self.reschedule_debt((due_dates, Some(period)), percent, on)
     }
 
     /// Spreads what is owed over the instalments that are not due yet, on their due days.
     pub(super) fn reamortise(&mut self, on: Day) -> Result<(), LoanStatus> {
-        let to_come = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > on;
-        let due_dates: Vec<Day> = self.rows.iter().filter(to_come).map(|row| row.due_on).collect();
+        let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > on;
+        let due_dates: Vec<Day> = self.rows.iter().filter(is_future).map(|row| row.due_on).collect();
         if due_dates.is_empty() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        self.spread_anew((due_dates, self.period()), None, on)
+        self.reschedule_debt((due_dates, self.period()), None, on)
     }
 
-    fn spread_anew(
+    fn reschedule_debt(
         &mut self,
         (mut due_dates, period): (Vec<Day>, Option<Period>),
         percent: Option<Percent>,
@@ -53,12 +53,12 @@ impl Life<'_> {
         if self.has_interest_in_advance(on) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
-        let (arrears, credited) = self.take_up(on, is_later);
-        let kept: Vec<Day> =
+        let (arrears, credited) = self.extract_unpaid(on, is_later);
+        let past_due_dates: Vec<Day> =
             self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).collect();
-        let first = kept.len();
-        let kept = kept.into_iter().skip(self.begun().instalments);
-        let past = |grace: u16| grace.min(u16::try_from(kept.len()).unwrap_or(u16::MAX));
+        let first = past_due_dates.len();
+        let past_due_dates = past_due_dates.into_iter().skip(self.schedule_start().instalments);
+        let past = |grace: u16| grace.min(u16::try_from(past_due_dates.len()).unwrap_or(u16::MAX));
         let Grace { principal, interest, interest_free } = self.terms.grace;
         self.terms.grace = Grace {
             principal: past(principal),
@@ -69,7 +69,7 @@ impl Life<'_> {
             let row = Row::new(self.next_key(), RowKind::Instalment, on, *due_on);
             self.rows.push(row);
         }
-        due_dates.splice(0..0, kept);
+        due_dates.splice(0..0, past_due_dates);
         self.terms.timing = Timing::Dates { due_dates, period };
         if let Some(percent) = percent {
             let rate = Rate { basis: self.terms.rate.basis, percent };
@@ -77,34 +77,34 @@ impl Life<'_> {
             self.terms.rate = rate;
         }
         self.sort_rows();
-        self.lay_spans(first)?;
-        let begins = self.bears_from(on);
+        self.assign_spans(first)?;
+        let accrual_start = self.first_accrual_day(on);
         let first_due =
             self.instalments().nth(first).and_then(|index| self.rows.get(index)).map(|row| row.due_on);
         // A plan has a day at least: where the first one is due tomorrow, it bears nothing all the same.
-        self.begin_on(first, if Some(begins) < first_due { begins } else { on });
+        self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
         self.solve_levels(first, self.terms.rate)?;
-        self.begin_on(first, begins);
-        self.lay_arrears(first, arrears, credited, on);
+        self.set_accrual_start(first, accrual_start);
+        self.add_arrears(first, arrears, credited, on);
         self.reprice(first, self.as_of_for_plan());
-        self.lay_fees(on);
+        self.apply_instalment_fees(on);
         Ok(())
     }
 
     /// The first day whose interest the new instalments bear: where the day of a settlement bears interest, the arrears have it. Loans of
     /// earlier rules bear it twice.
-    fn bears_from(&self, on: Day) -> Day {
-        let has_borne = self.contract.settlement_day == SettlementDay::BearsInterest
+    fn first_accrual_day(&self, on: Day) -> Day {
+        let has_accrued = self.contract.settlement_day == SettlementDay::BearsInterest
             && self.contract.behaviour >= Behaviour::FIFTH;
-        if has_borne { on.plus_days(1).unwrap_or(on) } else { on }
+        if has_accrued { on.plus_days(1).unwrap_or(on) } else { on }
     }
 
     /// Whether interest was paid that no day has borne yet: the new instalments would bear it once more.
     fn has_interest_in_advance(&self, on: Day) -> bool {
         let current = self.current(on);
         self.rows.iter().enumerate().any(|(index, row)| {
-            let borne = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
-            row.kind == RowKind::Instalment && row.due_on > on && row.paid.interest > borne
+            let accrued = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
+            row.kind == RowKind::Instalment && row.due_on > on && row.paid.interest > accrued
         })
     }
 
@@ -128,12 +128,12 @@ impl Life<'_> {
     /// Takes what is unpaid out of the rows up to a day, and the instalments after it away; of these, what was paid in
     /// advance stays as a prepayment. Says what was past due or accrued of interest, fees and penalties, and what of the
     /// principal had been credited back.
-    fn take_up(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
+    fn extract_unpaid(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
         let interest = self.accrued(on) + self.interest_of_overdue_on(on);
         let mut arrears = Parts { interest, ..Parts::ZERO };
-        let is_fifth = self.contract.behaviour >= Behaviour::FIFTH;
+        let uses_corrected_rules = self.contract.behaviour >= Behaviour::FIFTH;
         // What instalments that were paid in advance have left to later ones is in the arrears, or paid.
-        let has_carried = is_fifth && self.rows.iter().any(|row| row.interest_carried.is_positive());
+        let has_carried = uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());
         let mut credited = Money::ZERO;
         let unpaid: Vec<Option<Money>> =
             self.charges.iter().map(|charge| self.charge_unpaid(charge.event)).collect();
@@ -153,9 +153,9 @@ impl Life<'_> {
                 }
                 continue;
             }
-            let back = open.principal.min(row.credited).or_zero();
-            row.credited -= back;
-            credited += back;
+            let credited_part = open.principal.min(row.credited).or_zero();
+            row.credited -= credited_part;
+            credited += credited_part;
             row.due = row.due - open;
             row.fee_planned = row.fee_planned.min(row.due.fees);
             let is_carrying = has_carried && row.kind == RowKind::Instalment;
@@ -163,16 +163,16 @@ impl Life<'_> {
                 // Its period bears nothing more here: the arrears have it.
                 (row.span, row.level) = (None, Level::Principal(row.principal_scheduled()));
                 row.interest_planned = row.due.interest;
-                if is_fifth {
+                if uses_corrected_rules {
                     row.interest_settled = Money::ZERO;
                 }
             }
             open.principal = Money::ZERO;
             arrears += open;
         }
-        let is_nothing =
+        let is_empty_arrears =
             |row: &Row| row.kind == RowKind::Arrears && row.due == Parts::ZERO && row.paid == Parts::ZERO;
-        self.rows.retain(|row| !is_later(row) && !is_nothing(row));
+        self.rows.retain(|row| !is_later(row) && !is_empty_arrears(row));
         for (charge, unpaid) in self.charges.iter_mut().zip(unpaid) {
             if let Some(unpaid) = unpaid.filter(|unpaid| unpaid.is_positive()) {
                 charge.amount = charge.waived + unpaid;
@@ -185,8 +185,8 @@ impl Life<'_> {
 
     /// Where the new instalments bear interest from tomorrow on, what today bears on principal that is due and earns none by an instalment.
     fn interest_of_overdue_on(&self, on: Day) -> Money {
-        let tomorrow = self.bears_from(on);
-        if tomorrow == on || on < self.overdue_bears_interest_until() {
+        let tomorrow = self.first_accrual_day(on);
+        if tomorrow == on || on < self.overdue_accrues_until() {
             return Money::ZERO;
         }
         let overdue: Money =
@@ -196,7 +196,7 @@ impl Life<'_> {
     }
 
     /// Lets the first new instalment bear interest from the day of the event on.
-    pub(super) fn begin_on(&mut self, first: usize, on: Day) {
+    pub(super) fn set_accrual_start(&mut self, first: usize, on: Day) {
         let index = self.instalments().nth(first);
         if let Some(row) = index.and_then(|index| self.rows.get_mut(index)) {
             row.from = on;
@@ -204,20 +204,20 @@ impl Life<'_> {
     }
 
     /// Spreads what had been credited back over the new instalments alike, and lays what was past due beside the first.
-    fn lay_arrears(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
+    fn add_arrears(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
         let indices: Vec<usize> = self.instalments().skip(first).collect();
         let mode = self.contract.terms.rounding.mode;
         let count = u128::try_from(indices.len()).unwrap_or(u128::MAX).max(1);
         let share = mode.divide(credited.to_amount().get(), count, fen_terms::Money::new(1));
         let share = share.map_or(credited, from_terms);
-        let mut rest = credited;
-        for (place, index) in indices.iter().enumerate() {
-            let is_last = place.saturating_add(1) == indices.len();
+        let mut remainder = credited;
+        for (ordinal, index) in indices.iter().enumerate() {
+            let is_last = ordinal.saturating_add(1) == indices.len();
             let Some(row) = self.rows.get_mut(*index) else { continue };
-            let part = if is_last { rest } else { share.min(rest) };
+            let part = if is_last { remainder } else { share.min(remainder) };
             row.credited += part;
             row.due.principal += part;
-            rest -= part;
+            remainder -= part;
         }
         let Some(due_on) = indices.first().and_then(|index| self.rows.get(*index)).map(|row| row.due_on)
         else {

@@ -11,7 +11,7 @@
 
 use super::accrual;
 use super::control::{Position, Role};
-use super::life::Life;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::position::{recognised, subsidised};
 use super::product::{Funder, Product};
@@ -24,20 +24,20 @@ pub fn split(total: Money, funders: &[Funder]) -> Vec<Money> {
 
 /// A share of a total, rounded down to the fen.
 pub fn share_of(total: Money, share: Percent) -> Money {
-    let hundredth = accrual::ratio(share.numerator(), share.denominator()) / accrual::ratio(100, 1);
-    accrual::round_down(&(accrual::exact(total) * hundredth))
+    let fraction = accrual::ratio(share.numerator(), share.denominator()) / accrual::ratio(100, 1);
+    accrual::round_down(&(accrual::exact(total) * fraction))
 }
 
 /// What all funders together have of a total.
-fn of_funders(total: Money, funders: &[Funder]) -> Money {
+fn funders_share(total: Money, funders: &[Funder]) -> Money {
     split(total, funders).into_iter().sum()
 }
 
 /// What the bank has of a total; of one below nothing, as much with its sign.
-pub(super) fn own(total: Money, funders: &[Funder]) -> Money {
-    let size = total.max(-total);
-    let own = size - of_funders(size, funders);
-    if total.is_positive() { own } else { -own }
+pub(super) fn share(total: Money, funders: &[Funder]) -> Money {
+    let magnitude = total.max(-total);
+    let share = magnitude - funders_share(magnitude, funders);
+    if total.is_positive() { share } else { -share }
 }
 
 /// Totals of a loan's life in which funders have their parts.
@@ -57,19 +57,19 @@ struct SharedTotals {
 }
 
 impl SharedTotals {
-    fn of(life: &Life<'_>, as_of: Day) -> Self {
-        let written_off_on = life.written_off_on.unwrap_or(Day::MAX);
-        let given_up: Money = life.rows.iter().map(|row| row.written_off.principal).sum();
-        let billed = life.rows.iter().filter(|row| row.due_on <= written_off_on);
-        let interest_given_up: Money = billed.map(|row| row.written_off.interest).sum();
+    fn of(state: &LoanLifecycle<'_>, as_of: Day) -> Self {
+        let written_off_on = state.written_off_on.unwrap_or(Day::MAX);
+        let principal_written_off: Money = state.rows.iter().map(|row| row.written_off.principal).sum();
+        let billed = state.rows.iter().filter(|row| row.due_on <= written_off_on);
+        let interest_written_off: Money = billed.map(|row| row.written_off.interest).sum();
         // What comes in after a write-off pays principal and interest first, then the bank's fees and penalties.
-        let recovered = life.recovered.min(given_up + interest_given_up);
-        if let Some(before) = &life.charged_off {
-            let credited: Money = life.rows.iter().map(|row| row.credited).sum();
-            let paid: super::money::Parts = life.rows.iter().map(|row| row.paid).sum();
+        let recovered = state.recovered.min(principal_written_off + interest_written_off);
+        if let Some(before) = &state.charged_off {
+            let credited: Money = state.rows.iter().map(|row| row.credited).sum();
+            let paid: super::money::Parts = state.rows.iter().map(|row| row.paid).sum();
             let since = paid - before.paid;
             return Self {
-                collected: before.paid.interest + subsidised(life, before.on),
+                collected: before.paid.interest + subsidised(state, before.on),
                 waived: Money::ZERO,
                 written_off: Money::ZERO,
                 unpaid: Money::ZERO,
@@ -82,10 +82,10 @@ impl SharedTotals {
             waived: Money::ZERO,
             written_off: Money::ZERO,
             unpaid: Money::ZERO,
-            lost: given_up,
+            lost: principal_written_off,
             recovered,
         };
-        for row in &life.rows {
+        for row in &state.rows {
             let interest = recognised(row, as_of.min(written_off_on));
             totals.collected += interest.earned - interest.waived - interest.written_off - interest.unpaid;
             totals.waived += interest.waived;
@@ -98,37 +98,37 @@ impl SharedTotals {
 
 /// Leaves the bank its own part of a loan's position, and gives each funder what it has at stake, less what it is owed.
 /// What others make good is billed already.
-pub(super) fn share_with_funders(position: &mut Position, life: &Life<'_>, product: &Product, as_of: Day) {
+pub(super) fn share_with_funders(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product, as_of: Day) {
     let funders = &product.funders;
     let SharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
-        SharedTotals::of(life, as_of);
+        SharedTotals::of(state, as_of);
     // Each part of the interest is what the total up to it comes to, less what the parts before it got.
-    let of_collected = of_funders(collected, funders);
-    let with_waived = of_funders(collected + waived, funders);
-    let with_written_off = of_funders(collected + waived + written_off, funders);
-    let of_unpaid = of_funders(collected + waived + written_off + unpaid, funders) - with_written_off;
+    let collected_share = funders_share(collected, funders);
+    let with_waived = funders_share(collected + waived, funders);
+    let with_written_off = funders_share(collected + waived + written_off, funders);
+    let unpaid_share = funders_share(collected + waived + written_off + unpaid, funders) - with_written_off;
     let is_suspended = !position[Role::Suspense].is_zero();
-    position[if is_suspended { Role::Suspense } else { Role::InterestIncome }] += of_unpaid;
+    position[if is_suspended { Role::Suspense } else { Role::InterestIncome }] += unpaid_share;
     position[Role::InterestIncome] += with_written_off;
-    position[Role::InterestReceivable] -= of_unpaid;
-    position[Role::Waived] -= with_waived - of_collected;
+    position[Role::InterestReceivable] -= unpaid_share;
+    position[Role::Waived] -= with_waived - collected_share;
     position[Role::WrittenOff] -= with_written_off - with_waived;
 
-    let made_good = product.compensation.as_ref().map_or(Money::ZERO, |compensation| {
+    let compensated = product.compensation.as_ref().map_or(Money::ZERO, |compensation| {
         // What of it is for fees and penalties is the bank's.
         compensation.of(lost + written_off - recovered)
     });
     let stake = position[Role::Principal];
-    let [stakes, losses, interest, back, good] =
-        [stake, lost, collected, recovered, made_good].map(|total| split(total.or_zero(), funders));
-    let part = |parts: &[Money], place: usize| parts.get(place).copied().unwrap_or_default();
-    for place in 0..funders.len() {
-        let Some(role) = Role::funder(place) else { continue };
-        let of = |parts: &[Money]| part(parts, place);
-        position[role] = of(&stakes) + of(&losses) - of(&interest) - of(&back) - of(&good);
-        position[Role::Principal] -= of(&stakes);
-        position[Role::WrittenOff] -= of(&losses) - of(&good);
-        position[Role::Recovery] += of(&back);
+    let [stakes, losses, interest, recoveries, compensations] =
+        [stake, lost, collected, recovered, compensated].map(|total| split(total.or_zero(), funders));
+    let part = |parts: &[Money], index: usize| parts.get(index).copied().unwrap_or_default();
+    for index in 0..funders.len() {
+        let Some(role) = Role::funder(index) else { continue };
+        let funder_part = |parts: &[Money]| part(parts, index);
+        position[role] = funder_part(&stakes) + funder_part(&losses) - funder_part(&interest) - funder_part(&recoveries) - funder_part(&compensations);
+        position[Role::Principal] -= funder_part(&stakes);
+        position[Role::WrittenOff] -= funder_part(&losses) - funder_part(&compensations);
+        position[Role::Recovery] += funder_part(&recoveries);
     }
 }
 
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bank_bears_the_odd_fen() {
+    fn bank_takes_the_rounding_remainder() {
         let third = Percent::new(100, 3).unwrap();
         let funders = [Funder { id: 1, share: third }, Funder { id: 2, share: third }];
         for total in [0, 1, 2, 3, 100, 1_000_001] {
@@ -145,7 +145,7 @@ mod tests {
             let bank = total - parts.iter().map(|part| part.get()).sum::<i128>();
             assert!((0..3).contains(&(bank - total / 3)), "{total}");
             assert_eq!(
-                [own(Money::new(total), &funders), own(Money::new(-total), &funders)].map(Money::get),
+                [share(Money::new(total), &funders), share(Money::new(-total), &funders)].map(Money::get),
                 [bank, -bank]
             );
         }

@@ -5,7 +5,7 @@
 //! back. What the parties pay goes over accounts of the bank's own; the control accounts say what they were billed.
 
 use super::accrual;
-use super::life::Life;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::row::RowKind;
 use super::share::share_of;
@@ -57,30 +57,30 @@ impl Compensation {
     /// What is billed of a loss.
     pub(super) fn of(&self, loss: Money) -> Money {
         let part = share_of(loss.or_zero(), self.share);
-        self.loan_max.map_or(part, |most| part.min(most))
+        self.loan_max.map_or(part, |cap| part.min(cap))
     }
 }
 
-impl Life<'_> {
+impl LoanLifecycle<'_> {
     /// Gives each row the part of its interest that the party bears, in order of the due days, within the loan's room.
     /// What was paid before by the borrower stays paid.
     pub(super) fn subsidise(&mut self) {
         let Some(subsidy) = self.contract.subsidy else { return };
         let fraction = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
-        let mut room = self.contract.subsidy_room;
+        let mut remaining_cap = self.contract.subsidy_room;
         for row in &mut self.rows {
             if row.kind != RowKind::Prepayment {
-                let free =
+                let unpaid_interest =
                     row.due.interest - row.paid.interest - row.waived.interest - row.written_off.interest;
-                row.subsidised = part_of(row.due.interest, &fraction).min(room).min(free).or_zero();
+                row.subsidised = part_of(row.due.interest, &fraction).min(remaining_cap).min(unpaid_interest).or_zero();
             }
-            room -= row.subsidised;
+            remaining_cap -= row.subsidised;
         }
     }
 
     /// What the loan holds of its borrower's cap: what the party bears by its schedule, up to a write-off. Loans of earlier rules hold all
     /// that they could ever claim.
-    pub(super) fn subsidy_held(&self) -> Money {
+    pub(super) fn subsidy_reserved(&self) -> Money {
         let is_capped = self.contract.subsidy.is_some_and(|subsidy| subsidy.borrower_max.is_some());
         if !is_capped || self.contract.behaviour < Behaviour::FIFTH {
             return self.contract.subsidy_room;

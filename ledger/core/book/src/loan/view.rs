@@ -1,13 +1,13 @@
 //! What a look-up shows of a loan, as of the business date.
 
 use super::classes::Class;
-use super::cost::payments_agreed;
+use super::cost::contractual_cash_flows;
 use super::event::{Event, EventId, EventKind};
-use super::life::{Effect, Life};
+use super::lifecycle::{Effect, LoanLifecycle};
 use super::loans::{Loan, Loans};
 use super::money::{Money, Parts};
 use super::order::{Facts, LoanId};
-use super::position::{Standing, standing, watch_ends};
+use super::position::{Classification, classify, watch_ends};
 use super::product::{Product, ProductId};
 use super::row::Row;
 use crate::accounts::Accounts;
@@ -106,7 +106,7 @@ pub struct LoanView {
     /// The first day on which it is watched no more, if it was spread anew and pays in time until then.
     pub watched_until: Option<Day>,
     /// Days past due, class and stage. A loan that was written off is a loss, as many days past due as it was then.
-    pub standing: Standing,
+    pub standing: Classification,
     /// The buyer, if it was sold.
     pub owner: Option<u128>,
     /// What is kept with it.
@@ -137,22 +137,22 @@ impl Loans {
     /// A loan as of the business date, if there is one of that id.
     pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
         let loan = &*self.loan(id, accounts)?;
-        let life = self.life(loan);
+        let folded = self.life(loan);
         let as_of = self.today();
-        let outstanding = life.outstanding();
+        let outstanding = folded.outstanding();
         let state = if loan.is_cancelled {
             LoanState::Cancelled
         } else if loan.events.is_empty() {
             LoanState::Approved
-        } else if life.sold.is_some() {
+        } else if folded.sold.is_some() {
             LoanState::Sold
-        } else if life.written_off_on.is_some() {
+        } else if folded.written_off_on.is_some() {
             LoanState::WrittenOff
-        } else if life.overpaid.is_positive() {
+        } else if folded.overpaid.is_positive() {
             LoanState::Overpaid
-        } else if life.is_closed() {
+        } else if folded.is_closed() {
             LoanState::Closed
-        } else if life.charged_off.is_some() {
+        } else if folded.charged_off.is_some() {
             LoanState::ChargedOff
         } else {
             LoanState::Active
@@ -166,54 +166,54 @@ impl Loans {
             as_of,
             state,
             line: loan.line,
-            drawn: life.drawn(),
+            drawn: folded.drawn(),
             outstanding,
-            overdue: life.rows.iter().filter(|row| row.due_on < as_of).map(Row::outstanding).sum(),
-            paid: life.rows.iter().map(|row| row.paid).sum(),
-            overpaid: life.overpaid,
-            payoff: life.payoff(as_of).or_zero(),
-            accrued: life.accrued(as_of),
-            owed_today: life.owed_today(as_of),
-            rate: life.rate_on(as_of),
-            payments_agreed: payments_agreed(loan),
-            given_up: given_up(loan, &life),
-            watched_until: watch_ends(&life, self.product_of(loan)).filter(|end| as_of < *end),
-            standing: shown_standing(&life, self.product_of(loan), as_of),
-            owner: life.sold.map(|sold| sold.owner),
+            overdue: folded.rows.iter().filter(|row| row.due_on < as_of).map(Row::outstanding).sum(),
+            paid: folded.rows.iter().map(|row| row.paid).sum(),
+            overpaid: folded.overpaid,
+            payoff: folded.payoff(as_of).or_zero(),
+            accrued: folded.accrued(as_of),
+            owed_today: folded.owed_today(as_of),
+            rate: folded.rate_on(as_of),
+            payments_agreed: contractual_cash_flows(loan),
+            given_up: write_off(loan, &folded),
+            watched_until: watch_ends(&folded, self.product_of(loan)).filter(|end| as_of < *end),
+            standing: reported_status(&folded, self.product_of(loan), as_of),
+            owner: folded.sold.map(|sold| sold.owner),
             facts: loan.facts,
-            effects: life.effects.iter().map(|effect| (effect.event, *effect)).collect(),
-            rows: if loan.events.is_empty() { planned_rows(loan) } else { life.rows },
+            effects: folded.effects.iter().map(|effect| (effect.event, *effect)).collect(),
+            rows: if loan.events.is_empty() { planned_rows(loan) } else { folded.rows },
         })
     }
 }
 
 /// What was owed when the loan was first charged off or written off: what days to come would have borne was not.
-fn given_up(loan: &Loan, now: &Life<'_>) -> Option<GivenUp> {
-    let place = |event: &Event| (event.takes_effect_on(), event.sequence);
-    let gives_up = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
-    let first = loan.events.iter().filter(gives_up).map(place).min()?;
-    let before: Vec<Event> = loan.events.iter().filter(|event| place(event) < first).cloned().collect();
-    let life = Life::fold(&loan.contract, &before, first.0).ok()?;
+fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
+    let sort_key = |event: &Event| (event.takes_effect_on(), event.sequence);
+    let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
+    let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
+    let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
+    let folded = LoanLifecycle::fold(&loan.contract, &before, first.0).ok()?;
     // What comes in after a charge-off pays instalments, after a write-off none.
-    let paid: Parts = now.rows.iter().map(|row| row.paid).sum();
-    let since = now.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
-    Some(GivenUp { on: first.0, parts: life.owed_on_settlement(first.0), recovered: since + now.recovered })
+    let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
+    let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
+    Some(GivenUp { on: first.0, parts: folded.owed_on_settlement(first.0), recovered: since + current.recovered })
 }
 
 /// How a loan stands; one that was written off as on that day, and a loss.
-fn shown_standing(life: &Life<'_>, product: &Product, as_of: Day) -> Standing {
-    let Some(on) = life.written_off_on else { return standing(life, product, as_of) };
+fn reported_status(folded: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
+    let Some(on) = folded.written_off_on else { return classify(folded, product, as_of) };
     let was_past_due = |row: &&Row| row.due_on < on && row.written_off.total().is_positive();
-    let since = life.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
+    let since = folded.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
     let days_past_due = since.days_until(on).max(0).unsigned_abs();
-    Standing { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
+    Classification { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
 }
 
 /// What an approved loan will owe, were its line drawn in full on the day it was opened.
 fn planned_rows(loan: &Loan) -> Vec<Row> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };
-    let drawn = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };
-    let life = Life::fold(&loan.contract, &[drawn], loan.opened_on);
-    life.expect("a line is opened only on terms that can be kept").rows
+    let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };
+    let folded = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
+    folded.expect("a line is opened only on terms that can be kept").rows
 }

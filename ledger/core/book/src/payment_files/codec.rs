@@ -3,14 +3,14 @@
 
 use super::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
-    Batches, Decision, Instruction, Next, Standing, TEXT_BYTES_MAX,
+    Batches, Decision, Instruction, Next, StandingInstructions, TEXT_BYTES_MAX,
 };
 use crate::codec::{Reader, Writer};
 use crate::outcome::Outcome;
-use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode, Stamp};
+use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp};
 
-const ENTER: u8 = 1;
-const RELEASE: u8 = 2;
+const REGISTER: u8 = 1;
+const APPROVE: u8 = 2;
 const CANCEL: u8 = 3;
 const REPORT: u8 = 4;
 const DECIDE: u8 = 5;
@@ -18,7 +18,7 @@ const INSTRUCT: u8 = 6;
 const WITHDRAW: u8 = 7;
 const BEGIN: u8 = 8;
 
-const GOES_ON: u8 = 0;
+const CONTINUE: u8 = 0;
 const WAITS_FOR: u8 = 1;
 const DONE: u8 = 2;
 
@@ -83,8 +83,8 @@ impl Writer {
         self.text(&instruction.cancelled_by);
     }
 
-    fn standing(&mut self, standing: &Standing) {
-        self.i32(standing.begun.get());
+    fn standing(&mut self, standing: &StandingInstructions) {
+        self.i32(standing.started_through.get());
         self.u32(u32::try_from(standing.by_name.len()).unwrap_or(u32::MAX));
         for instruction in standing.by_name.values() {
             self.instruction(instruction);
@@ -146,9 +146,9 @@ impl Reader<'_> {
             released_by: self.text()?,
             cancelled_by: self.text()?,
             progress: self.progress()?,
-            submitted_at: Stamp::new(self.u64()?),
-            changed_at: Stamp::new(self.u64()?),
-            goes_since: Stamp::new(self.u64()?),
+            submitted_at: Timestamp::new(self.u64()?),
+            changed_at: Timestamp::new(self.u64()?),
+            goes_since: Timestamp::new(self.u64()?),
             goes_from: self.u64()?,
         })
     }
@@ -169,8 +169,8 @@ impl Reader<'_> {
         })
     }
 
-    fn standing(&mut self) -> Option<Standing> {
-        let mut standing = Standing { begun: BusinessDate::new(self.i32()?), ..Standing::default() };
+    fn standing(&mut self) -> Option<StandingInstructions> {
+        let mut standing = StandingInstructions { started_through: BusinessDate::new(self.i32()?), ..StandingInstructions::default() };
         for _ in 0..self.u32()? {
             let instruction = self.instruction()?;
             standing.by_name.insert(instruction.name.clone(), instruction);
@@ -185,11 +185,11 @@ impl BatchOrder {
         let mut writer = Writer::default();
         match self {
             Self::Enter(file) => {
-                writer.u8(ENTER);
+                writer.u8(REGISTER);
                 writer.file(file);
             }
             Self::Release { key, by } | Self::Cancel { key, by } => {
-                writer.u8(if matches!(self, Self::Release { .. }) { RELEASE } else { CANCEL });
+                writer.u8(if matches!(self, Self::Release { .. }) { APPROVE } else { CANCEL });
                 writer.u128(*key);
                 writer.text(by);
             }
@@ -198,7 +198,7 @@ impl BatchOrder {
                 writer.u128(*key);
                 writer.progress(progress);
                 let (number, day) = match next {
-                    Next::GoesOn => (GOES_ON, BusinessDate::ZERO),
+                    Next::GoesOn => (CONTINUE, BusinessDate::ZERO),
                     Next::WaitsFor(day) => (WAITS_FOR, *day),
                     Next::Done => (DONE, BusinessDate::ZERO),
                 };
@@ -233,20 +233,20 @@ impl BatchOrder {
     /// In words, where they are none of this release.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let mut reader = Reader::new(bytes);
-        let order = Self::read(&mut reader);
-        let order = order.filter(|_| reader.is_at_end());
-        order.ok_or_else(|| format!("{} bytes are not an order to the registry of this release", bytes.len()))
+        let command = Self::read(&mut reader);
+        let command = command.filter(|_| reader.is_at_end());
+        command.ok_or_else(|| format!("{} bytes are not an order to the registry of this release", bytes.len()))
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
         match reader.u8()? {
-            ENTER => Some(Self::Enter(Box::new(reader.file()?))),
-            RELEASE => Some(Self::Release { key: reader.u128()?, by: reader.text()? }),
+            REGISTER => Some(Self::Enter(Box::new(reader.file()?))),
+            APPROVE => Some(Self::Release { key: reader.u128()?, by: reader.text()? }),
             CANCEL => Some(Self::Cancel { key: reader.u128()?, by: reader.text()? }),
             REPORT => {
                 let (key, progress) = (reader.u128()?, reader.progress()?);
                 let next = match (reader.u8()?, BusinessDate::new(reader.i32()?)) {
-                    (GOES_ON, _) => Next::GoesOn,
+                    (CONTINUE, _) => Next::GoesOn,
                     (WAITS_FOR, day) => Next::WaitsFor(day),
                     (DONE, _) => Next::Done,
                     _ => return None,
@@ -281,7 +281,7 @@ impl BatchReply {
     /// The reply of some bytes, if they are one of this release.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(bytes);
-        let timestamp = Stamp::new(reader.u64()?);
+        let timestamp = Timestamp::new(reader.u64()?);
         let status = BatchStatus::from_number(reader.u16()?)?;
         let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.entry()?)) };
         reader.is_at_end().then_some(Self { outcome: Outcome { timestamp, status }, entry })
@@ -300,14 +300,14 @@ impl Batches {
             assert!(entry.file.message_id.len() <= TEXT_BYTES_MAX, "what was entered is short enough");
             writer.entry(entry);
         }
-        if self.standing != Standing::default() {
+        if self.standing != StandingInstructions::default() {
             writer.standing(&self.standing);
         }
         writer.bytes
     }
 
     /// What makes two registries equal: each file and what became of it, however often it was stopped on the way.
-    pub fn feed(&self, take: &mut dyn FnMut(&[u8])) {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = Writer::default();
             writer.file(&entry.file);
@@ -315,12 +315,12 @@ impl Batches {
             writer.text(&entry.released_by);
             writer.text(&entry.cancelled_by);
             writer.progress(&entry.progress);
-            take(&writer.bytes);
+            sink(&writer.bytes);
         }
-        if self.standing != Standing::default() {
+        if self.standing != StandingInstructions::default() {
             let mut writer = Writer::default();
             writer.standing(&self.standing);
-            take(&writer.bytes);
+            sink(&writer.bytes);
         }
     }
 

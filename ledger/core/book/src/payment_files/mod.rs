@@ -12,15 +12,19 @@
 mod codec;
 mod standing;
 mod status;
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{StandingInstructions as Standing};
+
 #[cfg(test)]
 mod tests;
 
-pub use standing::{INSTRUCTIONS_MAX, Instruction, Instructions, Standing, Which};
+pub use standing::{INSTRUCTIONS_MAX, Instruction, Instructions, StandingInstructions, Which};
 pub use status::{BatchState, BatchStatus};
 
 use crate::behaviour::Behaviour;
 use crate::outcome::Outcome;
-use crate::quantity::{Amount, BusinessDate, LedgerCode, NANOSECONDS_PER_SECOND, Stamp};
+use crate::quantity::{Amount, BusinessDate, LedgerCode, NANOSECONDS_PER_SECOND, Timestamp};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -113,11 +117,11 @@ pub struct BatchEntry {
     /// How far it is.
     pub progress: BatchProgress,
     /// When it was taken.
-    pub submitted_at: Stamp,
+    pub submitted_at: Timestamp,
     /// When it last changed.
-    pub changed_at: Stamp,
+    pub changed_at: Timestamp,
     /// Since when it goes without a pause.
-    pub goes_since: Stamp,
+    pub goes_since: Timestamp,
     /// Where it was then: its rate is reckoned from there.
     pub goes_from: u64,
 }
@@ -197,14 +201,14 @@ pub struct BatchReply {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Batches {
     by_key: BTreeMap<u128, BatchEntry>,
-    standing: Standing,
+    standing: StandingInstructions,
 }
 
 impl BatchFile {
     /// Whether both are one file: the same content, which comes to the same. Whether somebody has to release it hangs on that.
     pub fn is_same_as(&self, other: &Self) -> bool {
-        let stated = |file: &Self| (file.content, file.items, file.sum, file.ledger);
-        stated(self) == stated(other)
+        let identity = |file: &Self| (file.content, file.items, file.sum, file.ledger);
+        identity(self) == identity(other)
     }
 }
 
@@ -239,7 +243,7 @@ impl Batches {
     }
 
     /// Standing instructions.
-    pub fn standing(&self) -> &Standing {
+    pub fn standing(&self) -> &StandingInstructions {
         &self.standing
     }
 
@@ -250,35 +254,35 @@ impl Batches {
     }
 
     /// Takes an order; refused, it changes nothing.
-    pub fn take(&mut self, order: &BatchOrder, now: Stamp) -> BatchReply {
-        self.take_under(Behaviour::NEWEST, order, now)
+    pub fn take(&mut self, command: &BatchOrder, now: Timestamp) -> BatchReply {
+        self.apply_with_behaviour(Behaviour::NEWEST, command, now)
     }
 
     /// The same by the rules of a version, which differ in answers alone: what is taken is the same under all of them.
-    pub(crate) fn take_under(&mut self, version: Behaviour, order: &BatchOrder, now: Stamp) -> BatchReply {
-        let refusal = self.refusal(order, version);
-        if refusal.is_none() {
-            self.enter(order, now);
+    pub(crate) fn apply_with_behaviour(&mut self, version: Behaviour, command: &BatchOrder, now: Timestamp) -> BatchReply {
+        let validate = self.validate(command, version);
+        if validate.is_none() {
+            self.commit(command, now);
         }
-        let status = refusal.unwrap_or(BatchStatus::Created);
-        let entry = self.by_key.get(&order.key());
-        let known_at = entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);
+        let status = validate.unwrap_or(BatchStatus::Created);
+        let entry = self.by_key.get(&command.key());
+        let original_timestamp = entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);
         BatchReply {
-            outcome: Outcome { timestamp: known_at.unwrap_or(now), status },
+            outcome: Outcome { timestamp: original_timestamp.unwrap_or(now), status },
             entry: entry.cloned().map(Box::new),
         }
     }
 
     /// The first rule that an order breaks, in the order of [`BatchStatus`].
-    fn refusal(&self, order: &BatchOrder, version: Behaviour) -> Option<BatchStatus> {
-        let known = self.by_key.get(&order.key());
-        match order {
-            BatchOrder::Enter(file) => self.refusal_of_file(file, known, version),
+    fn validate(&self, command: &BatchOrder, version: Behaviour) -> Option<BatchStatus> {
+        let existing = self.by_key.get(&command.key());
+        match command {
+            BatchOrder::Enter(file) => self.validate_file(file, existing, version),
             BatchOrder::Release { by, .. } => {
-                let Some(known) = known else { return Some(BatchStatus::NotFound) };
-                if known.state != BatchState::AwaitsRelease {
-                    let is_again = !by.is_empty() && *by == known.released_by;
-                    return Some(if is_again {
+                let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
+                if existing.state != BatchState::AwaitsRelease {
+                    let is_retry = !by.is_empty() && *by == existing.released_by;
+                    return Some(if is_retry {
                         BatchStatus::Exists
                     } else {
                         BatchStatus::DoesNotAwaitRelease
@@ -287,67 +291,67 @@ impl Batches {
                 if by.is_empty() {
                     return Some(BatchStatus::ReleaserMustBeNamed);
                 }
-                (*by == known.file.submitted_by).then_some(BatchStatus::ReleaserMustNotBeSubmitter)
+                (*by == existing.file.submitted_by).then_some(BatchStatus::ReleaserMustNotBeSubmitter)
             }
             BatchOrder::Cancel { by, .. } => {
-                let Some(known) = known else { return Some(BatchStatus::NotFound) };
-                if !by.is_empty() && *by == known.cancelled_by {
+                let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
+                if !by.is_empty() && *by == existing.cancelled_by {
                     return Some(BatchStatus::Exists);
                 }
-                if known.state.is_decided() {
+                if existing.state.is_decided() {
                     return Some(BatchStatus::AlreadyDecided);
                 }
-                known.state.has_ended().then_some(BatchStatus::AlreadyEnded)
+                existing.state.has_ended().then_some(BatchStatus::AlreadyEnded)
             }
             BatchOrder::Decide { .. } => {
-                let Some(known) = known else { return Some(BatchStatus::NotFound) };
-                if known.file.acceptance != Acceptance::Held {
+                let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
+                if existing.file.acceptance != Acceptance::Held {
                     return Some(BatchStatus::NotHeld);
                 }
-                if known.state.is_decided() {
+                if existing.state.is_decided() {
                     return Some(BatchStatus::Exists);
                 }
-                if known.state == BatchState::AwaitsRelease {
+                if existing.state == BatchState::AwaitsRelease {
                     return Some(BatchStatus::AwaitsRelease);
                 }
-                known.state.has_ended().then_some(BatchStatus::AlreadyEnded)
+                existing.state.has_ended().then_some(BatchStatus::AlreadyEnded)
             }
             BatchOrder::Report { progress, .. } => {
-                let Some(known) = known else { return Some(BatchStatus::NotFound) };
-                if known.state == BatchState::AwaitsRelease {
+                let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
+                if existing.state == BatchState::AwaitsRelease {
                     return Some(BatchStatus::AwaitsRelease);
                 }
-                let told = progress.taken.saturating_add(progress.refused);
-                let before = known.progress.taken.saturating_add(known.progress.refused);
+                let outcomes = progress.taken.saturating_add(progress.refused);
+                let outcomes_before = existing.progress.taken.saturating_add(existing.progress.refused);
                 // What was under way when a file was cancelled is done: its last report says where it stopped.
-                let is_last_word = known.state == BatchState::Cancelled && told > before;
-                if known.state.has_ended() && !is_last_word {
+                let is_final_report = existing.state == BatchState::Cancelled && outcomes > outcomes_before;
+                if existing.state.has_ended() && !is_final_report {
                     return Some(BatchStatus::AlreadyEnded);
                 }
-                let is_too_much = told > known.file.items || progress.position > known.file.items;
-                is_too_much.then_some(BatchStatus::MoreThanItsItems)
+                let exceeds_items = outcomes > existing.file.items || progress.position > existing.file.items;
+                exceeds_items.then_some(BatchStatus::MoreThanItsItems)
             }
             BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } | BatchOrder::Begin { .. } => {
-                self.standing.refusal(order)
+                self.standing.validate(command)
             }
         }
-        .or_else(|| order.has_long_text().then_some(BatchStatus::TextTooLong))
+        .or_else(|| command.has_long_text().then_some(BatchStatus::TextTooLong))
     }
 
-    fn refusal_of_file(
+    fn validate_file(
         &self,
         file: &BatchFile,
-        known: Option<&BatchEntry>,
+        existing: Option<&BatchEntry>,
         version: Behaviour,
     ) -> Option<BatchStatus> {
         if file.key == 0 || file.message_id.is_empty() {
             return Some(BatchStatus::KeyMustNotBeZero);
         }
-        if let Some(known) = known {
+        if let Some(existing) = existing {
             let is_same = if version >= Behaviour::FIFTH {
-                known.file.is_same_as(file)
+                existing.file.is_same_as(file)
             } else {
-                known.file.content == file.content
+                existing.file.content == file.content
             };
             return Some(if is_same { BatchStatus::Exists } else { BatchStatus::ExistsWithDifferentContent });
         }
@@ -361,11 +365,11 @@ impl Batches {
     }
 
     /// Enters an order that no rule refused.
-    fn enter(&mut self, order: &BatchOrder, now: Stamp) {
-        if self.standing.enter(order) {
+    fn commit(&mut self, command: &BatchOrder, now: Timestamp) {
+        if self.standing.commit(command) {
             return;
         }
-        if let BatchOrder::Enter(file) = order {
+        if let BatchOrder::Enter(file) = command {
             let state = if file.needs_release { BatchState::AwaitsRelease } else { BatchState::GoesOn };
             let entry = BatchEntry {
                 file: BatchFile::clone(file),
@@ -381,10 +385,10 @@ impl Batches {
             };
             self.by_key.insert(file.key, entry);
         }
-        let Some(entry) = self.by_key.get_mut(&order.key()) else { return };
-        let quiet_for = now.get().saturating_sub(entry.changed_at.get());
+        let Some(entry) = self.by_key.get_mut(&command.key()) else { return };
+        let idle_for = now.get().saturating_sub(entry.changed_at.get());
         entry.changed_at = now;
-        match order {
+        match command {
             BatchOrder::Enter(_)
             | BatchOrder::Instruct(_)
             | BatchOrder::Withdraw { .. }
@@ -406,7 +410,7 @@ impl Batches {
                 };
             }
             BatchOrder::Report { progress, next, .. } => {
-                if quiet_for > PAUSE_NANOSECONDS || progress.position < entry.progress.position {
+                if idle_for > PAUSE_NANOSECONDS || progress.position < entry.progress.position {
                     (entry.goes_since, entry.goes_from) = (now, progress.position);
                 }
                 entry.progress = *progress;
@@ -428,19 +432,19 @@ impl Batches {
 impl BatchEntry {
     /// Which rule the entry under a key breaks, if any.
     pub fn fault(&self, key: u128) -> Option<String> {
-        let (file, BatchProgress { position, taken, refused, .. }) = (&self.file, self.progress);
-        let told = taken.saturating_add(refused);
+        let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) = (&self.file, self.progress);
+        let outcomes = executed.saturating_add(rejected);
         let is_done = self.state == BatchState::Done;
-        let was_released = file.needs_release && self.state != BatchState::AwaitsRelease;
-        let is_right = [
+        let was_approved = file.needs_release && self.state != BatchState::AwaitsRelease;
+        let invariants = [
             (file.key == key && key != 0 && !file.message_id.is_empty(), "its key or its name is another's"),
             (
-                told <= position && position <= file.items,
+                outcomes <= position && position <= file.items,
                 "it has more outcomes than items looked at, or than items",
             ),
-            (!is_done || told == file.items, "it is done, and not every item has an outcome"),
+            (!is_done || outcomes == file.items, "it is done, and not every item has an outcome"),
             (
-                !was_released
+                !was_approved
                     || self.state == BatchState::Cancelled
                     || (!self.released_by.is_empty() && self.released_by != file.submitted_by),
                 "it goes on, and no second person has released it",
@@ -450,8 +454,8 @@ impl BatchEntry {
                 "it moved more than it comes to",
             ),
         ];
-        let broken = is_right.into_iter().find(|(holds, _)| !holds);
-        broken.map(|(_, rule)| format!("payment file '{}' of '{}': {rule}", file.message_id, file.initiator))
+        let violated = invariants.into_iter().find(|(holds, _)| !holds);
+        violated.map(|(_, rule)| format!("payment file '{}' of '{}': {rule}", file.message_id, file.initiator))
     }
 }
 
@@ -460,7 +464,7 @@ impl BatchOrder {
         let texts = match self {
             Self::Enter(file) => vec![&file.message_id, &file.initiator, &file.format, &file.submitted_by],
             Self::Release { by, .. } | Self::Cancel { by, .. } | Self::Withdraw { by, .. } => vec![by],
-            Self::Instruct(asked) => vec![&asked.name, &asked.given_by],
+            Self::Instruct(instruction) => vec![&instruction.name, &instruction.given_by],
             Self::Report { .. } | Self::Decide { .. } | Self::Begin { .. } => Vec::new(),
         };
         texts.into_iter().any(|text| text.len() > TEXT_BYTES_MAX)

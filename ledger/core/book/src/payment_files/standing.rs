@@ -50,15 +50,15 @@ impl Instruction {
     pub fn next_after(&self, after: BusinessDate) -> Option<BusinessDate> {
         let first = Day::from_number(self.first_on.get())?;
         let every = u32::from(self.every.every.max(1));
-        let longest = match self.every.unit {
+        let unit_days_max = match self.every.unit {
             PeriodUnit::Day => 1,
             PeriodUnit::Week => 7,
             PeriodUnit::Month => 31,
         };
         // No fewer periods have passed than there would be were each as long as can be.
-        let passed = u32::try_from(after.get().saturating_sub(self.first_on.get())).unwrap_or(0);
-        let least = passed.checked_div(every.saturating_mul(longest)).unwrap_or(0);
-        let days = (least..).map_while(|count| first.plus_periods(self.every, count));
+        let elapsed_days = u32::try_from(after.get().saturating_sub(self.first_on.get())).unwrap_or(0);
+        let periods_min = elapsed_days.checked_div(every.saturating_mul(unit_days_max)).unwrap_or(0);
+        let days = (periods_min..).map_while(|count| first.plus_periods(self.every, count));
         let next = days.map(|day| BusinessDate::new(day.number())).find(|day| *day > after)?;
         self.last_on.is_none_or(|last| next <= last).then_some(next)
     }
@@ -84,8 +84,8 @@ impl Instruction {
 
     /// Which rule the instruction under a name breaks, if any.
     pub fn fault(&self, name: &str) -> Option<String> {
-        let is_right = self.name == name && !name.is_empty() && self.is_complete();
-        (!is_right)
+        let is_valid = self.name == name && !name.is_empty() && self.is_complete();
+        (!is_valid)
             .then(|| format!("standing instruction '{name}': it is another's, or does not say what to do"))
     }
 }
@@ -112,32 +112,32 @@ pub struct Instructions {
 
 /// See the module's words.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct StandingInstructions {
     pub(super) by_name: BTreeMap<String, Instruction>,
-    pub(super) begun: BusinessDate,
+    pub(super) started_through: BusinessDate,
 }
 
-impl Standing {
+impl StandingInstructions {
     /// The last day that has begun.
     pub fn begun(&self) -> BusinessDate {
-        self.begun
+        self.started_through
     }
 
     /// The first day behind it on which something falls.
     pub fn next_on(&self) -> Option<BusinessDate> {
-        self.by_name.values().filter_map(|instruction| instruction.next_after(self.begun)).min()
+        self.by_name.values().filter_map(|instruction| instruction.next_after(self.started_through)).min()
     }
 
     /// Those asked for behind a name, by name.
-    pub fn after(&self, name: &str, which: Which) -> impl Iterator<Item = &Instruction> {
-        let known = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
-        known.map(|(_, known)| known).filter(move |known| which == Which::All || known.falls_on(self.begun))
+    pub fn after(&self, name: &str, filter: Which) -> impl Iterator<Item = &Instruction> {
+        let existing = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        existing.map(|(_, existing)| existing).filter(move |existing| filter == Which::All || existing.falls_on(self.started_through))
     }
 
     /// All of those asked for.
-    pub fn find(&self, which: Which) -> Instructions {
-        let found = self.after("", which).cloned().collect();
-        Instructions { found, begun: self.begun, next_on: self.next_on() }
+    pub fn find(&self, filter: Which) -> Instructions {
+        let found = self.after("", filter).cloned().collect();
+        Instructions { found, begun: self.started_through, next_on: self.next_on() }
     }
 
     /// What is wrong with the register, in words.
@@ -146,18 +146,18 @@ impl Standing {
     }
 
     /// The first rule that an order about instructions breaks, in the order of [`BatchStatus`].
-    pub(super) fn refusal(&self, order: &BatchOrder) -> Option<BatchStatus> {
-        match order {
-            BatchOrder::Instruct(asked) => self.refusal_of(asked),
+    pub(super) fn validate(&self, command: &BatchOrder) -> Option<BatchStatus> {
+        match command {
+            BatchOrder::Instruct(requested) => self.validate_instruction(requested),
             BatchOrder::Withdraw { name, by } => match self.by_name.get(name) {
                 None => Some(BatchStatus::NotFound),
-                Some(known) if known.cancelled_by.is_empty() => {
+                Some(existing) if existing.cancelled_by.is_empty() => {
                     by.is_empty().then_some(BatchStatus::ReleaserMustBeNamed)
                 }
-                Some(known) if known.cancelled_by == *by => Some(BatchStatus::Exists),
+                Some(existing) if existing.cancelled_by == *by => Some(BatchStatus::Exists),
                 Some(_) => Some(BatchStatus::AlreadyEnded),
             },
-            BatchOrder::Begin { day } => (*day <= self.begun).then_some(BatchStatus::Exists),
+            BatchOrder::Begin { day } => (*day <= self.started_through).then_some(BatchStatus::Exists),
             BatchOrder::Enter(_)
             | BatchOrder::Release { .. }
             | BatchOrder::Cancel { .. }
@@ -166,35 +166,35 @@ impl Standing {
         }
     }
 
-    fn refusal_of(&self, asked: &Instruction) -> Option<BatchStatus> {
-        if asked.name.is_empty() {
+    fn validate_instruction(&self, requested: &Instruction) -> Option<BatchStatus> {
+        if requested.name.is_empty() {
             return Some(BatchStatus::KeyMustNotBeZero);
         }
-        if let Some(known) = self.by_name.get(&asked.name) {
-            let is_same = known == asked;
+        if let Some(existing) = self.by_name.get(&requested.name) {
+            let is_same = existing == requested;
             return Some(if is_same { BatchStatus::Exists } else { BatchStatus::ExistsWithDifferentContent });
         }
-        if !asked.is_complete() || !asked.cancelled_by.is_empty() {
+        if !requested.is_complete() || !requested.cancelled_by.is_empty() {
             return Some(BatchStatus::InstructionIncomplete);
         }
-        if asked.first_on <= self.begun {
+        if requested.first_on <= self.started_through {
             return Some(BatchStatus::DayHasBegun);
         }
         (self.by_name.len() >= INSTRUCTIONS_MAX).then_some(BatchStatus::TooManyBatches)
     }
 
     /// Enters an order that no rule refused; whether it was about an instruction.
-    pub(super) fn enter(&mut self, order: &BatchOrder) -> bool {
-        match order {
-            BatchOrder::Instruct(asked) => {
-                self.by_name.insert(asked.name.clone(), Instruction::clone(asked));
+    pub(super) fn commit(&mut self, command: &BatchOrder) -> bool {
+        match command {
+            BatchOrder::Instruct(requested) => {
+                self.by_name.insert(requested.name.clone(), Instruction::clone(requested));
             }
             BatchOrder::Withdraw { name, by } => {
-                let Some(known) = self.by_name.get_mut(name) else { return true };
-                known.cancelled_by.clone_from(by);
-                known.last_on = Some(known.last_on.map_or(self.begun, |last| last.min(self.begun)));
+                let Some(existing) = self.by_name.get_mut(name) else { return true };
+                existing.cancelled_by.clone_from(by);
+                existing.last_on = Some(existing.last_on.map_or(self.started_through, |last| last.min(self.started_through)));
             }
-            BatchOrder::Begin { day } => self.begun = *day,
+            BatchOrder::Begin { day } => self.started_through = *day,
             BatchOrder::Enter(_)
             | BatchOrder::Release { .. }
             | BatchOrder::Cancel { .. }
@@ -209,7 +209,7 @@ impl Standing {
 mod tests {
     use super::super::Batches;
     use super::*;
-    use crate::quantity::Stamp;
+    use crate::quantity::Timestamp;
 
     fn day(text: &str) -> BusinessDate {
         BusinessDate::new(Day::parse(text).unwrap().number())
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn it_falls_on_its_own_days() {
+    fn due_dates_follow_the_frequency() {
         let days = |instruction: &Instruction| -> Vec<String> {
             let next = |day: &BusinessDate| instruction.next_after(*day);
             let days = std::iter::successors(instruction.next_after(BusinessDate::ZERO), next).take(4);
@@ -249,35 +249,35 @@ mod tests {
     }
 
     #[test]
-    fn what_has_begun_stands() {
+    fn instructions_of_started_days_are_fixed() {
         let mut batches = Batches::default();
-        let mut take = |order: BatchOrder| batches.take(&order, Stamp::new(9)).outcome.status;
-        let give = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
+        let mut apply = |command: BatchOrder| batches.take(&command, Timestamp::new(9)).outcome.status;
+        let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
         let withdraw = |by: &str| BatchOrder::Withdraw { name: "RENT".into(), by: by.into() };
-        assert_eq!(take(give(Instruction { name: String::new(), ..rent() })), BatchStatus::KeyMustNotBeZero);
-        assert_eq!(take(give(Instruction { amount: None, ..rent() })), BatchStatus::InstructionIncomplete);
-        assert_eq!(take(give(Instruction { loan_id: 7, ..rent() })), BatchStatus::InstructionIncomplete);
-        assert_eq!(take(withdraw("bo")), BatchStatus::NotFound);
-        assert_eq!(take(give(rent())), BatchStatus::Created);
-        assert_eq!(take(give(rent())), BatchStatus::Exists);
+        assert_eq!(apply(create(Instruction { name: String::new(), ..rent() })), BatchStatus::KeyMustNotBeZero);
+        assert_eq!(apply(create(Instruction { amount: None, ..rent() })), BatchStatus::InstructionIncomplete);
+        assert_eq!(apply(create(Instruction { loan_id: 7, ..rent() })), BatchStatus::InstructionIncomplete);
+        assert_eq!(apply(withdraw("bo")), BatchStatus::NotFound);
+        assert_eq!(apply(create(rent())), BatchStatus::Created);
+        assert_eq!(apply(create(rent())), BatchStatus::Exists);
         let more = Instruction { amount: Some(Amount::new(501)), ..rent() };
-        assert_eq!(take(give(more)), BatchStatus::ExistsWithDifferentContent);
+        assert_eq!(apply(create(more)), BatchStatus::ExistsWithDifferentContent);
         let begin = |on: &str| BatchOrder::Begin { day: day(on) };
-        assert_eq!(take(begin("2026-02-28")), BatchStatus::Created);
-        assert_eq!(take(begin("2026-02-28")), BatchStatus::Exists);
+        assert_eq!(apply(begin("2026-02-28")), BatchStatus::Created);
+        assert_eq!(apply(begin("2026-02-28")), BatchStatus::Exists);
         let late = Instruction { name: "LATE".into(), first_on: day("2026-02-28"), ..rent() };
-        assert_eq!(take(give(late)), BatchStatus::DayHasBegun);
-        assert_eq!(take(withdraw("")), BatchStatus::ReleaserMustBeNamed);
-        assert_eq!(take(withdraw("bo")), BatchStatus::Created);
+        assert_eq!(apply(create(late)), BatchStatus::DayHasBegun);
+        assert_eq!(apply(withdraw("")), BatchStatus::ReleaserMustBeNamed);
+        assert_eq!(apply(withdraw("bo")), BatchStatus::Created);
         assert_eq!(
-            [take(withdraw("bo")), take(withdraw("cy"))],
+            [apply(withdraw("bo")), apply(withdraw("cy"))],
             [BatchStatus::Exists, BatchStatus::AlreadyEnded]
         );
         let standing = batches.standing();
         assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is what it was");
         assert_eq!((standing.next_on(), standing.begun()), (None, day("2026-02-28")));
         assert_eq!(batches.audit(), Vec::<String>::new());
-        let again = Batches::from_bytes(&batches.to_bytes()).unwrap();
-        assert_eq!(again, batches);
+        let decoded = Batches::from_bytes(&batches.to_bytes()).unwrap();
+        assert_eq!(decoded, batches);
     }
 }

@@ -1,74 +1,74 @@
 //! Opening an account: the rules, in checking order.
 
-use super::{AccountPlan, AccountRefused, TransferOrder, refuse};
+use super::{AccountPlan, AccountRejected, TransferRequest, reject};
 use crate::account::{Account, AccountFlags};
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::opening::AccountOpening;
 use crate::outcome::Outcome;
 use crate::plan::View;
-use crate::quantity::{AccountSlot, Amount, Stamp};
+use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
 
 /// One event of `create_accounts`, or of `open_accounts` with what that says more, with its stamp.
 #[derive(Clone, Copy)]
-pub(crate) struct AccountOrder<'a> {
+pub(crate) struct AccountRequest<'a> {
     pub(crate) account: &'a Account,
     pub(crate) opening: Option<&'a AccountOpening>,
-    pub(crate) stamp: Stamp,
+    pub(crate) timestamp: Timestamp,
 }
 
 impl View<'_> {
-    pub(crate) fn plan_account(&self, order: AccountOrder<'_>) -> Result<AccountPlan, AccountRefused> {
-        let account = order.account;
-        let no = |status| Err(refuse(status, order.stamp));
-        if account.reserved != 0 || order.opening.is_some_and(|opening| opening.reserved != [0; 3]) {
-            return no(Status::ReservedField);
+    pub(crate) fn plan_account(&self, request: AccountRequest<'_>) -> Result<AccountPlan, AccountRejected> {
+        let account = request.account;
+        let rejected_with = |status| Err(reject(status, request.timestamp));
+        if account.reserved != 0 || request.opening.is_some_and(|opening| opening.reserved != [0; 3]) {
+            return rejected_with(Status::ReservedField);
         }
         if account.flags.has_unknown() {
-            return no(Status::ReservedFlag);
+            return rejected_with(Status::ReservedFlag);
         }
         if account.id.is_zero() {
-            return no(Status::IdMustNotBeZero);
+            return rejected_with(Status::IdMustNotBeZero);
         }
         if account.id.is_max() {
-            return no(Status::IdMustNotBeIntMax);
+            return rejected_with(Status::IdMustNotBeIntMax);
         }
         if let Some(slot) = self.slot_of(account.id) {
-            let own = if self.book.behaviour() >= Behaviour::FIFTH {
-                AccountFlags::OF_THE_BOOK
+            let internal_flags = if self.book.behaviour() >= Behaviour::FIFTH {
+                AccountFlags::INTERNAL
             } else {
                 AccountFlags::HAS_LIMIT
             };
-            let exists = account_exists(order, self.account(slot), own);
+            let exists = account_exists(request, self.account(slot), internal_flags);
             let is_same = exists.status == Status::Exists && self.book.behaviour() >= Behaviour::FIFTH;
-            let differs = order.opening.filter(|_| is_same);
-            let differs = differs.and_then(|opening| self.opening_difference(order, opening, slot));
-            return Err(differs.map_or(exists, |status| refuse(status, order.stamp)));
+            let difference = request.opening.filter(|_| is_same);
+            let difference = difference.and_then(|opening| self.opening_difference(request, opening, slot));
+            return Err(difference.map_or(exists, |status| reject(status, request.timestamp)));
         }
         let both =
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS.with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
         if account.flags.contains(both) {
-            return no(Status::FlagsAreMutuallyExclusive);
+            return rejected_with(Status::FlagsAreMutuallyExclusive);
         }
-        if let Some(status) = first_empty_or_full_field(account) {
-            return no(status);
+        if let Some(status) = first_invalid_field(account) {
+            return rejected_with(status);
         }
-        let limit = order.opening.map_or(Amount::ZERO, |opening| opening.limit);
+        let limit = request.opening.map_or(Amount::ZERO, |opening| opening.limit);
         if !limit.is_zero() && !can_have_limit(account) {
-            return no(Status::LimitNeedsALimitingFlag);
+            return rejected_with(Status::LimitNeedsALimitingFlag);
         }
-        if order.opening.is_some_and(AccountOpening::has_two_sides) {
-            return no(Status::OpeningBalanceHasTwoSides);
+        if request.opening.is_some_and(AccountOpening::has_two_sides) {
+            return rejected_with(Status::OpeningBalanceHasTwoSides);
         }
         let mut opened = *account;
-        opened.timestamp = order.stamp;
+        opened.timestamp = request.timestamp;
         if account.flags.contains(AccountFlags::IMPORTED) {
-            let stamp = account.timestamp;
-            if stamp <= self.last_account_stamp() || self.has_transfer_stamp(stamp) {
-                return no(Status::ImportedEventTimestampMustNotRegress);
+            let timestamp = account.timestamp;
+            if timestamp <= self.last_account_timestamp() || self.has_transfer_timestamp(timestamp) {
+                return rejected_with(Status::ImportedEventTimestampMustNotRegress);
             }
-            opened.timestamp = stamp;
+            opened.timestamp = timestamp;
         }
         Ok(AccountPlan { account: opened, limit })
     }
@@ -76,7 +76,7 @@ impl View<'_> {
     /// What an opening asks for that the account which is there was not opened with: a program would take it for done.
     fn opening_difference(
         &self,
-        order: AccountOrder<'_>,
+        request: AccountRequest<'_>,
         opening: &AccountOpening,
         slot: AccountSlot,
     ) -> Option<Status> {
@@ -86,16 +86,16 @@ impl View<'_> {
         if !opening.has_balance() {
             return None;
         }
-        let transfer = opening.transfer(order.account);
-        let (stamp, chain, asker) = (order.stamp, Stamp::ZERO, Asker::Client);
-        let asked = TransferOrder { transfer: &transfer, stamp, chain, asker };
-        let known = self.record(transfer.id).map(|known| self.transfer_exists(asked, known).status);
-        let was_posted = known == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
+        let transfer = opening.transfer(request.account);
+        let (timestamp, chain, initiator) = (request.timestamp, Timestamp::ZERO, Originator::Client);
+        let transfer_request = TransferRequest { transfer: &transfer, timestamp, chain, initiator };
+        let existing = self.record(transfer.id).map(|existing| self.transfer_exists(transfer_request, existing).status);
+        let was_posted = existing == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
         (!was_posted).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
 }
 
-fn first_empty_or_full_field(account: &Account) -> Option<Status> {
+fn first_invalid_field(account: &Account) -> Option<Status> {
     let rules = [
         (!account.debits_pending.is_zero(), Status::DebitsPendingMustBeZero),
         (!account.debits_posted.is_zero(), Status::DebitsPostedMustBeZero),
@@ -104,14 +104,14 @@ fn first_empty_or_full_field(account: &Account) -> Option<Status> {
         (account.ledger.is_zero(), Status::LedgerMustNotBeZero),
         (account.code.is_zero(), Status::CodeMustNotBeZero),
     ];
-    rules.into_iter().find_map(|(broken, status)| broken.then_some(status))
+    rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
 /// The first field in which a second opening differs from the first, or `exists` with the first one's stamp.
 /// `own` are marks of the book, which no client has asked for.
-fn account_exists(order: AccountOrder<'_>, existing: &Account, own: AccountFlags) -> AccountRefused {
-    let account = order.account;
-    let existing_flags = existing.flags.without(own);
+fn account_exists(request: AccountRequest<'_>, existing: &Account, internal_flags: AccountFlags) -> AccountRejected {
+    let account = request.account;
+    let existing_flags = existing.flags.without(internal_flags);
     let rules = [
         (account.flags != existing_flags, Status::ExistsWithDifferentFlags),
         (account.user_data_128 != existing.user_data_128, Status::ExistsWithDifferentUserData128),
@@ -120,9 +120,9 @@ fn account_exists(order: AccountOrder<'_>, existing: &Account, own: AccountFlags
         (account.ledger != existing.ledger, Status::ExistsWithDifferentLedger),
         (account.code != existing.code, Status::ExistsWithDifferentCode),
     ];
-    let differs = rules.into_iter().find_map(|(broken, status)| broken.then_some(status));
-    match differs {
-        Some(status) => refuse(status, order.stamp),
+    let difference = rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status));
+    match difference {
+        Some(status) => reject(status, request.timestamp),
         None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
     }
 }

@@ -1,8 +1,8 @@
 //! A transfer id that is known already: `exists`, or the first field that differs.
 
 use super::resolution::resolved_amount;
-use super::{TransferOrder, TransferRefused, refuse};
-use crate::clearing::as_asked;
+use super::{TransferRequest, TransferRejected, reject};
+use crate::clearing::as_submitted;
 use crate::outcome::Outcome;
 use crate::plan::View;
 use crate::status::CreateTransferStatus as Status;
@@ -10,33 +10,33 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl View<'_> {
     #[cold]
-    pub(super) fn transfer_exists(&self, order: TransferOrder<'_>, existing: &Transfer) -> TransferRefused {
+    pub(super) fn transfer_exists(&self, request: TransferRequest<'_>, existing: &Transfer) -> TransferRejected {
         if existing.flags.contains(TransferFlags::BURNED) {
-            return refuse(failed_before(order, existing), order.stamp);
+            return reject(previous_failure_status(request, existing), request.timestamp);
         }
-        let (asked, known) = (as_asked(order.transfer), as_asked(existing));
-        let pending_id = order.transfer.pending_id;
+        let (requested, recorded) = (as_submitted(request.transfer), as_submitted(existing));
+        let pending_id = request.transfer.pending_id;
         let reserved = || self.reserved_record(pending_id).expect("what was posted or voided has a record");
-        let differs = difference(&asked, &known, reserved);
-        match differs {
-            Some(status) => refuse(status, order.stamp),
+        let mismatch = difference(&requested, &recorded, reserved);
+        match mismatch {
+            Some(status) => reject(status, request.timestamp),
             None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
         }
     }
 }
 
 /// The status of what was refused for good. A payment to another shard hears that shard's reason again, where a book alone would.
-fn failed_before(order: TransferOrder<'_>, mark: &Transfer) -> Status {
-    if !order.has(TransferFlags::TO_ELSEWHERE) {
+fn previous_failure_status(request: TransferRequest<'_>, tombstone: &Transfer) -> Status {
+    if !request.has(TransferFlags::TO_ELSEWHERE) {
         return Status::IdAlreadyFailed;
     }
-    let kept = u16::try_from(mark.user_data_32).ok().and_then(Status::from_number);
-    let is_told_again = |status: &Status| *status != Status::Created && !status.burns_id();
-    kept.filter(is_told_again).unwrap_or(Status::IdAlreadyFailed)
+    let stored_status = u16::try_from(tombstone.user_data_32).ok().and_then(Status::from_number);
+    let is_repeatable = |status: &Status| *status != Status::Created && !status.burns_id();
+    stored_status.filter(is_repeatable).unwrap_or(Status::IdAlreadyFailed)
 }
 
-fn first_broken(rules: &[(bool, Status)]) -> Option<Status> {
-    rules.iter().find_map(|(broken, status)| broken.then_some(*status))
+fn first_violation(rules: &[(bool, Status)]) -> Option<Status> {
+    rules.iter().find_map(|(is_violated, status)| is_violated.then_some(*status))
 }
 
 /// The first thing in which a transfer differs from the record under its id. What a post or void leaves open is as it was done.
@@ -55,12 +55,12 @@ fn difference<'a>(
         (transfer.pending_id != existing.pending_id, Status::ExistsWithDifferentPendingId),
         (transfer.timeout != existing.timeout, Status::ExistsWithDifferentTimeout),
     ];
-    let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    first_broken(&first).or_else(|| {
-        if transfer.flags.intersects(ends) {
-            first_broken(&resolution_differences(transfer, existing, reserved()))
+    let resolution_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    first_violation(&first).or_else(|| {
+        if transfer.flags.intersects(resolution_flags) {
+            first_violation(&resolution_differences(transfer, existing, reserved()))
         } else {
-            first_broken(&differences(transfer, existing))
+            first_violation(&differences(transfer, existing))
         }
     })
 }
@@ -74,9 +74,9 @@ fn resolution_differences(
     let amount = resolved_amount(transfer, reserved);
     let debit = transfer.debit_account_id;
     let credit = transfer.credit_account_id;
-    let or = |given: u128, inherited: u128| if given == 0 { inherited } else { given };
-    let data_64 = or(u128::from(transfer.user_data_64), u128::from(reserved.user_data_64));
-    let data_32 = or(u128::from(transfer.user_data_32), u128::from(reserved.user_data_32));
+    let or_inherited = |specified: u128, inherited: u128| if specified == 0 { inherited } else { specified };
+    let data_64 = or_inherited(u128::from(transfer.user_data_64), u128::from(reserved.user_data_64));
+    let data_32 = or_inherited(u128::from(transfer.user_data_32), u128::from(reserved.user_data_32));
     [
         (!debit.is_zero() && debit != existing.debit_account_id, Status::ExistsWithDifferentDebitAccountId),
         (
@@ -85,7 +85,7 @@ fn resolution_differences(
         ),
         (amount != existing.amount, Status::ExistsWithDifferentAmount),
         (
-            or(transfer.user_data_128, reserved.user_data_128) != existing.user_data_128,
+            or_inherited(transfer.user_data_128, reserved.user_data_128) != existing.user_data_128,
             Status::ExistsWithDifferentUserData128,
         ),
         (data_64 != u128::from(existing.user_data_64), Status::ExistsWithDifferentUserData64),

@@ -3,7 +3,7 @@
 mod account;
 mod client;
 mod customer;
-mod elsewhere;
+mod cross_shard;
 mod exists;
 pub(crate) mod loan;
 mod purpose;
@@ -15,19 +15,19 @@ mod view;
 use crate::account::{Account, AccountFlags};
 use crate::outcome::Outcome;
 use crate::pendings::Pending;
-use crate::quantity::{AccountSlot, Amount, Stamp, TransferId};
+use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 use crate::transfer::{Transfer, TransferFlags};
 
-pub(crate) use account::{AccountOrder, can_have_limit};
+pub(crate) use account::{AccountRequest, can_have_limit};
 pub use exists::first_difference;
-pub(crate) use purpose::JudgedPayment;
+pub(crate) use purpose::PaymentCheck;
 pub(crate) use spending::Spending;
-pub(crate) use transfer::TransferOrder;
+pub(crate) use transfer::TransferRequest;
 pub(crate) use view::{Overlay, PendingState, View};
 
 /// A refusal: the coded "no" with the stamp that the client gets.
-pub(crate) type Refused<S> = Outcome<S>;
+pub(crate) type Rejected<S> = Outcome<S>;
 
 /// An account to be opened.
 pub(crate) struct AccountPlan {
@@ -42,7 +42,7 @@ pub(crate) struct TransferPlan {
     pub(crate) debit: AccountSlot,
     pub(crate) credit: AccountSlot,
     /// The stamp of the first member of the chain; the record's own outside a chain.
-    pub(crate) chain: Stamp,
+    pub(crate) chain: Timestamp,
     pub(crate) effect: Effect,
     pub(crate) spending: Spending,
 }
@@ -52,13 +52,13 @@ impl TransferPlan {
     #[inline]
     pub(crate) fn spender(&self) -> AccountSlot {
         match (self.spending, self.effect) {
-            (Spending::TakesBack(_), Effect::Post) => self.credit,
-            (Spending::TakesBack(_) | Spending::Own | Spending::Free(_), _) => self.debit,
+            (Spending::Reversal(_), Effect::Post) => self.credit,
+            (Spending::Reversal(_) | Spending::Own | Spending::Exempt(_), _) => self.debit,
         }
     }
 
     /// The reservation that it ends; zero where it ends none.
-    pub(crate) fn ended_id(&self) -> TransferId {
+    pub(crate) fn resolved_id(&self) -> TransferId {
         match self.effect {
             // One that has no record of its own.
             Effect::Settle { .. } | Effect::Release { .. }
@@ -91,14 +91,14 @@ pub(crate) enum Effect {
     Release { reserved: Amount, flags: TransferFlags },
 }
 
-const FITS: &str = "the plan proved that the sum fits";
+const NO_OVERFLOW: &str = "the plan proved that the sum fits";
 const RESERVED: &str = "a reservation stands in its account's pending balance until it ends";
 
 fn add(balance: &mut Amount, amount: Amount) {
-    *balance = balance.checked_add(amount).expect(FITS);
+    *balance = balance.checked_add(amount).expect(NO_OVERFLOW);
 }
 
-fn take(balance: &mut Amount, amount: Amount) {
+fn subtract(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_sub(amount).expect(RESERVED);
 }
 
@@ -114,11 +114,11 @@ impl Effect {
                 }
             }
             Effect::Settle { reserved } => {
-                take(&mut account.debits_pending, *reserved);
+                subtract(&mut account.debits_pending, *reserved);
                 add(&mut account.debits_posted, amount);
             }
             Effect::Release { reserved, flags } => {
-                take(&mut account.debits_pending, *reserved);
+                subtract(&mut account.debits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_DEBIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);
                 }
@@ -137,11 +137,11 @@ impl Effect {
                 }
             }
             Effect::Settle { reserved } => {
-                take(&mut account.credits_pending, *reserved);
+                subtract(&mut account.credits_pending, *reserved);
                 add(&mut account.credits_posted, amount);
             }
             Effect::Release { reserved, flags } => {
-                take(&mut account.credits_pending, *reserved);
+                subtract(&mut account.credits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_CREDIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);
                 }
@@ -152,11 +152,11 @@ impl Effect {
 
 /// A refusal that bears the event's own stamp.
 #[inline]
-pub(crate) fn refuse<S>(status: S, stamp: Stamp) -> Refused<S> {
-    Outcome { timestamp: stamp, status }
+pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> Rejected<S> {
+    Outcome { timestamp, status }
 }
 
 /// What the plans of accounts and of transfers answer.
-pub(crate) type AccountRefused = Refused<CreateAccountStatus>;
+pub(crate) type AccountRejected = Rejected<CreateAccountStatus>;
 /// See above.
-pub(crate) type TransferRefused = Refused<CreateTransferStatus>;
+pub(crate) type TransferRejected = Rejected<CreateTransferStatus>;

@@ -4,61 +4,61 @@ use crate::account::Account;
 use crate::behaviour::Behaviour;
 use crate::clearing::is_clearing;
 use crate::plan::View;
-use crate::quantity::{AccountId, AccountSlot, Amount, Code, Stamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 
 /// A payment as rules, holds and limits look at it, whether a transfer makes it or an order about a loan or a receivable.
 #[derive(Clone, Copy)]
-pub(crate) struct JudgedPayment<'a> {
+pub(crate) struct PaymentCheck<'a> {
     pub(crate) payer: (AccountSlot, &'a Account),
     /// Whose account is paid, and its code where that is known.
     pub(crate) payee: (AccountId, Option<Code>),
     pub(crate) amount: Amount,
     pub(crate) today: Day,
     /// It pays a debt of the payer's: all in all he owes no more than before.
-    pub(crate) owes_as_before: bool,
+    pub(crate) repays_own_debt: bool,
 }
 
 impl View<'_> {
     /// Whether an account that has a rule or a hold may pay so much; else the part that does not allow it.
     #[cold]
-    pub(crate) fn first_broken_rule(
+    pub(crate) fn transfer_violation(
         &self,
         payer: (AccountSlot, &Account),
         payee: &Account,
         transfer: &Transfer,
-        (amount, stamp): (Amount, Stamp),
+        (amount, timestamp): (Amount, Timestamp),
     ) -> Option<Status> {
         // Behind a clearing account stands a payee on another shard.
         let payee = if is_clearing(payee.id) {
-            let elsewhere = self.book.payees_elsewhere.get(&transfer.id);
-            elsewhere.map_or((payee.id, None), |payee| (payee.account, payee.code))
+            let remote_payee = self.book.remote_payees.get(&transfer.id);
+            remote_payee.map_or((payee.id, None), |payee| (payee.account, payee.code))
         } else {
             (payee.id, Some(payee.code))
         };
-        let today = self.book.spending_day(stamp);
-        self.broken_by(&JudgedPayment { payer, payee, amount, today, owes_as_before: false })
+        let today = self.book.spending_day(timestamp);
+        self.first_violation(&PaymentCheck { payer, payee, amount, today, repays_own_debt: false })
     }
 
     /// The same for any payment.
     #[cold]
-    pub(crate) fn broken_by(&self, payment: &JudgedPayment<'_>) -> Option<Status> {
-        let JudgedPayment { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;
+    pub(crate) fn first_violation(&self, payment: &PaymentCheck<'_>) -> Option<Status> {
+        let PaymentCheck { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;
         if self.book.deposits.is_dormant(slot) {
             return Some(Status::DebitAccountIsDormant);
         }
-        if let Some(status) = self.keeps_from_paying(payment) {
+        if let Some(status) = self.payer_rejection(payment) {
             return Some(status);
         }
-        let standing = self.standing_of(slot)?;
-        if !standing.holds.is_empty()
-            && exceeds_holds(debit, amount, standing.holds.values().map(|held| held.amount))
+        let agreements = self.restrictions_of(slot)?;
+        if !agreements.holds.is_empty()
+            && exceeds_holds(debit, amount, agreements.holds.values().map(|held| held.amount))
         {
             return Some(Status::ExceedsHolds);
         }
-        let rule = standing.rule.as_ref()?;
+        let rule = agreements.rule.as_ref()?;
         if !rule.allows(payee, code) {
             return Some(Status::PayeeNotAllowed);
         }
@@ -66,22 +66,22 @@ impl View<'_> {
             return Some(Status::OutsideDatesOfRule);
         }
         let overlay = self.overlay.filter(|_| self.book.behaviour() < Behaviour::FIFTH);
-        let (more, payments) = overlay.map_or((0, 0), |overlay| overlay.spent_by(debit.id));
-        let exceeds = |most: Option<Amount>, before: u128| {
-            let sum = before.saturating_add(more).saturating_add(amount.get());
-            most.is_some_and(|most| sum > most.get())
+        let (planned_spending, payments) = overlay.map_or((0, 0), |overlay| overlay.spent_by(debit.id));
+        let exceeds = |limit: Option<Amount>, before: u128| {
+            let sum = before.saturating_add(planned_spending).saturating_add(amount.get());
+            limit.is_some_and(|limit| sum > limit.get())
         };
-        if rule.payment_max.is_some_and(|most| amount > most) {
+        if rule.payment_max.is_some_and(|limit| amount > limit) {
             return Some(Status::ExceedsPaymentMax);
         }
-        if exceeds(rule.day_max, standing.spent_on(today)) {
+        if exceeds(rule.day_max, agreements.spent_on(today)) {
             return Some(Status::ExceedsDayMax);
         }
-        if exceeds(rule.total_max, standing.spent) {
+        if exceeds(rule.total_max, agreements.spent) {
             return Some(Status::ExceedsTotalMax);
         }
-        let count = standing.payments.saturating_add(payments).saturating_add(1);
-        rule.payments_max.is_some_and(|most| count > most).then_some(Status::ExceedsPaymentsMax)
+        let count = agreements.payments.saturating_add(payments).saturating_add(1);
+        rule.payments_max.is_some_and(|limit| count > limit).then_some(Status::ExceedsPaymentsMax)
     }
 }
 

@@ -1,94 +1,94 @@
 //! Posting or voiding a pending transfer: the rules, in checking order.
 
-use super::{Effect, Spending, TransferOrder, TransferPlan, TransferRefused};
+use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
 use crate::account::AccountFlags;
 use crate::clearing::is_clearing;
 use crate::pendings::Pending;
 use crate::plan::{PendingState, View};
-use crate::quantity::{Amount, Stamp};
+use crate::quantity::{Amount, Timestamp};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl View<'_> {
-    pub(super) fn plan_resolution(&self, order: TransferOrder<'_>) -> Result<TransferPlan, TransferRefused> {
-        if let Some(status) = first_wrong_field(order.transfer) {
-            return order.no(status);
+    pub(super) fn plan_resolution(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+        if let Some(status) = first_invalid_field(request.transfer) {
+            return request.reject_with(status);
         }
-        let pending_id = order.transfer.pending_id;
+        let pending_id = request.transfer.pending_id;
         let reserved = match self.reserved_record(pending_id) {
             Some(record) if record.is_transfer() => record,
-            Some(_) | None => return order.no(Status::PendingTransferNotFound),
+            Some(_) | None => return request.reject_with(Status::PendingTransferNotFound),
         };
         if !reserved.flags.contains(TransferFlags::PENDING) {
-            return order.no(Status::PendingTransferNotPending);
+            return request.reject_with(Status::PendingTransferNotPending);
         }
-        if let Some(status) = first_difference(order.transfer, reserved) {
-            return order.no(status);
+        if let Some(status) = first_difference(request.transfer, reserved) {
+            return request.reject_with(status);
         }
-        let amount = resolved_amount(order.transfer, reserved);
+        let amount = resolved_amount(request.transfer, reserved);
         if amount > reserved.amount {
-            return order.no(Status::ExceedsPendingTransferAmount);
+            return request.reject_with(Status::ExceedsPendingTransferAmount);
         }
-        if order.has(TransferFlags::VOID_PENDING_TRANSFER) && amount < reserved.amount {
-            return order.no(Status::PendingTransferHasDifferentAmount);
+        if request.has(TransferFlags::VOID_PENDING_TRANSFER) && amount < reserved.amount {
+            return request.reject_with(Status::PendingTransferHasDifferentAmount);
         }
         let pending = match self.pending_state(pending_id) {
             PendingState::Open(pending) => pending,
-            PendingState::Ended(record) => return order.no(how_it_ended(record)),
+            PendingState::Resolved(record) => return request.reject_with(already_resolved_status(record)),
         };
-        if pending.expires_at().is_some_and(|expires_at| expires_at <= order.stamp) {
-            return order.no(Status::PendingTransferExpired);
+        if pending.expires_at().is_some_and(|expires_at| expires_at <= request.timestamp) {
+            return request.reject_with(Status::PendingTransferExpired);
         }
-        let stamp = self.resolution_stamp(order)?;
-        self.check_open(order, pending)?;
-        let spending = if self.carries_over(order) { Spending::Free(Stamp::ZERO) } else { Spending::Own };
-        Ok(TransferPlan { spending, ..resolution_plan(order, pending, amount, stamp) })
+        let timestamp = self.resolution_timestamp(request)?;
+        self.check_open(request, pending)?;
+        let spending = if self.carries_over(request) { Spending::Exempt(Timestamp::ZERO) } else { Spending::Own };
+        Ok(TransferPlan { spending, ..resolution_plan(request, pending, amount, timestamp) })
     }
 
-    fn resolution_stamp(&self, order: TransferOrder<'_>) -> Result<Stamp, TransferRefused> {
-        if !order.has(TransferFlags::IMPORTED) {
-            return Ok(order.stamp);
+    fn resolution_timestamp(&self, request: TransferRequest<'_>) -> Result<Timestamp, TransferRejected> {
+        if !request.has(TransferFlags::IMPORTED) {
+            return Ok(request.timestamp);
         }
-        let stamp = order.transfer.timestamp;
-        if self.transfer_stamp_regresses(stamp) {
-            return order.no(Status::ImportedEventTimestampMustNotRegress);
+        let timestamp = request.transfer.timestamp;
+        if self.transfer_timestamp_regresses(timestamp) {
+            return request.reject_with(Status::ImportedEventTimestampMustNotRegress);
         }
-        Ok(stamp)
+        Ok(timestamp)
     }
 
     /// A closed account takes nothing but voids, and what another shard relies on.
-    fn check_open(&self, order: TransferOrder<'_>, pending: &Pending) -> Result<(), TransferRefused> {
+    fn check_open(&self, request: TransferRequest<'_>, pending: &Pending) -> Result<(), TransferRejected> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
         let is_relied_on = is_clearing(debit_account_id) || is_clearing(credit_account_id);
-        if order.has(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
+        if request.has(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
             return Ok(());
         }
         if self.account(pending.debit).flags.contains(AccountFlags::CLOSED) {
-            return order.no(Status::DebitAccountAlreadyClosed);
+            return request.reject_with(Status::DebitAccountAlreadyClosed);
         }
         if self.account(pending.credit).flags.contains(AccountFlags::CLOSED) {
-            return order.no(Status::CreditAccountAlreadyClosed);
+            return request.reject_with(Status::CreditAccountAlreadyClosed);
         }
         Ok(())
     }
 }
 
-fn first_wrong_field(transfer: &Transfer) -> Option<Status> {
+fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     let flags = transfer.flags;
     let both = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    let alien = TransferFlags::PENDING
+    let incompatible = TransferFlags::PENDING
         .with(TransferFlags::BALANCING_DEBIT)
         .with(TransferFlags::BALANCING_CREDIT)
         .with(TransferFlags::CLOSING_DEBIT)
         .with(TransferFlags::CLOSING_CREDIT);
     let rules = [
-        (flags.contains(both) || flags.intersects(alien), Status::FlagsAreMutuallyExclusive),
+        (flags.contains(both) || flags.intersects(incompatible), Status::FlagsAreMutuallyExclusive),
         (transfer.pending_id.is_zero(), Status::PendingIdMustNotBeZero),
         (transfer.pending_id.is_max(), Status::PendingIdMustNotBeIntMax),
         (transfer.pending_id == transfer.id, Status::PendingIdMustBeDifferent),
         (!transfer.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer),
     ];
-    rules.into_iter().find_map(|(broken, status)| broken.then_some(status))
+    rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
 /// The first field that is given and differs from the pending transfer's.
@@ -110,20 +110,20 @@ fn first_difference(transfer: &Transfer, reserved: &Transfer) -> Option<Status> 
         ),
         (!transfer.code.is_zero() && transfer.code != reserved.code, Status::PendingTransferHasDifferentCode),
     ];
-    rules.into_iter().find_map(|(broken, status)| broken.then_some(status))
+    rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
 /// Absent in a void and the largest amount in a post both mean all that is reserved.
 pub(super) fn resolved_amount(transfer: &Transfer, reserved: &Transfer) -> Amount {
-    let all = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
+    let is_full_amount = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         transfer.amount.is_zero()
     } else {
         transfer.amount.is_max()
     };
-    if all { reserved.amount } else { transfer.amount }
+    if is_full_amount { reserved.amount } else { transfer.amount }
 }
 
-fn how_it_ended(record: &Transfer) -> Status {
+fn already_resolved_status(record: &Transfer) -> Status {
     if record.flags.contains(TransferFlags::EXPIRY) {
         Status::PendingTransferExpired
     } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
@@ -134,12 +134,12 @@ fn how_it_ended(record: &Transfer) -> Status {
 }
 
 fn resolution_plan(
-    order: TransferOrder<'_>,
+    request: TransferRequest<'_>,
     pending: &Pending,
     amount: Amount,
-    stamp: Stamp,
+    timestamp: Timestamp,
 ) -> TransferPlan {
-    let transfer = order.transfer;
+    let transfer = request.transfer;
     let reserved = &pending.transfer;
     let record = Transfer {
         id: transfer.id,
@@ -158,13 +158,13 @@ fn resolution_plan(
         ledger: reserved.ledger,
         code: reserved.code,
         flags: transfer.flags,
-        timestamp: stamp,
+        timestamp,
     };
-    let effect = if order.has(TransferFlags::VOID_PENDING_TRANSFER) {
+    let effect = if request.has(TransferFlags::VOID_PENDING_TRANSFER) {
         Effect::Release { reserved: reserved.amount, flags: reserved.flags }
     } else {
         Effect::Settle { reserved: reserved.amount }
     };
     let (debit, credit) = (pending.debit, pending.credit);
-    TransferPlan { record, debit, credit, chain: stamp, effect, spending: Spending::Own }
+    TransferPlan { record, debit, credit, chain: timestamp, effect, spending: Spending::Own }
 }

@@ -1,7 +1,7 @@
 //! Whose a transfer is, as far as rules and limits ask, and what it changes of what was spent.
 
-use super::{Effect, TransferOrder, TransferPlan, View};
-use crate::bank_ids::{Asker, is_bank_id};
+use super::{Effect, TransferRequest, TransferPlan, View};
+use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
@@ -10,9 +10,9 @@ use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use crate::loan::register::customer;
 use crate::pendings::Pending;
 use crate::purpose::{PaymentStep, REST_CODE};
-use crate::quantity::{Amount, Stamp, TransferId};
+use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
-use crate::reversal::{is_reversal, refused_before, takes_back};
+use crate::reversal::{is_reversal, previous_attempt_id, takes_back};
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -24,34 +24,34 @@ pub(crate) enum Spending {
     /// The payer's own: it is judged, and counts.
     Own,
     /// The bank's, or owed. A reservation may stand for an earlier one that was counted at this moment; zero is never.
-    Free(Stamp),
+    Exempt(Timestamp),
     /// It takes back a payment.
-    TakesBack(PaidAt),
+    Reversal(PaidAt),
 }
 
 /// When a payment was made; zero where the bank made it, or another shard knows.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PaidAt {
     /// When it was counted as spent: as it was reserved, where it was.
-    pub(crate) counted: Stamp,
+    pub(crate) counted: Timestamp,
     /// When money moved.
-    pub(crate) posted: Stamp,
+    pub(crate) posted: Timestamp,
 }
 
 /// A payment that was made, as its record here tells it.
-struct Paid {
+struct CompletedPayment {
     record: Transfer,
     amount: Amount,
     at: PaidAt,
 }
 
 /// Whether the books have posted a record by themselves, or for what was owed: then it never counted.
-fn is_the_banks(record: &Transfer) -> bool {
+fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
-    is_bank_id(record.id.get()) || is_of_a_loan(code) || matches!(code, DUE_CODE | RECOURSE_CODE | REST_CODE)
+    is_bank_id(record.id.get()) || is_loan_code(code) || matches!(code, DUE_CODE | RECOURSE_CODE | REST_CODE)
 }
 
-fn is_of_a_loan(code: u16) -> bool {
+fn is_loan_code(code: u16) -> bool {
     code > EVENT_CODE && code <= DAY_END_CODE
 }
 
@@ -60,46 +60,46 @@ impl View<'_> {
     ///
     /// # Errors
     /// It is to take back a payment from another shard that was made otherwise, or never.
-    pub(super) fn spending(&self, order: TransferOrder<'_>) -> Result<Spending, Status> {
-        let transfer = order.transfer;
-        if order.asker == Asker::Bank || self.book.due_elsewhere.contains(&transfer.id) {
-            return Ok(Spending::Free(Stamp::ZERO));
+    pub(super) fn spending(&self, request: TransferRequest<'_>) -> Result<Spending, Status> {
+        let transfer = request.transfer;
+        if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
+            return Ok(Spending::Exempt(Timestamp::ZERO));
         }
         let payment = match self.book.payment_steps.get(&transfer.id) {
-            Some(PaymentStep::CarriesOver(counted_at)) => return Ok(Spending::Free(*counted_at)),
+            Some(PaymentStep::CarriesOver(counted_at)) => return Ok(Spending::Exempt(*counted_at)),
             Some(PaymentStep::TakesBack(payment)) => Some(*payment),
             Some(PaymentStep::GivenUp) => None,
-            None if self.book.behaviour() < Behaviour::FIFTH || order.has(TransferFlags::PENDING) => None,
+            None if self.book.behaviour() < Behaviour::FIFTH || request.has(TransferFlags::PENDING) => None,
             None => takes_back(transfer),
         };
         let Some(payment) = payment else { return Ok(Spending::Own) };
         let (to_clearing, from_clearing) =
             (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
-        if !from_clearing && refused_before(transfer).is_some_and(|id| !self.is_used_up(id)) {
+        if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id)) {
             return Ok(Spending::Own);
         }
         // Its id is its own on the payer's shard alone.
         let leg = step_id(payment, Step::Leg);
         let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
-        let paid = self.paid(first).or_else(|| self.paid(second));
-        let Some(paid) = paid else {
+        let completed_payment = self.completed_payment(first).or_else(|| self.completed_payment(second));
+        let Some(completed_payment) = completed_payment else {
             // The payer's shard knows what was reserved first and paid later; it has the last word.
             return if to_clearing {
-                Ok(Spending::TakesBack(PaidAt::default()))
+                Ok(Spending::Reversal(PaidAt::default()))
             } else if from_clearing {
                 Err(Status::PayeeNotAllowed)
             } else {
                 Ok(Spending::Own)
             };
         };
-        if is_reversal(&paid.record) || is_of_a_loan(paid.record.code.get()) {
+        if is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get()) {
             return Ok(Spending::Own);
         }
-        let is_same = paid.amount == transfer.amount
-            && (to_clearing || paid.record.debit_account_id == transfer.credit_account_id)
-            && (from_clearing || paid.record.credit_account_id == transfer.debit_account_id);
+        let is_same = completed_payment.amount == transfer.amount
+            && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
+            && (from_clearing || completed_payment.record.credit_account_id == transfer.debit_account_id);
         if is_same {
-            Ok(Spending::TakesBack(paid.at))
+            Ok(Spending::Reversal(completed_payment.at))
         } else if from_clearing {
             Err(Status::PayeeNotAllowed)
         } else {
@@ -110,25 +110,25 @@ impl View<'_> {
     /// Whether a transfer stands for a reservation that was made before: what was allowed then stays, on closed accounts too, as between
     /// two shards.
     #[cold]
-    pub(super) fn carries_over(&self, order: TransferOrder<'_>) -> bool {
-        matches!(self.book.payment_steps.get(&order.transfer.id), Some(PaymentStep::CarriesOver(_)))
+    pub(super) fn carries_over(&self, request: TransferRequest<'_>) -> bool {
+        matches!(self.book.payment_steps.get(&request.transfer.id), Some(PaymentStep::CarriesOver(_)))
     }
 
     /// Whether an id was refused for good, here or by another shard.
-    fn is_used_up(&self, id: TransferId) -> bool {
-        let voids = |end: &Transfer| end.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+    fn is_permanently_rejected(&self, id: TransferId) -> bool {
+        let voids = |resolving: &Transfer| resolving.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         self.record(id).is_some_and(|record| record.flags.contains(TransferFlags::BURNED))
             || self.resolution(id).is_some_and(voids)
     }
 
     /// Whether a transfer takes back a payment by which no money has moved. Over shards, that of who had paid knows.
-    pub(super) fn takes_back_nothing(&self, back: &Transfer, payment: TransferId) -> bool {
-        !is_clearing(back.credit_account_id)
-            && self.paid(payment).or_else(|| self.paid(step_id(payment, Step::Leg))).is_none()
+    pub(super) fn reverses_nothing(&self, reversal: &Transfer, payment: TransferId) -> bool {
+        !is_clearing(reversal.credit_account_id)
+            && self.completed_payment(payment).or_else(|| self.completed_payment(step_id(payment, Step::Leg))).is_none()
     }
 
     /// The payment with this id, if money has moved: a reservation has where it carried a payment to another shard.
-    fn paid(&self, id: TransferId) -> Option<Paid> {
+    fn completed_payment(&self, id: TransferId) -> Option<CompletedPayment> {
         let record = *self.record(id).filter(|record| record.is_transfer())?;
         if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             return None;
@@ -136,33 +136,33 @@ impl View<'_> {
         let mut amount = record.amount;
         let mut at = PaidAt { counted: record.timestamp, posted: record.timestamp };
         if record.flags.contains(TransferFlags::PENDING) {
-            let end = self.resolution(id).filter(|end| end.id == step_id(id, Step::Settle))?;
-            if !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
+            let resolving = self.resolution(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
+            if !resolving.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                 return None;
             }
-            (amount, at.posted) = (end.amount, end.timestamp);
+            (amount, at.posted) = (resolving.amount, resolving.timestamp);
         } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
             at.counted = self.reserved_record(record.pending_id)?.timestamp;
         }
-        let at = if is_the_banks(&record) { PaidAt::default() } else { at };
-        Some(Paid { record, amount, at })
+        let at = if is_bank_posting(&record) { PaidAt::default() } else { at };
+        Some(CompletedPayment { record, amount, at })
     }
 
     /// Whether a payment back is kept from an account: a closed customer is paid nothing any more.
     pub(super) fn is_closed_to(&self, payee: &crate::account::Account) -> bool {
-        self.customer_of(payee.id).is_some_and(|found| found.record.state == CustomerState::Closed)
+        self.customer_of(payee.id).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
 }
 
 impl Book {
-    pub(crate) fn spending_day(&self, stamp: Stamp) -> Day {
-        Day::from_number(self.loans.days.day_of(stamp).get()).unwrap_or(Day::MAX)
+    pub(crate) fn spending_day(&self, timestamp: Timestamp) -> Day {
+        Day::from_number(self.loans.days.day_of(timestamp).get()).unwrap_or(Day::MAX)
     }
 
     /// When what an open reservation takes was counted as spent; zero is never.
-    pub fn counted_at(&self, pending: &Pending) -> Stamp {
-        let stated = self.purposes.counted.get(&pending.transfer.id);
-        stated.copied().unwrap_or(pending.transfer.timestamp)
+    pub fn counted_at(&self, pending: &Pending) -> Timestamp {
+        let recorded = self.purposes.spending_timestamps.get(&pending.transfer.id);
+        recorded.copied().unwrap_or(pending.transfer.timestamp)
     }
 
     /// What a plan changes of what was spent; `reserved` is the reservation that it ends.
@@ -173,29 +173,29 @@ impl Book {
     ) -> Option<SpendingChange> {
         let record = &plan.record;
         let amount = record.amount.get();
-        let (mut account, mut slot, mut other) =
+        let (mut account, mut slot, mut counterparty) =
             (record.debit_account_id, plan.debit, record.credit_account_id);
-        let (mut pays, mut back, mut ends) = (None, 0, false);
-        let mut counted_at = reserved.map_or(Stamp::ZERO, |reserved| self.counted_at(reserved));
+        let (mut pays, mut refunded, mut is_final) = (None, 0, false);
+        let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
         match (plan.spending, plan.effect) {
-            (Spending::TakesBack(at), Effect::Post) => {
-                (account, slot, other) = (record.credit_account_id, plan.credit, record.debit_account_id);
-                (back, ends, counted_at) = (amount, true, at.counted);
+            (Spending::Reversal(at), Effect::Post) => {
+                (account, slot, counterparty) = (record.credit_account_id, plan.credit, record.debit_account_id);
+                (refunded, is_final, counted_at) = (amount, true, at.counted);
             }
             (Spending::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
-            (Spending::Own, Effect::Settle { reserved }) => back = reserved.get().saturating_sub(amount),
-            (Spending::Own, Effect::Release { reserved, .. }) => (back, ends) = (reserved.get(), true),
-            (Spending::Free(_) | Spending::TakesBack(_), _) => return None,
+            (Spending::Own, Effect::Settle { reserved }) => refunded = reserved.get().saturating_sub(amount),
+            (Spending::Own, Effect::Release { reserved, .. }) => (refunded, is_final) = (reserved.get(), true),
+            (Spending::Exempt(_) | Spending::Reversal(_), _) => return None,
         }
         Some(SpendingChange {
             account,
             slot,
             ledger: record.ledger,
-            is_to_others: customer(account) != customer(other),
+            is_to_others: customer(account) != customer(counterparty),
             today: self.spending_day(record.timestamp),
-            pays,
-            back,
-            ends,
+            paid: pays,
+            returned: refunded,
+            is_fully_returned: is_final,
             counted_at,
             counted_on: self.spending_day(counted_at),
         })

@@ -1,14 +1,14 @@
 //! Posting or reserving a transfer: the rules, in checking order.
 
-use super::{Effect, Spending, TransferPlan, TransferRefused, refuse};
+use super::{Effect, Spending, TransferPlan, TransferRejected, reject};
 use crate::account::{Account, AccountFlags};
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::clearing::is_clearing;
 use crate::loan::money::MONEY_MAX;
 use crate::plan::View;
 use crate::purpose::LATE_ENTRY_CODE;
-use crate::quantity::{AccountSlot, Amount, Stamp};
+use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::reversal::takes_back;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -16,16 +16,16 @@ use fen_terms::Day;
 
 /// One event of `create_transfers`, with its stamp and that of the chain that it belongs to.
 #[derive(Clone, Copy)]
-pub(crate) struct TransferOrder<'a> {
+pub(crate) struct TransferRequest<'a> {
     pub(crate) transfer: &'a Transfer,
-    pub(crate) stamp: Stamp,
-    pub(crate) chain: Stamp,
-    pub(crate) asker: Asker,
+    pub(crate) timestamp: Timestamp,
+    pub(crate) chain: Timestamp,
+    pub(crate) initiator: Originator,
 }
 
-impl TransferOrder<'_> {
-    pub(super) fn no<T>(&self, status: Status) -> Result<T, TransferRefused> {
-        Err(refuse(status, self.stamp))
+impl TransferRequest<'_> {
+    pub(super) fn reject_with<T>(&self, status: Status) -> Result<T, TransferRejected> {
+        Err(reject(status, self.timestamp))
     }
 
     pub(super) fn has(&self, flags: TransferFlags) -> bool {
@@ -43,48 +43,48 @@ struct Sides<'a> {
 }
 
 impl View<'_> {
-    pub(crate) fn plan_transfer(&self, order: TransferOrder<'_>) -> Result<TransferPlan, TransferRefused> {
-        let transfer = order.transfer;
-        let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    pub(crate) fn plan_transfer(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+        let transfer = request.transfer;
+        let resolution_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
         if transfer.flags.has_unknown() {
-            if !self.is_between_shards(transfer) {
-                return order.no(Status::ReservedFlag);
+            if !self.is_cross_shard_step(transfer) {
+                return request.reject_with(Status::ReservedFlag);
             }
-            if transfer.flags.intersects(ends) {
-                return self.plan_decision(order);
+            if transfer.flags.intersects(resolution_flags) {
+                return self.plan_decision(request);
             }
         }
         if transfer.id.is_zero() {
-            return order.no(Status::IdMustNotBeZero);
+            return request.reject_with(Status::IdMustNotBeZero);
         }
         if transfer.id.is_max() {
-            return order.no(Status::IdMustNotBeIntMax);
+            return request.reject_with(Status::IdMustNotBeIntMax);
         }
-        if order.asker.is_denied(transfer.id.get()) {
-            return order.no(Status::IdMustNotBeTheBanksOwn);
+        if request.initiator.is_denied(transfer.id.get()) {
+            return request.reject_with(Status::IdMustNotBeTheBanksOwn);
         }
         if let Some(existing) = self.record(transfer.id) {
-            return Err(self.transfer_exists(order, existing));
+            return Err(self.transfer_exists(request, existing));
         }
-        if transfer.flags.intersects(ends) {
-            return self.plan_resolution(order);
+        if transfer.flags.intersects(resolution_flags) {
+            return self.plan_resolution(request);
         }
-        if let Some(status) = first_wrong_field(transfer) {
-            return order.no(status);
+        if let Some(status) = first_invalid_field(transfer) {
+            return request.reject_with(status);
         }
-        let sides = self.sides(order)?;
-        let stamp = self.transfer_stamp(order, sides)?;
-        if let Some(status) = first_closed(sides).filter(|_| !self.carries_over(order)) {
-            return order.no(status);
+        let sides = self.sides(request)?;
+        let timestamp = self.transfer_timestamp(request, sides)?;
+        if let Some(status) = first_closed(sides).filter(|_| !self.carries_over(request)) {
+            return request.reject_with(status);
         }
-        let amount = moved_amount(order, sides);
-        let spending = self.check_room(order, sides, stamp, amount)?;
-        let record = Transfer { amount, timestamp: stamp, ..*transfer };
+        let amount = moved_amount(request, sides);
+        let spending = self.check_balances(request, sides, timestamp, amount)?;
+        let record = Transfer { amount, timestamp, ..*transfer };
         // What another shard has yet to decide is reserved until then.
         let reserves = TransferFlags::PENDING.with(TransferFlags::TO_ELSEWHERE);
         let effect =
             if transfer.flags.intersects(reserves) { Effect::Reserve(transfer.flags) } else { Effect::Post };
-        let chain = if order.chain.is_zero() { stamp } else { order.chain };
+        let chain = if request.chain.is_zero() { timestamp } else { request.chain };
         Ok(TransferPlan {
             record,
             debit: sides.debit_slot,
@@ -96,158 +96,158 @@ impl View<'_> {
     }
 
     #[inline]
-    fn sides(&self, order: TransferOrder<'_>) -> Result<Sides<'_>, TransferRefused> {
-        let transfer = order.transfer;
+    fn sides(&self, request: TransferRequest<'_>) -> Result<Sides<'_>, TransferRejected> {
+        let transfer = request.transfer;
         let Some(debit_slot) = self.slot_of(transfer.debit_account_id) else {
-            return order.no(Status::DebitAccountNotFound);
+            return request.reject_with(Status::DebitAccountNotFound);
         };
         let Some(credit_slot) = self.slot_of(transfer.credit_account_id) else {
-            return order.no(Status::CreditAccountNotFound);
+            return request.reject_with(Status::CreditAccountNotFound);
         };
         let (debit, credit) = (self.account(debit_slot), self.account(credit_slot));
         if debit.ledger != credit.ledger {
-            return order.no(Status::AccountsMustHaveTheSameLedger);
+            return request.reject_with(Status::AccountsMustHaveTheSameLedger);
         }
         if transfer.ledger != debit.ledger {
-            return order.no(Status::TransferMustHaveTheSameLedgerAsAccounts);
+            return request.reject_with(Status::TransferMustHaveTheSameLedgerAsAccounts);
         }
-        let is_reservation = order.has(TransferFlags::PENDING);
-        let is_withheld = |account| {
-            order.asker == Asker::Client && self.book.loans.is_withheld_from_clients(account, is_reservation)
+        let is_reservation = request.has(TransferFlags::PENDING);
+        let is_control_account = |account| {
+            request.initiator == Originator::Client && self.book.loans.is_closed_to_clients(account, is_reservation)
         };
-        if is_withheld(transfer.debit_account_id) {
-            return order.no(Status::DebitAccountIsAControlAccount);
+        if is_control_account(transfer.debit_account_id) {
+            return request.reject_with(Status::DebitAccountIsAControlAccount);
         }
-        if is_withheld(transfer.credit_account_id) {
-            return order.no(Status::CreditAccountIsAControlAccount);
+        if is_control_account(transfer.credit_account_id) {
+            return request.reject_with(Status::CreditAccountIsAControlAccount);
         }
         Ok(Sides { debit, credit, debit_slot, credit_slot })
     }
 
     /// The stamp that the record will bear.
     #[inline]
-    fn transfer_stamp(&self, order: TransferOrder<'_>, sides: Sides<'_>) -> Result<Stamp, TransferRefused> {
-        if !order.has(TransferFlags::IMPORTED) {
-            return Ok(order.stamp);
+    fn transfer_timestamp(&self, request: TransferRequest<'_>, sides: Sides<'_>) -> Result<Timestamp, TransferRejected> {
+        if !request.has(TransferFlags::IMPORTED) {
+            return Ok(request.timestamp);
         }
-        let stamp = order.transfer.timestamp;
-        if self.transfer_stamp_regresses(stamp) {
-            return order.no(Status::ImportedEventTimestampMustNotRegress);
+        let timestamp = request.transfer.timestamp;
+        if self.transfer_timestamp_regresses(timestamp) {
+            return request.reject_with(Status::ImportedEventTimestampMustNotRegress);
         }
-        if stamp <= sides.debit.timestamp {
-            return order.no(Status::ImportedEventTimestampMustPostdateDebitAccount);
+        if timestamp <= sides.debit.timestamp {
+            return request.reject_with(Status::ImportedEventTimestampMustPostdateDebitAccount);
         }
-        if stamp <= sides.credit.timestamp {
-            return order.no(Status::ImportedEventTimestampMustPostdateCreditAccount);
+        if timestamp <= sides.credit.timestamp {
+            return request.reject_with(Status::ImportedEventTimestampMustPostdateCreditAccount);
         }
-        if !order.transfer.timeout.is_zero() {
-            return order.no(Status::ImportedEventTimeoutMustBeZero);
+        if !request.transfer.timeout.is_zero() {
+            return request.reject_with(Status::ImportedEventTimeoutMustBeZero);
         }
-        Ok(stamp)
+        Ok(timestamp)
     }
 
-    pub(super) fn transfer_stamp_regresses(&self, stamp: Stamp) -> bool {
-        stamp <= self.last_transfer_stamp() || self.has_account_stamp(stamp)
+    pub(super) fn transfer_timestamp_regresses(&self, timestamp: Timestamp) -> bool {
+        timestamp <= self.last_transfer_timestamp() || self.has_account_timestamp(timestamp)
     }
 
     /// Whether the sums fit, the timeout ends within time, and both accounts may go so far.
     #[inline]
-    fn check_room(
+    fn check_balances(
         &self,
-        order: TransferOrder<'_>,
+        request: TransferRequest<'_>,
         sides: Sides<'_>,
-        stamp: Stamp,
+        timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<Spending, TransferRefused> {
+    ) -> Result<Spending, TransferRejected> {
         let Sides { debit, credit, .. } = sides;
         let fits = |balance: Amount| balance.checked_add(amount).is_some();
-        if order.has(TransferFlags::PENDING) {
+        if request.has(TransferFlags::PENDING) {
             if !fits(debit.debits_pending) {
-                return order.no(Status::OverflowsDebitsPending);
+                return request.reject_with(Status::OverflowsDebitsPending);
             }
             if !fits(credit.credits_pending) {
-                return order.no(Status::OverflowsCreditsPending);
+                return request.reject_with(Status::OverflowsCreditsPending);
             }
         }
         // Control accounts keep room for all that loans will ever post to them.
-        let is_too_much = |account: &Account| {
-            amount.get() > MONEY_MAX && order.asker == Asker::Client && self.book.loans.controls(account.id)
+        let exceeds_control_max = |account: &Account| {
+            amount.get() > MONEY_MAX && request.initiator == Originator::Client && self.book.loans.controls(account.id)
         };
-        if !fits(debit.debits_posted) || is_too_much(debit) {
-            return order.no(Status::OverflowsDebitsPosted);
+        if !fits(debit.debits_posted) || exceeds_control_max(debit) {
+            return request.reject_with(Status::OverflowsDebitsPosted);
         }
-        if !fits(credit.credits_posted) || is_too_much(credit) {
-            return order.no(Status::OverflowsCreditsPosted);
+        if !fits(credit.credits_posted) || exceeds_control_max(credit) {
+            return request.reject_with(Status::OverflowsCreditsPosted);
         }
         let Some(debits_after) = debits(debit).checked_add(amount) else {
-            return order.no(Status::OverflowsDebits);
+            return request.reject_with(Status::OverflowsDebits);
         };
         let Some(credits_after) = credits(credit).checked_add(amount) else {
-            return order.no(Status::OverflowsCredits);
+            return request.reject_with(Status::OverflowsCredits);
         };
-        if stamp.checked_after(order.transfer.timeout).is_none() {
-            return order.no(Status::OverflowsTimeout);
+        if timestamp.checked_after(request.transfer.timeout).is_none() {
+            return request.reject_with(Status::OverflowsTimeout);
         }
         if debit.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
             && debits_after > self.with_limit(sides.debit_slot, debit, debit.credits_posted)
         {
-            return order.no(Status::ExceedsCredits);
+            return request.reject_with(Status::ExceedsCredits);
         }
         if credit.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
             && credits_after > self.with_limit(sides.credit_slot, credit, credit.debits_posted)
         {
-            return order.no(Status::ExceedsDebits);
+            return request.reject_with(Status::ExceedsDebits);
         }
-        if order.transfer.code.get() == LATE_ENTRY_CODE && self.is_for_a_closed_period(order) {
-            return order.no(Status::PeriodIsClosed);
+        if request.transfer.code.get() == LATE_ENTRY_CODE && self.is_in_closed_period(request) {
+            return request.reject_with(Status::PeriodIsClosed);
         }
         if !debit.flags.with(credit.flags).intersects(AccountFlags::AGREED.with(AccountFlags::EARNS)) {
             return Ok(Spending::Own);
         }
-        self.check_agreed(order, sides, stamp, amount)
+        self.check_agreements(request, sides, timestamp, amount)
     }
 
     /// Whether customers' limits, rules and holds let it pass: they are not asked about what the bank itself posts, what is due of a
     /// claim, and what takes a payment back.
     #[cold]
-    fn check_agreed(
+    fn check_agreements(
         &self,
-        order: TransferOrder<'_>,
+        request: TransferRequest<'_>,
         sides: Sides<'_>,
-        stamp: Stamp,
+        timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<Spending, TransferRefused> {
+    ) -> Result<Spending, TransferRejected> {
         let Sides { debit, credit, .. } = sides;
-        let spending = self.spending(order).or_else(|status| order.no(status))?;
-        if matches!(spending, Spending::TakesBack(_)) && self.is_closed_to(credit) {
-            return order.no(Status::CustomerIsClosed);
+        let spending = self.spending(request).or_else(|status| request.reject_with(status))?;
+        if matches!(spending, Spending::Reversal(_)) && self.is_closed_to(credit) {
+            return request.reject_with(Status::CustomerIsClosed);
         }
         if spending != Spending::Own {
             return Ok(spending);
         }
         if credit.flags.contains(AccountFlags::AGREED)
-            && let Some(status) = self.keeps_from_taking((debit, credit), amount)
+            && let Some(status) = self.payee_rejection((debit, credit), amount)
         {
-            return order.no(status);
+            return request.reject_with(status);
         }
         if debit.flags.contains(AccountFlags::AGREED)
             && let Some(status) =
-                self.first_broken_rule((sides.debit_slot, debit), credit, order.transfer, (amount, stamp))
+                self.transfer_violation((sides.debit_slot, debit), credit, request.transfer, (amount, timestamp))
         {
-            return order.no(status);
+            return request.reject_with(status);
         }
         Ok(spending)
     }
 
     /// Whether a late entry counts on a day that takes none any more.
     #[cold]
-    fn is_for_a_closed_period(&self, order: TransferOrder<'_>) -> bool {
-        let counts_on = Day::from_number(order.transfer.user_data_32.cast_signed());
+    fn is_in_closed_period(&self, request: TransferRequest<'_>) -> bool {
+        let value_on = Day::from_number(request.transfer.user_data_32.cast_signed());
         // What takes a late entry back has its code, and counts today.
         self.book.behaviour() >= Behaviour::FIFTH
-            && takes_back(order.transfer).is_none()
-            && order.asker == Asker::Client
-            && counts_on.is_some_and(|day| self.book.purposes.closed_through >= Some(day))
+            && takes_back(request.transfer).is_none()
+            && request.initiator == Originator::Client
+            && value_on.is_some_and(|day| self.book.purposes.closed_through >= Some(day))
     }
 
     #[inline]
@@ -261,16 +261,16 @@ impl View<'_> {
 
 /// The amount that moves: as asked, or what balancing leaves of it.
 #[inline]
-fn moved_amount(order: TransferOrder<'_>, sides: Sides<'_>) -> Amount {
-    let mut amount = order.transfer.amount;
+fn moved_amount(request: TransferRequest<'_>, sides: Sides<'_>) -> Amount {
+    let mut amount = request.transfer.amount;
     // What a clearing account stands for, the other shard looks at.
-    if order.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
-        let room = sides.debit.credits_posted.saturating_sub(debits(sides.debit));
-        amount = amount.min(room);
+    if request.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
+        let available = sides.debit.credits_posted.saturating_sub(debits(sides.debit));
+        amount = amount.min(available);
     }
-    if order.has(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
-        let room = sides.credit.debits_posted.saturating_sub(credits(sides.credit));
-        amount = amount.min(room);
+    if request.has(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
+        let available = sides.credit.debits_posted.saturating_sub(credits(sides.credit));
+        amount = amount.min(available);
     }
     amount
 }
@@ -296,7 +296,7 @@ fn credits(account: &Account) -> Amount {
 
 /// The first rule that the fields break by themselves, whatever the book holds.
 #[inline]
-fn first_wrong_field(transfer: &Transfer) -> Option<Status> {
+fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     if transfer.debit_account_id.is_zero() {
         return Some(Status::DebitAccountIdMustNotBeZero);
     }

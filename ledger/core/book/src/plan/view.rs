@@ -5,7 +5,7 @@
 //! undone.
 
 use crate::account::{Account, AccountFlags};
-use crate::accounts::narrow;
+use crate::accounts::index_to_slot;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::customer::Customer;
@@ -14,8 +14,8 @@ use crate::loan::register::customer;
 use crate::pendings::Pending;
 use crate::plan::{AccountPlan, TransferPlan};
 use crate::prefetch::Prefetch;
-use crate::purpose::register::Standing;
-use crate::quantity::{AccountId, AccountSlot, Amount, Stamp, TransferId};
+use crate::purpose::register::AccountRestrictions;
+use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
 use std::collections::BTreeMap;
 
@@ -29,16 +29,16 @@ pub(crate) struct Overlay {
     pendings: BTreeMap<TransferId, Pending>,
     resolutions: BTreeMap<TransferId, Transfer>,
     /// What is agreed on accounts, with what the planned members spend.
-    standings: BTreeMap<AccountSlot, Standing>,
+    restrictions: BTreeMap<AccountSlot, AccountRestrictions>,
     customers: BTreeMap<u128, Customer>,
-    last_account_stamp: Stamp,
-    last_transfer_stamp: Stamp,
+    last_account_timestamp: Timestamp,
+    last_transfer_timestamp: Timestamp,
 }
 
 impl Overlay {
     /// Lets later members see a planned account.
     pub(crate) fn open(&mut self, book: &Book, plan: &AccountPlan) -> AccountSlot {
-        let slot = narrow(book.accounts.len().saturating_add(self.opened.len()));
+        let slot = index_to_slot(book.accounts.len().saturating_add(self.opened.len()));
         self.opened.insert(plan.account.id, slot);
         let mut account = plan.account;
         if !plan.limit.is_zero() {
@@ -47,15 +47,15 @@ impl Overlay {
         let customers = &book.purposes.customers;
         if book.behaviour() >= Behaviour::FIFTH
             && home(account.id) != Home::Everywhere
-            && let Some(found) = customers.whose(account.id)
+            && let Some(existing) = customers.whose(account.id)
         {
             account.flags = account.flags.with(AccountFlags::AGREED);
-            let planned = self.customers.entry(customer(account.id)).or_insert_with(|| found.clone());
+            let planned = self.customers.entry(customer(account.id)).or_insert_with(|| existing.clone());
             planned.accounts.insert(slot);
         }
         self.accounts.insert(slot, account);
         self.limits.insert(slot, plan.limit);
-        self.last_account_stamp = plan.account.timestamp;
+        self.last_account_timestamp = plan.account.timestamp;
         slot
     }
 
@@ -72,14 +72,14 @@ impl Overlay {
         let pending_id = plan.record.pending_id;
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
         let Some(change) = book.spending_change(plan, reserved) else { return };
-        if let Some(standing) = book.purposes.get(change.slot) {
-            self.standings.entry(change.slot).or_insert_with(|| standing.clone()).note(&change);
+        if let Some(account_restrictions) = book.purposes.get(change.slot) {
+            self.restrictions.entry(change.slot).or_insert_with(|| account_restrictions.clone()).record(&change);
         }
         if change.is_to_others
-            && let Some(found) = book.purposes.customers.whose(change.account)
+            && let Some(existing) = book.purposes.customers.whose(change.account)
         {
             let number = customer(change.account);
-            self.customers.entry(number).or_insert_with(|| found.clone()).note_change(&change);
+            self.customers.entry(number).or_insert_with(|| existing.clone()).record_change(&change);
         }
     }
 
@@ -89,8 +89,8 @@ impl Overlay {
             Some(account) => *account,
             None => *book.accounts.get(slot),
         };
-        let is_agreed = account(self, plan.spender()).flags.contains(AccountFlags::AGREED);
-        if is_agreed && book.behaviour() >= Behaviour::FIFTH {
+        let has_agreements = account(self, plan.spender()).flags.contains(AccountFlags::AGREED);
+        if has_agreements && book.behaviour() >= Behaviour::FIFTH {
             self.spend(book, plan);
         }
         let mut debit = account(self, plan.debit);
@@ -100,7 +100,7 @@ impl Overlay {
         self.accounts.insert(plan.debit, debit);
         self.accounts.insert(plan.credit, credit);
         self.records.insert(plan.record.id, plan.record);
-        self.last_transfer_stamp = plan.record.timestamp;
+        self.last_transfer_timestamp = plan.record.timestamp;
         if plan.record.flags.contains(TransferFlags::PENDING) {
             self.pendings.insert(plan.record.id, plan.pending());
         }
@@ -116,7 +116,7 @@ pub(crate) enum PendingState<'a> {
     /// Still reserving.
     Open(&'a Pending),
     /// Ended by this post, void or expiry.
-    Ended(&'a Transfer),
+    Resolved(&'a Transfer),
 }
 
 /// The book, what storage prefetched for the command, and the open chain.
@@ -149,8 +149,8 @@ impl<'a> View<'a> {
     }
 
     /// What stands beside an account's balance.
-    pub(crate) fn standing_of(&self, slot: AccountSlot) -> Option<&'a Standing> {
-        let planned = self.overlay.and_then(|overlay| overlay.standings.get(&slot));
+    pub(crate) fn restrictions_of(&self, slot: AccountSlot) -> Option<&'a AccountRestrictions> {
+        let planned = self.overlay.and_then(|overlay| overlay.restrictions.get(&slot));
         planned.or_else(|| self.book.purposes.get(slot))
     }
 
@@ -173,7 +173,7 @@ impl<'a> View<'a> {
     #[cold]
     pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
         match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
-            Some(opened) => *opened != limit,
+            Some(opening_limit) => *opening_limit != limit,
             None => self.book.accounts.was_opened_without(limit, slot),
         }
     }
@@ -189,8 +189,8 @@ impl<'a> View<'a> {
         }
         match self.book.tail.find(id) {
             Some(record) => Some(record),
-            None => match self.book.pendings.unrecorded_with(id) {
-                Some(sent) => Some(&sent.transfer),
+            None => match self.book.pendings.get_unrecorded(id) {
+                Some(outgoing) => Some(&outgoing.transfer),
                 None => self.prefetch.record(id),
             },
         }
@@ -203,7 +203,7 @@ impl<'a> View<'a> {
             return Some(&open.transfer);
         }
         self.record(id)
-            .or_else(|| self.book.ended_now.get(&id))
+            .or_else(|| self.book.ended_pendings.get(&id))
             .or_else(|| self.book.pendings.get(id).map(|pending| &pending.transfer))
     }
 
@@ -223,9 +223,9 @@ impl<'a> View<'a> {
             return PendingState::Open(pending);
         }
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
-        let ended =
+        let resolved =
             in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id));
-        PendingState::Ended(ended.expect("a pending transfer is open, or a record tells how it ended"))
+        PendingState::Resolved(resolved.expect("a pending transfer is open, or a record tells how it ended"))
     }
 
     /// The post, void or expiry that ended a pending transfer.
@@ -234,30 +234,30 @@ impl<'a> View<'a> {
         in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id))
     }
 
-    pub(crate) fn last_account_stamp(&self) -> Stamp {
-        let planned = self.overlay.map_or(Stamp::ZERO, |overlay| overlay.last_account_stamp);
+    pub(crate) fn last_account_timestamp(&self) -> Timestamp {
+        let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_account_timestamp);
         self.book.accounts.last_stamp().max(planned)
     }
 
-    pub(crate) fn last_transfer_stamp(&self) -> Stamp {
-        let planned = self.overlay.map_or(Stamp::ZERO, |overlay| overlay.last_transfer_stamp);
+    pub(crate) fn last_transfer_timestamp(&self) -> Timestamp {
+        let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_transfer_timestamp);
         self.book.tail.last_transfer_stamp().max(planned)
     }
 
-    pub(crate) fn has_account_stamp(&self, stamp: Stamp) -> bool {
+    pub(crate) fn has_account_timestamp(&self, timestamp: Timestamp) -> bool {
         let planned = self.overlay.is_some_and(|overlay| {
             overlay
                 .opened
                 .values()
-                .any(|slot| overlay.accounts.get(slot).is_some_and(|a| a.timestamp == stamp))
+                .any(|slot| overlay.accounts.get(slot).is_some_and(|a| a.timestamp == timestamp))
         });
-        planned || self.book.accounts.has_stamp(stamp)
+        planned || self.book.accounts.has_stamp(timestamp)
     }
 
-    pub(crate) fn has_transfer_stamp(&self, stamp: Stamp) -> bool {
+    pub(crate) fn has_transfer_timestamp(&self, timestamp: Timestamp) -> bool {
         let planned = self
             .overlay
-            .is_some_and(|overlay| overlay.records.values().any(|record| record.timestamp == stamp));
-        planned || self.book.tail.has_stamp(stamp) || self.prefetch.has_stamp(stamp)
+            .is_some_and(|overlay| overlay.records.values().any(|record| record.timestamp == timestamp));
+        planned || self.book.tail.has_stamp(timestamp) || self.prefetch.has_timestamp(timestamp)
     }
 }

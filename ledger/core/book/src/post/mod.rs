@@ -1,19 +1,19 @@
 //! Posting: writing what a plan says. Nothing here can fail or refuse.
 
 mod deposits;
-mod elsewhere;
+mod cross_shard;
 mod spending;
 
 use crate::account::AccountFlags;
-use crate::accounts::wide;
+use crate::accounts::slot_to_index;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::journal::NO_SLOT;
-use crate::loan::control::settled_by_money;
+use crate::loan::control::counterparty_control;
 use crate::loan::money::Money;
 use crate::pendings::Pending;
 use crate::plan::{AccountPlan, Effect, Spending, TransferPlan};
-use crate::quantity::{AccountSlot, Amount, Stamp, TransferId};
+use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::tail::burned;
 use crate::transfer::{Transfer, TransferFlags};
@@ -22,16 +22,16 @@ impl Book {
     /// Opens the planned account.
     pub(crate) fn open(&mut self, plan: &AccountPlan) {
         let slot = self.accounts.open(plan.account);
-        if !self.purposes.customers.is_empty() && self.purposes.customers.enter(plan.account.id, slot) {
+        if !self.purposes.customers.is_empty() && self.purposes.customers.register_account(plan.account.id, slot) {
             let account = self.accounts.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::AGREED);
         }
         if !plan.limit.is_zero() {
             self.accounts.set_limit(slot, plan.limit);
             if self.behaviour() >= Behaviour::FIFTH {
-                self.accounts.note_opening_limit(slot);
+                self.accounts.mark_opening_limit(slot);
             }
-            self.tell_limit(plan.account.id, plan.limit, plan.account.timestamp);
+            self.record_limit(plan.account.id, plan.limit, plan.account.timestamp);
         }
     }
 
@@ -41,20 +41,20 @@ impl Book {
         let record = &plan.record;
         if record.flags.contains(TransferFlags::TO_ELSEWHERE) {
             match plan.effect {
-                Effect::Settle { .. } => self.settle_sent(plan),
-                Effect::Release { .. } => self.release_sent(plan),
-                Effect::Reserve(_) | Effect::Post => self.send(plan),
+                Effect::Settle { .. } => self.settle_outgoing(plan),
+                Effect::Release { .. } => self.release_outgoing(plan),
+                Effect::Reserve(_) | Effect::Post => self.reserve_outgoing(plan),
             }
             return;
         }
         if self.accounts.get(plan.spender()).flags.contains(AccountFlags::AGREED) {
-            self.note_spending(plan);
+            self.record_spending(plan);
         }
         self.move_planned(plan);
         if let Effect::Settle { reserved } = plan.effect
             && reserved != record.amount
         {
-            self.tail.note_part_post(reserved);
+            self.tail.record_partial_post(reserved);
         }
         self.tail.push(record, [plan.debit, plan.credit]);
         if record.flags.contains(TransferFlags::PENDING) {
@@ -71,16 +71,16 @@ impl Book {
         self.post(plan);
         let Transfer { debit_account_id, credit_account_id, amount, .. } = plan.record;
         for (account, sign) in [(debit_account_id, 1), (credit_account_id, -1)] {
-            if settled_by_money(account).is_some() {
+            if counterparty_control(account).is_some() {
                 let amount = i128::try_from(amount.get()).unwrap_or(0).saturating_mul(sign);
-                self.loans.note_settlement(account, Money::new(amount));
+                self.loans.record_settlement(account, Money::new(amount));
             }
         }
     }
 
     /// Releases a pending transfer whose time is over. The journal's mark bears the last transfer's stamp, so
     /// that stamps never fall along the journal, and the moment of release in `user_data_64`.
-    pub(crate) fn post_expiry(&mut self, pending: &Pending, now: Stamp) {
+    pub(crate) fn post_expiry(&mut self, pending: &Pending, now: Timestamp) {
         let reserved = &pending.transfer;
         let effect = Effect::Release { reserved: reserved.amount, flags: reserved.flags };
         let slots = [pending.debit, pending.credit];
@@ -101,7 +101,7 @@ impl Book {
             let record = Transfer { timestamp: now, ..record };
             let [debit, credit] = slots;
             let spending = Spending::Own;
-            self.note_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
+            self.record_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
         }
         self.tail.push(&record, slots);
         self.end_pending(reserved.id);
@@ -119,22 +119,22 @@ impl Book {
 
     /// The same for a reason's number; zero is none.
     fn burn_for(&mut self, id: TransferId, reason: u32) {
-        self.tail.make_room();
+        self.tail.reserve_record();
         let record = Transfer { user_data_32: reason, ..burned(id, self.tail.last_transfer_stamp()) };
         self.tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 
     fn end_pending(&mut self, id: TransferId) {
-        let ended = self.close_pending(id);
-        self.ended_now.insert(id, ended.transfer);
+        let resolved = self.close_pending(id);
+        self.ended_pendings.insert(id, resolved.transfer);
     }
 
     /// Takes a reservation out of the open ones, and forgets how it counted as spent.
     fn close_pending(&mut self, id: TransferId) -> Pending {
-        if !self.purposes.counted.is_empty() {
-            self.purposes.counted.remove(&id);
+        if !self.purposes.spending_timestamps.is_empty() {
+            self.purposes.spending_timestamps.remove(&id);
         }
-        self.deposits.details.end_returning(id);
+        self.deposits.details.end_return(id);
         self.pendings.close(id)
     }
 
@@ -142,40 +142,40 @@ impl Book {
     #[inline]
     fn move_planned(&mut self, plan: &TransferPlan) {
         let slots = [plan.debit, plan.credit];
-        let is_to_be_noted = slots.iter().any(|slot| self.is_to_be_noted(*slot));
+        let needs_deposit_update = slots.iter().any(|slot| self.needs_deposit_update(*slot));
         self.move_money(plan.effect, plan.record.amount, slots);
-        if is_to_be_noted {
+        if needs_deposit_update {
             self.count_payment(plan);
         }
     }
 
     /// Whether a posting may leave something in the account's record as a deposit.
     #[inline]
-    fn is_to_be_noted(&self, slot: AccountSlot) -> bool {
+    fn needs_deposit_update(&self, slot: AccountSlot) -> bool {
         self.accounts.get(slot).flags.contains(AccountFlags::EARNS)
-            && !self.deposits.has_noted(slot, self.loans.today())
+            && !self.deposits.is_up_to_date(slot, self.loans.today())
     }
 
     #[inline]
     fn move_money(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
         for slot in [debit, credit] {
-            if self.is_to_be_noted(slot) {
-                self.note_closing(slot);
+            if self.needs_deposit_update(slot) {
+                self.record_closing_balance(slot);
             }
         }
-        let mark = self.tail.make_room();
-        let account = self.accounts.table.get_mut(wide(debit));
-        if account.reserved != mark {
+        let chunk_marker = self.tail.reserve_record();
+        let account = self.accounts.table.get_mut(slot_to_index(debit));
+        if account.reserved != chunk_marker {
             let opening = self.pendings.without_unrecorded(debit, account.balances());
             self.tail.touch(debit, opening, account.reserved);
-            account.reserved = mark;
+            account.reserved = chunk_marker;
         }
         effect.on_debit(account, amount);
-        let account = self.accounts.table.get_mut(wide(credit));
-        if account.reserved != mark {
+        let account = self.accounts.table.get_mut(slot_to_index(credit));
+        if account.reserved != chunk_marker {
             let opening = self.pendings.without_unrecorded(credit, account.balances());
             self.tail.touch(credit, opening, account.reserved);
-            account.reserved = mark;
+            account.reserved = chunk_marker;
         }
         effect.on_credit(account, amount);
     }

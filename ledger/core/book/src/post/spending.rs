@@ -4,61 +4,61 @@ use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::loan::register::customer;
 use crate::plan::{Effect, Spending, TransferPlan};
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use fen_terms::Day;
 
 impl Book {
     /// Counts what an account with a rule spends, or has back.
     #[cold]
-    pub(crate) fn note_spending(&mut self, plan: &TransferPlan) {
+    pub(crate) fn record_spending(&mut self, plan: &TransferPlan) {
         if self.behaviour() < Behaviour::FIFTH {
-            return self.note_spending_before_fifth(plan);
+            return self.record_spending_before_v5(plan);
         }
-        if let (Effect::Reserve(_), Spending::Free(counted_at)) = (plan.effect, plan.spending) {
-            self.purposes.counted.insert(plan.record.id, counted_at);
+        if let (Effect::Reserve(_), Spending::Exempt(counted_at)) = (plan.effect, plan.spending) {
+            self.purposes.spending_timestamps.insert(plan.record.id, counted_at);
         }
-        if let (Effect::Reserve(_), Spending::TakesBack(_)) = (plan.effect, plan.spending) {
-            self.purposes.counted.insert(plan.record.id, Stamp::ZERO);
+        if let (Effect::Reserve(_), Spending::Reversal(_)) = (plan.effect, plan.spending) {
+            self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
         }
-        self.purposes.rests.remove(&plan.record.id);
-        let reserved = self.pendings.get(plan.ended_id());
+        self.purposes.remainders.remove(&plan.record.id);
+        let reserved = self.pendings.get(plan.resolved_id());
         let Some(change) = self.spending_change(plan, reserved) else { return };
         self.count_spending(&change);
     }
 
     /// As it was: whatever an account under a rule or a record pays counts, in any currency and by whomever it is posted.
-    fn note_spending_before_fifth(&mut self, plan: &TransferPlan) {
+    fn record_spending_before_v5(&mut self, plan: &TransferPlan) {
         let days = &self.loans.days;
-        let day_of = |stamp: Stamp| Day::from_number(days.day_of(stamp).get()).unwrap_or(Day::MAX);
+        let day_of = |timestamp: Timestamp| Day::from_number(days.day_of(timestamp).get()).unwrap_or(Day::MAX);
         let today = day_of(plan.record.timestamp);
         let reserved_on =
             self.pendings.get(plan.record.pending_id).map(|pending| day_of(pending.transfer.timestamp));
         let amount = plan.record.amount.get();
-        let (more, less, ends) = match plan.effect {
+        let (increase, decrease, is_released) = match plan.effect {
             Effect::Post | Effect::Reserve(_) => (amount, 0, false),
             Effect::Settle { reserved } => (0, reserved.get().saturating_sub(amount), false),
             Effect::Release { reserved, .. } => (0, reserved.get(), true),
         };
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         if customer(payer) != customer(payee) {
-            self.purposes.customers.note(payer, today, (more, less), reserved_on);
+            self.purposes.customers.record_spending(payer, today, (increase, decrease), reserved_on);
         }
         if self.purposes.get(plan.debit).is_none() {
             return;
         }
-        self.purposes.change(plan.debit, |standing| {
-            if standing.rule.is_none() {
+        self.purposes.change(plan.debit, |restrictions| {
+            if restrictions.rule.is_none() {
                 return;
             }
-            standing.spent = standing.spent.saturating_add(more).saturating_sub(less);
-            if more > 0 {
-                standing.spent_today = standing.spent_on(today).saturating_add(more);
-                (standing.day, standing.payments) = (Some(today), standing.payments.saturating_add(1));
-            } else if reserved_on == standing.day {
-                standing.spent_today = standing.spent_today.saturating_sub(less);
+            restrictions.spent = restrictions.spent.saturating_add(increase).saturating_sub(decrease);
+            if increase > 0 {
+                restrictions.spent_today = restrictions.spent_on(today).saturating_add(increase);
+                (restrictions.day, restrictions.payments) = (Some(today), restrictions.payments.saturating_add(1));
+            } else if reserved_on == restrictions.day {
+                restrictions.spent_today = restrictions.spent_today.saturating_sub(decrease);
             }
-            if ends {
-                standing.payments = standing.payments.saturating_sub(1);
+            if is_released {
+                restrictions.payments = restrictions.payments.saturating_sub(1);
             }
         });
     }

@@ -14,7 +14,7 @@
 pub mod register;
 pub mod rule;
 
-use crate::quantity::{AccountId, Code, Stamp, TransferId};
+use crate::quantity::{AccountId, Code, Timestamp, TransferId};
 pub use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 
 /// The code of the transfer of what is left when a rule ends.
@@ -22,7 +22,7 @@ pub const REST_CODE: u16 = 9_411;
 
 /// Whom a transfer pays whose payee is on another shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PayeeElsewhere {
+pub struct RemotePayee {
     /// The payee's account.
     pub account: AccountId,
     /// Its code, where a rule asks for it.
@@ -34,9 +34,13 @@ pub struct PayeeElsewhere {
 pub enum PaymentStep {
     /// It ends a reservation, or stands for one, that was counted as spent at this moment; zero is never. What was allowed then is not
     /// judged again.
-    CarriesOver(Stamp),
+    CarriesOver(Timestamp),
     /// It is a part of what takes this payment back.
     TakesBack(TransferId),
     /// It fails each time, and is not to be tried again: the next command, which is a pulse, marks its id as used.
     GivenUp,
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{RemotePayee as PayeeElsewhere};

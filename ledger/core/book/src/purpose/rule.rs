@@ -31,19 +31,19 @@ pub struct SpendingRule {
 
 impl SpendingRule {
     /// Whether no payment at all could pass, or it is longer than a log can carry.
-    pub(crate) fn contradicts_itself(&self) -> bool {
-        let none = |most: Option<Amount>| most == Some(Amount::ZERO);
+    pub(crate) fn is_invalid(&self) -> bool {
+        let is_zero = |max: Option<Amount>| max == Some(Amount::ZERO);
         self.payees.len() > PAYEES_MAX
             || self.payee_codes.len() > PAYEES_MAX
             || self.from.zip(self.until).is_some_and(|(from, until)| until < from)
-            || [self.payment_max, self.day_max, self.total_max].into_iter().any(none)
+            || [self.payment_max, self.day_max, self.total_max].into_iter().any(is_zero)
             || self.payments_max == Some(0)
             || (self.rest_to.is_some() && self.until.is_none())
     }
 
     /// Whether these accounts, or accounts of this code, may be paid.
     pub(crate) fn allows(&self, payee: AccountId, code: Option<Code>) -> bool {
-        let is_open = self.payees.is_empty() && self.payee_codes.is_empty();
-        is_open || self.payees.contains(&payee) || code.is_some_and(|code| self.payee_codes.contains(&code))
+        let allows_any_payee = self.payees.is_empty() && self.payee_codes.is_empty();
+        allows_any_payee || self.payees.contains(&payee) || code.is_some_and(|code| self.payee_codes.contains(&code))
     }
 }

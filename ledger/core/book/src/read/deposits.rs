@@ -6,7 +6,7 @@ use crate::deposit::product::{DepositProduct, OverdrawnDays};
 use crate::deposit::register::{Deposits, NEVER, balance, day};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
-use fen_deposits::{Deposit, DepositTerms, RunningDeposit, Term, What};
+use fen_deposits::{Deposit, DepositTerms, RunningDeposit, Term, PostingKind};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -15,30 +15,30 @@ impl Book {
     pub fn deposit_products(&self) -> Vec<(u32, &DepositProduct)> {
         let versions = (0_u32..).take(self.deposits.version_count());
         let newest: BTreeMap<u128, u32> =
-            versions.map(|place| (self.deposits.version(place).id, place)).collect();
-        let told = |place: u32| (self.deposits.version_number(place), self.deposits.version(place));
-        newest.into_values().map(told).collect()
+            versions.map(|index| (self.deposits.version(index).id, index)).collect();
+        let numbered = |index: u32| (self.deposits.version_number(index), self.deposits.version(index));
+        newest.into_values().map(numbered).collect()
     }
 
     /// The deposit that an account is, or was last.
     pub fn deposit(&self, account_id: AccountId) -> Option<DepositView> {
         let slot = self.accounts.slot_of(account_id)?;
-        let at = self.deposits.of_account(slot)?;
-        let record = self.deposits.record(at);
-        let agreed = self.deposits.version(record.version);
+        let index = self.deposits.of_account(slot)?;
+        let record = self.deposits.record(index);
+        let agreed_product = self.deposits.version(record.version);
         // Savings follow their product, so what was earned is reckoned as it will be posted.
         let newest =
-            self.deposits.product(agreed.id).filter(|_| agreed.terms.term.is_none() && record.is_open());
-        let (version, product) = newest.unwrap_or((record.version, agreed));
+            self.deposits.product(agreed_product.id).filter(|_| agreed_product.terms.term.is_none() && record.is_open());
+        let (version, product) = newest.unwrap_or((record.version, agreed_product));
         let (opened_on, from, today) = (day(record.opened_on), day(record.from), self.loans.today());
-        let balances = self.deposit_balances(at);
+        let balances = self.deposit_balances(index);
         let earning = balances.last().map_or(0, |(_, balance)| *balance);
         let is_open = record.is_open();
-        let matures_on = self.deposits.matures_on(at);
+        let matures_on = self.deposits.matures_on(index);
         let accrued = match matures_on {
             _ if !is_open => 0,
-            Some(matures_on) => self.earned_by_term(at, matures_on.min(today), today),
-            None => self.earned_since(at, from, today, &balances),
+            Some(matures_on) => self.earned_by_term(index, matures_on.min(today), today),
+            None => self.earned_since(index, from, today, &balances),
         };
         let wakes_on = Some(record.wakes_on).filter(|on| *on != NEVER);
         Some(DepositView {
@@ -53,33 +53,33 @@ impl Book {
             interest: record.interest,
             tax: record.tax,
             accrued,
-            dormant_since: self.deposits.dormant_since(at),
-            sweep: self.deposits.sweeps.get(at).copied(),
+            dormant_since: self.deposits.dormant_since(index),
+            sweep: self.deposits.sweeps.get(index).copied(),
             terms: product.terms.clone(),
             ledger: product.ledger,
-            value_dates: self.deposits.value_dates(at),
+            value_dates: self.deposits.value_dates(index),
             next_posting_on: wakes_on.and_then(|on| day(on).plus_days(-1)),
         })
     }
 
     /// What a term deposit would be paid beside what it was, if it matured on a day: parts that were taken out early earned less.
-    fn earned_by_term(&self, at: u32, matures_on: Day, today: Day) -> i128 {
-        let life = self.term_life(at, today);
-        let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..life.terms.clone() };
-        let lines = self.term_interest(&Deposit { terms, ..life }).unwrap_or_default();
-        let lines = lines.iter().filter(|line| matches!(line.what, What::Interest | What::TakenBack));
+    fn earned_by_term(&self, index: u32, matures_on: Day, today: Day) -> i128 {
+        let history = self.term_deposit_history(index, today);
+        let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..history.terms.clone() };
+        let lines = self.term_interest(&Deposit { terms, ..history }).unwrap_or_default();
+        let lines = lines.iter().filter(|line| matches!(line.what, PostingKind::Interest | PostingKind::TakenBack));
         let earned = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
-        earned.saturating_sub(self.deposits.record(at).interest)
+        earned.saturating_sub(self.deposits.record(index).interest)
     }
 
     /// What savings earned from a day to another, periods that are over and not posted among it.
-    fn earned_since(&self, at: u32, from: Day, today: Day, balances: &[(Day, i128)]) -> i128 {
+    fn earned_since(&self, index: u32, from: Day, today: Day, balances: &[(Day, i128)]) -> i128 {
         let (mut from, mut earned) = (from, 0_i128);
         while from < today {
-            let period = self.last_period(at, from, today);
+            let period = self.closing_period(index, from, today);
             let charged = &mut OverdrawnDays::default();
-            let due = self.borne(at, &period, balances, charged).unwrap_or_default().0;
-            earned = earned.saturating_add(due.all_interest());
+            let due = self.interest_and_charges(index, &period, balances, charged).unwrap_or_default().0;
+            earned = earned.saturating_add(due.total_interest());
             from = period.to;
         }
         earned
@@ -91,9 +91,9 @@ impl Book {
         if account_id.is_some() && slot.and_then(|slot| self.deposits.of_account(slot)).is_none() {
             return BTreeMap::new();
         }
-        let is_its = |at: u32| slot.is_none_or(|slot| self.deposits.record(at).account == slot);
-        let said = self.deposits.all_value_dates().filter(|(at, ..)| is_its(*at));
-        said.map(|(_, transfer, on)| (transfer, BusinessDate::new(on.number()))).collect()
+        let is_selected = |index: u32| slot.is_none_or(|slot| self.deposits.record(index).account == slot);
+        let explicit = self.deposits.all_value_dates().filter(|(index, ..)| is_selected(*index));
+        explicit.map(|(_, transfer, on)| (transfer, BusinessDate::new(on.number()))).collect()
     }
 
     /// The deposits that accounts are.
@@ -102,37 +102,37 @@ impl Book {
     }
 
     /// What earned before a deposit's balance last changed, and what earns now.
-    pub(crate) fn last_balances(&self, at: u32) -> (i128, i128) {
-        let record = self.deposits.record(at);
-        let present =
-            balance(self.accounts.get(record.account)).saturating_sub(self.deposits.not_earning(at));
-        (self.deposits.last_closing(at), present)
+    pub(crate) fn last_balances(&self, index: u32) -> (i128, i128) {
+        let record = self.deposits.record(index);
+        let current =
+            balance(self.accounts.get(record.account)).saturating_sub(self.deposits.non_earning_balance(index));
+        (self.deposits.last_closing(index), current)
     }
 
     /// Savings that go on, by the rules in force.
-    pub(crate) fn running<'a>(&self, terms: &'a DepositTerms, opened_on: Day) -> RunningDeposit<'a> {
+    pub(crate) fn running_deposit<'a>(&self, terms: &'a DepositTerms, opened_on: Day) -> RunningDeposit<'a> {
         RunningDeposit { terms, opened_on, has_lowest_half_months: self.behaviour() < Behaviour::FOURTH }
     }
 
     /// What earned from each day on.
-    pub(crate) fn deposit_balances(&self, at: u32) -> Vec<(Day, i128)> {
-        let present = balance(self.accounts.get(self.deposits.record(at).account));
-        self.deposits.balances(at, present)
+    pub(crate) fn deposit_balances(&self, index: u32) -> Vec<(Day, i128)> {
+        let current = balance(self.accounts.get(self.deposits.record(index).account));
+        self.deposits.balances(index, current)
     }
 
     /// The balances before a day that bear what the terms agree on. What was taken out of a term deposit early is settled by itself: the
     /// rest is as if it had never been there.
-    pub(crate) fn accruing_balances(&self, at: u32, before: Day) -> Vec<(Day, i128)> {
-        let mut balances = self.deposit_balances(at);
+    pub(crate) fn accruing_balances(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
+        let mut balances = self.deposit_balances(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));
-        let terms = &self.deposits.version(self.deposits.record(at).version).terms;
+        let terms = &self.deposits.version(self.deposits.record(index).version).terms;
         if terms.term.is_some() && terms.early.is_some() {
-            let (mut after, mut taken_out) = (balances.last().map_or(0, |(_, balance)| *balance), 0_i128);
+            let (mut after, mut withdrawn) = (balances.last().map_or(0, |(_, balance)| *balance), 0_i128);
             for (_, balance) in balances.iter_mut().rev() {
-                let stood = *balance;
-                taken_out = taken_out.saturating_add(stood.saturating_sub(after).max(0));
-                *balance = stood.saturating_sub(taken_out).max(0);
-                after = stood;
+                let original = *balance;
+                withdrawn = withdrawn.saturating_add(original.saturating_sub(after).max(0));
+                *balance = original.saturating_sub(withdrawn).max(0);
+                after = original;
             }
         }
         balances

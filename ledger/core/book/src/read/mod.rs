@@ -6,7 +6,7 @@ mod deposits;
 mod receivables;
 
 use crate::account::{Account, Balances};
-use crate::accounts::{shown, wide};
+use crate::accounts::{shown, slot_to_index};
 use crate::book::Book;
 use crate::command::{AccountFilter, BalanceLine, OpenPending, QueryFilter};
 use crate::customer::Customer;
@@ -14,52 +14,52 @@ use crate::decision::performance::ModelPerformance;
 use crate::journal::Chunk;
 use crate::loan::portfolio::Portfolio;
 use crate::movement::{AccountSide, Movement};
-use crate::purpose::register::Standing;
-use crate::quantity::{AccountId, AccountSlot, Amount, RecordNumber, STAMP_MAX, Stamp};
+use crate::purpose::register::AccountRestrictions;
+use crate::quantity::{AccountId, AccountSlot, Amount, RecordNumber, TIMESTAMP_MAX, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use core::ops::{ControlFlow, Range};
 use std::collections::BTreeMap;
 
 /// An inclusive range of stamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct StampRange {
+pub struct TimestampRange {
     /// The first.
-    pub min: Stamp,
+    pub min: Timestamp,
     /// The last.
-    pub max: Stamp,
+    pub max: Timestamp,
 }
 
-impl StampRange {
+impl TimestampRange {
     /// The range that a filter asks for; `None` where it can hold nothing: a stamp out of range, or `min` above
     /// `max`. Zero is no bound.
-    pub fn asked(min: Stamp, max: Stamp) -> Option<Self> {
-        let is_sound = |stamp: Stamp| stamp.is_zero() || stamp.is_in_range();
-        if !is_sound(min) || !is_sound(max) {
+    pub fn asked(min: Timestamp, max: Timestamp) -> Option<Self> {
+        let is_valid = |timestamp: Timestamp| timestamp.is_zero() || timestamp.is_in_range();
+        if !is_valid(min) || !is_valid(max) {
             return None;
         }
-        let max = if max.is_zero() { STAMP_MAX } else { max };
+        let max = if max.is_zero() { TIMESTAMP_MAX } else { max };
         (min <= max).then_some(Self { min, max })
     }
 
     /// Whether a stamp lies in it.
-    pub fn holds(self, stamp: Stamp) -> bool {
-        self.min <= stamp && stamp <= self.max
+    pub fn holds(self, timestamp: Timestamp) -> bool {
+        self.min <= timestamp && timestamp <= self.max
     }
 }
 
 /// Zero in a filter is no test.
-fn passes<T: PartialEq + Default + Copy>(wanted: T, actual: T) -> bool {
-    wanted == T::default() || wanted == actual
+fn field_matches<T: PartialEq + Default + Copy>(expected: T, actual: T) -> bool {
+    expected == T::default() || expected == actual
 }
 
 impl AccountFilter {
     /// The stamps asked for; `None` where the filter can find nothing.
-    pub fn range(&self) -> Option<StampRange> {
-        let finds = !self.account_id.is_zero() && !self.account_id.is_max() && self.limit > 0;
-        if !finds || !(self.debits || self.credits) {
+    pub fn range(&self) -> Option<TimestampRange> {
+        let can_match = !self.account_id.is_zero() && !self.account_id.is_max() && self.limit > 0;
+        if !can_match || !(self.debits || self.credits) {
             return None;
         }
-        StampRange::asked(self.timestamp_min, self.timestamp_max)
+        TimestampRange::asked(self.timestamp_min, self.timestamp_max)
     }
 
     /// Whether a journal record is a transfer that is asked for, its stamp apart.
@@ -67,40 +67,40 @@ impl AccountFilter {
         let side = (self.debits && record.debit_account_id == self.account_id)
             || (self.credits && record.credit_account_id == self.account_id);
         side && record.is_transfer()
-            && passes(self.user_data_128, record.user_data_128)
-            && passes(self.user_data_64, record.user_data_64)
-            && passes(self.user_data_32, record.user_data_32)
-            && passes(self.code, record.code.get())
+            && field_matches(self.user_data_128, record.user_data_128)
+            && field_matches(self.user_data_64, record.user_data_64)
+            && field_matches(self.user_data_32, record.user_data_32)
+            && field_matches(self.code, record.code.get())
     }
 }
 
 impl QueryFilter {
     /// The stamps asked for; `None` where the filter can find nothing.
-    pub fn range(&self) -> Option<StampRange> {
+    pub fn range(&self) -> Option<TimestampRange> {
         if self.limit == 0 {
             return None;
         }
-        StampRange::asked(self.timestamp_min, self.timestamp_max)
+        TimestampRange::asked(self.timestamp_min, self.timestamp_max)
     }
 
     /// Whether an account is asked for, its stamp apart.
     pub fn matches_account(&self, account: &Account) -> bool {
-        passes(self.user_data_128, account.user_data_128)
-            && passes(self.user_data_64, account.user_data_64)
-            && passes(self.user_data_32, account.user_data_32)
-            && passes(self.ledger, account.ledger.get())
-            && passes(self.code, account.code.get())
+        field_matches(self.user_data_128, account.user_data_128)
+            && field_matches(self.user_data_64, account.user_data_64)
+            && field_matches(self.user_data_32, account.user_data_32)
+            && field_matches(self.ledger, account.ledger.get())
+            && field_matches(self.code, account.code.get())
     }
 
     /// Whether a journal record is a transfer that is asked for, its stamp apart. A payment between shards is told by its payer's.
     pub fn matches_transfer(&self, record: &Transfer) -> bool {
         record.is_transfer()
             && !record.flags.contains(TransferFlags::FROM_ELSEWHERE)
-            && passes(self.user_data_128, record.user_data_128)
-            && passes(self.user_data_64, record.user_data_64)
-            && passes(self.user_data_32, record.user_data_32)
-            && passes(self.ledger, record.ledger.get())
-            && passes(self.code, record.code.get())
+            && field_matches(self.user_data_128, record.user_data_128)
+            && field_matches(self.user_data_64, record.user_data_64)
+            && field_matches(self.user_data_32, record.user_data_32)
+            && field_matches(self.ledger, record.ledger.get())
+            && field_matches(self.code, record.code.get())
     }
 }
 
@@ -138,11 +138,11 @@ impl Book {
     }
 
     /// What stands beside an account's balance: its rule and holds, and its customer's record.
-    pub fn agreed_on(&self, account_id: AccountId) -> Option<(Standing, Option<Customer>)> {
+    pub fn agreed_on(&self, account_id: AccountId) -> Option<(AccountRestrictions, Option<Customer>)> {
         let slot = self.accounts.slot_of(account_id)?;
-        let (standing, customer) = (self.purposes.get(slot), self.purposes.customers.whose(account_id));
-        (standing.is_some() || customer.is_some())
-            .then(|| (standing.cloned().unwrap_or_default(), customer.cloned()))
+        let (restrictions, customer) = (self.purposes.get(slot), self.purposes.customers.whose(account_id));
+        (restrictions.is_some() || customer.is_some())
+            .then(|| (restrictions.cloned().unwrap_or_default(), customer.cloned()))
     }
 
     /// The account with this id, as a client sees it.
@@ -156,7 +156,7 @@ impl Book {
         let open = |pending: &crate::pendings::Pending| OpenPending {
             id: pending.transfer.id,
             amount: pending.transfer.amount,
-            expires_at: pending.expires_at().unwrap_or(Stamp::ZERO),
+            expires_at: pending.expires_at().unwrap_or(Timestamp::ZERO),
         };
         Some(Position {
             account: shown(self.accounts.get(slot)),
@@ -174,15 +174,15 @@ impl Book {
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let Some(range) = filter.range() else { return Vec::new() };
         let slots = self.accounts.slot_at_stamp(range.min)
-            ..self.accounts.slot_at_stamp(Stamp::new(range.max.get().saturating_add(1)));
+            ..self.accounts.slot_at_stamp(Timestamp::new(range.max.get().saturating_add(1)));
         let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
         let account = |slot: usize| self.accounts.table.get(slot);
-        let wanted =
+        let is_match =
             |slot: &usize| filter.matches_account(account(*slot)) && self.accounts.serves(account(*slot).id);
         if filter.reversed {
-            slots.rev().filter(wanted).take(limit).map(|slot| shown(account(slot))).collect()
+            slots.rev().filter(is_match).take(limit).map(|slot| shown(account(slot))).collect()
         } else {
-            slots.filter(wanted).take(limit).map(|slot| shown(account(slot))).collect()
+            slots.filter(is_match).take(limit).map(|slot| shown(account(slot))).collect()
         }
     }
 
@@ -202,14 +202,14 @@ impl Book {
         })
     }
 
-    fn collect_tail(&self, reversed: bool, limit: u32, wanted: impl Fn(&Transfer) -> bool) -> Vec<Transfer> {
+    fn collect_tail(&self, reversed: bool, limit: u32, predicate: impl Fn(&Transfer) -> bool) -> Vec<Transfer> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         if reversed {
             let newest_first = self.tail.chunks().rev().flat_map(|chunk| chunk.records.iter().rev());
-            newest_first.filter(|record| wanted(record)).take(limit).copied().collect()
+            newest_first.filter(|record| predicate(record)).take(limit).copied().collect()
         } else {
             let oldest_first = self.tail.chunks().flat_map(|chunk| chunk.records.iter());
-            oldest_first.filter(|record| wanted(record)).take(limit).copied().collect()
+            oldest_first.filter(|record| predicate(record)).take(limit).copied().collect()
         }
     }
 
@@ -226,7 +226,7 @@ impl Book {
         &self,
         filter: &AccountFilter,
         numbers: &Range<RecordNumber>,
-        wanted: impl Fn(&Transfer) -> bool,
+        predicate: impl Fn(&Transfer) -> bool,
     ) -> Vec<Entry> {
         let (Some(range), Some(slot)) = (filter.range(), self.accounts.slot_of(filter.account_id)) else {
             return Vec::new();
@@ -236,9 +236,9 @@ impl Book {
         if limit == 0 {
             return entries;
         }
-        let mut take = |number, record: &Transfer, balances| {
-            let is_asked = numbers.contains(&number) && range.holds(record.timestamp);
-            if is_asked && filter.matches(record) && wanted(record) {
+        let mut collect = |number, record: &Transfer, balances| {
+            let is_in_range = numbers.contains(&number) && range.holds(record.timestamp);
+            if is_in_range && filter.matches(record) && predicate(record) {
                 entries.push(Entry { number, record: *record, balances });
             }
             if entries.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -247,14 +247,14 @@ impl Book {
             // Back from what the account has now: a page costs the records behind its last entry.
             let mut closing = self.recorded_balances(slot);
             for chunk in self.tail.chunks().rev() {
-                match (Follow { chunk, slot }).lines_back(closing, &mut take) {
+                match (AccountWalk { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
                     ControlFlow::Continue(opening) => closing = opening,
                     ControlFlow::Break(()) => break,
                 }
             }
         } else {
             for chunk in self.tail.chunks() {
-                if (Follow { chunk, slot }).lines(&mut take).is_break() {
+                if (AccountWalk { chunk, slot }).for_each_entry(&mut collect).is_break() {
                     break;
                 }
             }
@@ -274,16 +274,16 @@ impl Book {
         }
         for chunk in self.tail.chunks() {
             let records = u64::try_from(chunk.records.len()).unwrap_or(u64::MAX);
-            let behind = chunk.first().get().saturating_add(records);
-            if behind <= number.get() {
+            let end = chunk.first().get().saturating_add(records);
+            if end <= number.get() {
                 continue;
             }
             let Some(touch) = chunk.touches.iter().find(|touch| touch.slot == slot) else { continue };
             let mut before = touch.opening;
             if chunk.first() < number {
                 // Broken off or not, it is what it had at the last entry before.
-                let _until = (Follow { chunk, slot }).lines(&mut |at, _: &Transfer, balances| {
-                    if at >= number {
+                let _flow = (AccountWalk { chunk, slot }).for_each_entry(&mut |record_number, _: &Transfer, balances| {
+                    if record_number >= number {
                         return ControlFlow::Break(());
                     }
                     before = balances;
@@ -297,28 +297,28 @@ impl Book {
 
     /// Calls `note` with what each account had before a record, of those with an entry in the records of the tail from it
     /// on; one account may come several times, the first counts.
-    pub fn tail_standing(&self, number: RecordNumber, mut note: impl FnMut(AccountSlot, Balances)) {
+    pub fn tail_standing(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
         for chunk in self.tail.chunks() {
-            let passed =
+            let preceding =
                 usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
-            if passed >= chunk.records.len() {
+            if preceding >= chunk.records.len() {
                 continue;
             }
-            let mut standing: BTreeMap<AccountSlot, Balances> =
+            let mut balances_by_slot: BTreeMap<AccountSlot, Balances> =
                 chunk.touches.iter().map(|touch| (touch.slot, touch.opening)).collect();
             let mut part_posts = chunk.part_posts.iter().peekable();
-            for (position, (record, slots)) in chunk.records.iter().zip(&chunk.slots).enumerate().take(passed)
+            for (position, (record, slots)) in chunk.records.iter().zip(&chunk.slots).enumerate().take(preceding)
             {
-                let part = part_posts.next_if(|part| wide(AccountSlot::new(part.position)) == position);
+                let part = part_posts.next_if(|part| slot_to_index(AccountSlot::new(part.position)) == position);
                 let released = part.map_or(record.amount, |part| part.pending_amount);
-                for (place, slot) in slots.iter().enumerate() {
-                    if let Some(balances) = standing.get_mut(slot) {
-                        post(balances, side(place), record, released);
+                for (index, slot) in slots.iter().enumerate() {
+                    if let Some(balances) = balances_by_slot.get_mut(slot) {
+                        post(balances, side(index), record, released);
                     }
                 }
             }
-            for (slot, balances) in standing {
-                note(slot, balances);
+            for (slot, balances) in balances_by_slot {
+                visit(slot, balances);
             }
         }
     }
@@ -332,8 +332,8 @@ impl Book {
 
     /// The number of the first record with a stamp at or above the given one, as far as records of the tail tell: `None`
     /// where an older one may have it.
-    pub fn tail_number_at_stamp(&self, stamp: Stamp) -> Option<RecordNumber> {
-        let is_below = |record: &Transfer| record.timestamp < stamp;
+    pub fn tail_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
+        let is_below = |record: &Transfer| record.timestamp < timestamp;
         let mut found = None;
         for chunk in self.tail.chunks() {
             let position = chunk.records.partition_point(is_below);
@@ -356,34 +356,34 @@ impl Book {
     }
 }
 
-const HOLDS: &str = "a record moves balances as it did when it was posted";
+const REPLAY_INVARIANT: &str = "a record moves balances as it did when it was posted";
 
 /// The account with this place among a record's two.
-fn side(place: usize) -> AccountSide {
-    if place == 0 { AccountSide::Debit } else { AccountSide::Credit }
+fn side(index: usize) -> AccountSide {
+    if index == 0 { AccountSide::Debit } else { AccountSide::Credit }
 }
 
 /// Posts a record, which takes `released` back if it ends a reservation, to the balances of the account on that side.
 fn post(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
-    assert!(Movement::of(record.flags, record.amount, released).post(balances, side), "{HOLDS}");
+    assert!(Movement::of(record.flags, record.amount, released).post(balances, side), "{REPLAY_INVARIANT}");
 }
 
 /// The reverse of [`post`].
-fn take_back(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
-    assert!(Movement::of(record.flags, record.amount, released).take_back(balances, side), "{HOLDS}");
+fn unpost(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
+    assert!(Movement::of(record.flags, record.amount, released).take_back(balances, side), "{REPLAY_INVARIANT}");
 }
 
 /// One account's way through one chunk.
-struct Follow<'a> {
+struct AccountWalk<'a> {
     chunk: &'a Chunk,
     slot: AccountSlot,
 }
 
-impl Follow<'_> {
+impl AccountWalk<'_> {
     /// Calls `line` with every record that moves the account, and its balances after it, until it has enough.
-    fn lines(
+    fn for_each_entry(
         &self,
-        line: &mut impl FnMut(RecordNumber, &Transfer, Balances) -> ControlFlow<()>,
+        visit: &mut impl FnMut(RecordNumber, &Transfer, Balances) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         let Some(touch) = self.chunk.touches.iter().find(|touch| touch.slot == self.slot) else {
             return ControlFlow::Continue(());
@@ -391,36 +391,36 @@ impl Follow<'_> {
         let mut part_posts = self.chunk.part_posts.iter().peekable();
         let mut balances = touch.opening;
         for (position, (record, slots)) in self.chunk.records.iter().zip(&self.chunk.slots).enumerate() {
-            let part = part_posts.next_if(|part| wide(AccountSlot::new(part.position)) == position);
+            let part = part_posts.next_if(|part| slot_to_index(AccountSlot::new(part.position)) == position);
             if !slots.contains(&self.slot) {
                 continue;
             }
             let released = part.map_or(record.amount, |part| part.pending_amount);
             let side = side(usize::from(slots[0] != self.slot));
             post(&mut balances, side, record, released);
-            line(self.number(position), record, balances)?;
+            visit(self.number(position), record, balances)?;
         }
         ControlFlow::Continue(())
     }
 
     /// The same from the newest on; `closing` is what the account has after the chunk, and what it had before is told.
-    fn lines_back(
+    fn for_each_entry_rev(
         &self,
         closing: Balances,
-        line: &mut impl FnMut(RecordNumber, &Transfer, Balances) -> ControlFlow<()>,
+        visit: &mut impl FnMut(RecordNumber, &Transfer, Balances) -> ControlFlow<()>,
     ) -> ControlFlow<(), Balances> {
         let mut part_posts = self.chunk.part_posts.iter().rev().peekable();
         let mut balances = closing;
         let records = self.chunk.records.iter().zip(&self.chunk.slots).enumerate();
         for (position, (record, slots)) in records.rev() {
-            let part = part_posts.next_if(|part| wide(AccountSlot::new(part.position)) == position);
+            let part = part_posts.next_if(|part| slot_to_index(AccountSlot::new(part.position)) == position);
             if !slots.contains(&self.slot) {
                 continue;
             }
-            line(self.number(position), record, balances)?;
+            visit(self.number(position), record, balances)?;
             let released = part.map_or(record.amount, |part| part.pending_amount);
             let side = side(usize::from(slots[0] != self.slot));
-            take_back(&mut balances, side, record, released);
+            unpost(&mut balances, side, record, released);
         }
         ControlFlow::Continue(balances)
     }
@@ -430,3 +430,7 @@ impl Follow<'_> {
         RecordNumber::new(self.chunk.first().get().saturating_add(position))
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{TimestampRange as StampRange};

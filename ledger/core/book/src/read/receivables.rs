@@ -4,11 +4,11 @@ use crate::account::Account;
 use crate::book::Book;
 use crate::loan::classes::Classes;
 use crate::purpose::REST_CODE;
-use crate::purpose::register::RestPayment;
+use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
-use crate::receivables::tables::{Hand, Handover};
-use crate::receivables::view::{Holding, ReceivableView, told};
+use crate::receivables::tables::{Hand, Assignment};
+use crate::receivables::view::{Holding, ReceivableView, to_view};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -23,15 +23,15 @@ impl Book {
         self.receivable_at(self.receivables.find(id)?)
     }
 
-    fn receivable_at(&self, at: u32) -> Option<ReceivableView> {
-        let claim = self.receivables.claim(at);
+    fn receivable_at(&self, index: u32) -> Option<ReceivableView> {
+        let claim = self.receivables.claim(index);
         self.accounts.slot_of(claim.debtor)?;
         let days_past_due = if claim.outstanding == 0 { 0 } else { self.days_past_due(claim.due_on) };
-        let holdings = self.receivables.parts_of(at).map(|part| Holding {
+        let holdings = self.receivables.parts_of(index).map(|part| Holding {
             account_id: part.holder,
             amount: Amount::new(part.amount),
-            recourse_to: self.receivables.backers_of(part.backer).collect(),
-            is_under_way: part.aside != 0,
+            recourse_to: self.receivables.guarantors_of(part.guarantor).collect(),
+            is_under_way: part.reserved_for != 0,
         });
         Some(ReceivableView {
             id: claim.id,
@@ -45,48 +45,48 @@ impl Book {
             days_past_due,
             class: Classes::default().class(days_past_due),
             holdings: holdings.collect(),
-            handovers: self.receivables.handovers_of(at).map(told).collect(),
+            handovers: self.receivables.assignments_of(index).map(to_view).collect(),
         })
     }
 
     /// The claims that an account owes, holds a part of, or has held one of, in the order in which they were confirmed.
     pub fn receivables_of(&self, account: AccountId) -> Vec<ReceivableView> {
-        self.receivables.claims_of(account).filter_map(|at| self.receivable_at(at)).collect()
+        self.receivables.claims_of(account).filter_map(|index| self.receivable_at(index)).collect()
     }
 
     /// What is left under rules that are over and goes to accounts on other shards, as it is to be paid.
-    pub fn rest_payments(&self, most: usize) -> Vec<Transfer> {
-        let own = self.purposes.rests.iter().filter_map(|(id, rest)| {
-            let account = self.accounts.get(rest.from);
-            self.accounts.serves(account.id).then_some((id, account, rest))
+    pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
+        let served = self.purposes.remainders.iter().filter_map(|(id, remainder)| {
+            let account = self.accounts.get(remainder.from);
+            self.accounts.serves(account.id).then_some((id, account, remainder))
         });
-        let payment = |(id, account, rest): (&TransferId, &Account, &RestPayment)| Transfer {
+        let payment = |(id, account, remainder): (&TransferId, &Account, &RemainderPayment)| Transfer {
             id: *id,
             debit_account_id: account.id,
-            credit_account_id: rest.to,
-            amount: rest.amount,
+            credit_account_id: remainder.to,
+            amount: remainder.amount,
             ledger: account.ledger,
             code: Code::new(REST_CODE),
             flags: TransferFlags::BALANCING_DEBIT,
             ..Transfer::default()
         };
-        own.map(payment).take(most).collect()
+        served.map(payment).take(limit).collect()
     }
 
     /// Payments over shards that are under way, the oldest first, as they are to be made.
-    pub fn receivable_payments(&self, most: usize) -> Vec<Transfer> {
-        let due = |handover: &Handover| {
-            let claim = self.receivables.claim(handover.claim);
+    pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
+        let to_transfer = |assignment: &Assignment| {
+            let claim = self.receivables.claim(assignment.claim);
             self.accounts.slot_of(claim.debtor)?;
-            let payment = self.payment_of_sale(handover);
-            let code = match handover.hand() {
+            let payment = self.sale_payment(assignment);
+            let code = match assignment.kind() {
                 Some(Hand::Paid) => DUE_CODE,
                 Some(Hand::Returned) => RECOURSE_CODE,
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
             Some(Transfer { user_data_128: claim.id, user_data_64: 0, code: Code::new(code), ..payment })
         };
-        self.receivables.all_under_way().filter_map(due).take(most).collect()
+        self.receivables.in_flight_assignments().filter_map(to_transfer).take(limit).collect()
     }
 
     /// How many days a claim is past due on the bank's day.

@@ -1,6 +1,6 @@
 //! Orders about receivables as bytes.
 
-use super::order::{LateTerms, Passing, ReceivableAct, ReceivableOrder};
+use super::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use crate::codec::{Reader, Writer};
 use crate::quantity::AccountId;
 
@@ -11,19 +11,19 @@ const SETTLE: u8 = 4;
 const CONFIRM_WITH_TERMS: u8 = 5;
 
 impl Writer {
-    fn passing(&mut self, passing: &Passing) {
-        self.u128(passing.id);
-        self.u128(passing.from.get());
-        self.u128(passing.to.get());
-        self.amount(passing.amount);
-        self.flag(passing.with_recourse);
-        self.flag(passing.is_elsewhere);
+    fn assignment(&mut self, assignment: &Passing) {
+        self.u128(assignment.id);
+        self.u128(assignment.from.get());
+        self.u128(assignment.to.get());
+        self.amount(assignment.amount);
+        self.flag(assignment.with_recourse);
+        self.flag(assignment.is_elsewhere);
     }
 
-    pub(crate) fn receivable(&mut self, order: &ReceivableOrder) {
-        self.u128(order.receivable_id);
-        match &order.act {
-            ReceivableAct::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
+    pub(crate) fn receivable(&mut self, operation: &ReceivableOrder) {
+        self.u128(operation.receivable_id);
+        match &operation.act {
+            ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
                 let has_terms = *late != LateTerms::default();
                 self.u8(if has_terms { CONFIRM_WITH_TERMS } else { CONFIRM });
                 self.u128(supplier.get());
@@ -35,16 +35,16 @@ impl Writer {
                     self.u128(late.product_id);
                 }
             }
-            ReceivableAct::Pass(passing) => {
+            ReceivableAction::Pass(assignment) => {
                 self.u8(PASS);
-                self.passing(passing);
+                self.assignment(assignment);
             }
-            ReceivableAct::Sell { passing, price } => {
+            ReceivableAction::Sell { passing: assignment, price } => {
                 self.u8(SELL);
-                self.passing(passing);
+                self.assignment(assignment);
                 self.amount(*price);
             }
-            ReceivableAct::Settle { id, is_paid } => {
+            ReceivableAction::Settle { id, is_paid } => {
                 self.u8(SETTLE);
                 self.u128(*id);
                 self.flag(*is_paid);
@@ -54,7 +54,7 @@ impl Writer {
 }
 
 impl Reader<'_> {
-    fn passing(&mut self) -> Option<Passing> {
+    fn assignment(&mut self) -> Option<Passing> {
         Some(Passing {
             id: self.u128()?,
             from: AccountId::new(self.u128()?),
@@ -67,8 +67,8 @@ impl Reader<'_> {
 
     pub(crate) fn receivable(&mut self) -> Option<ReceivableOrder> {
         let receivable_id = self.u128()?;
-        let act = match self.u8()? {
-            kind @ (CONFIRM | CONFIRM_WITH_TERMS) => ReceivableAct::Confirm {
+        let action = match self.u8()? {
+            kind @ (CONFIRM | CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
                 supplier: AccountId::new(self.u128()?),
                 amount: self.amount()?,
                 due_on: self.day()?,
@@ -79,11 +79,11 @@ impl Reader<'_> {
                     LateTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
                 },
             },
-            PASS => ReceivableAct::Pass(self.passing()?),
-            SELL => ReceivableAct::Sell { passing: self.passing()?, price: self.amount()? },
-            SETTLE => ReceivableAct::Settle { id: self.u128()?, is_paid: self.flag()? },
+            PASS => ReceivableAction::Pass(self.assignment()?),
+            SELL => ReceivableAction::Sell { passing: self.assignment()?, price: self.amount()? },
+            SETTLE => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
             _ => return None,
         };
-        Some(ReceivableOrder { receivable_id, act })
+        Some(ReceivableOrder { receivable_id, act: action })
     }
 }

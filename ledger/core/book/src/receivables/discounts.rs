@@ -12,7 +12,7 @@
 //! ([`Receivables::bought_by`]). **Limit.** Bought by an account on another shard than the debtor's, a part earns nothing here.
 
 use super::register::Receivables;
-use super::tables::{FAILED, Hand, Handover, IS_THE_BANKS, UNDER_WAY};
+use super::tables::{FAILED, Hand, Assignment, BOUGHT_BY_BANK, IN_FLIGHT};
 use crate::codec::{Reader, Writer};
 use crate::quantity::AccountId;
 use num_bigint::BigInt;
@@ -21,10 +21,10 @@ use num_traits::{ToPrimitive, Zero};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The day from which a discount is earned, and the one by which it is.
-type Days = (i32, i32);
+type AccrualPeriod = (i32, i32);
 
 /// Discounts in minor units.
-pub(crate) type DiscountLines = BTreeMap<Days, i128>;
+pub(crate) type DiscountLines = BTreeMap<AccrualPeriod, i128>;
 
 /// What one of the bank's accounts earns.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -48,7 +48,7 @@ impl EarnedDiscounts {
     }
 
     /// Lines that were some are others.
-    pub(crate) fn shift(&mut self, before: &DiscountLines, after: &DiscountLines) {
+    pub(crate) fn replace_lines(&mut self, before: &DiscountLines, after: &DiscountLines) {
         let before = before.iter().map(|(days, discount)| (*days, discount.saturating_neg()));
         for (days, discount) in before.chain(after.iter().map(|(days, discount)| (*days, *discount))) {
             let line = self.lines.entry(days).or_default();
@@ -59,25 +59,25 @@ impl EarnedDiscounts {
         }
     }
 
-    fn is_idle(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.lines.is_empty() && self.posted == 0 && self.due == 0
     }
 }
 
 /// What of some lines is earned when a day begins.
 pub(crate) fn earned_by(lines: &DiscountLines, day: i32) -> i128 {
-    let whole = |number: i128| BigRational::from_integer(BigInt::from(number));
+    let rational = |number: i128| BigRational::from_integer(BigInt::from(number));
     let mut exact = BigRational::zero();
     for ((from, to), discount) in lines {
         let days = i128::from(to.saturating_sub(*from)).max(1);
-        let passed = i128::from(day.saturating_sub(*from)).clamp(0, days);
-        exact += whole(*discount) * whole(passed) / whole(days);
+        let elapsed = i128::from(day.saturating_sub(*from)).clamp(0, days);
+        exact += rational(*discount) * rational(elapsed) / rational(days);
     }
-    let below = exact.floor();
-    let twice = (&exact - &below) * whole(2);
-    let below = below.to_integer();
-    let goes_up = twice > whole(1) || (twice == whole(1) && below.bit(0));
-    below.to_i128().unwrap_or(0).saturating_add(i128::from(goes_up))
+    let floor = exact.floor();
+    let twice_fraction = (&exact - &floor) * rational(2);
+    let floor = floor.to_integer();
+    let rounds_up = twice_fraction > rational(1) || (twice_fraction == rational(1) && floor.bit(0));
+    floor.to_i128().unwrap_or(0).saturating_add(i128::from(rounds_up))
 }
 
 /// A part that somebody holds.
@@ -91,23 +91,23 @@ impl Receivables {
     /// The discounts that an account bought and still has of a claim, those of its oldest parts going first; `without` one handover.
     pub(crate) fn bought_by(&self, claim: u32, holder: AccountId, without: Option<u32>) -> DiscountLines {
         let mut held: VecDeque<BoughtPart> = VecDeque::new();
-        let mut next = self.claim(claim).first_handover;
-        while let Some(at) = next.checked_sub(1) {
-            let handover = *self.handover(at);
-            next = handover.next;
-            if without == Some(at) || handover.has(UNDER_WAY) || handover.has(FAILED) {
+        let mut next = self.claim(claim).first_assignment;
+        while let Some(index) = next.checked_sub(1) {
+            let assignment = *self.assignment(index);
+            next = assignment.next;
+            if without == Some(index) || assignment.has(IN_FLIGHT) || assignment.has(FAILED) {
                 continue;
             }
-            if handover.from == holder && handover.hand() != Some(Hand::Confirmed) {
-                take(&mut held, handover.amount);
+            if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
+                remove_fifo(&mut held, assignment.amount);
             }
-            if handover.to == holder && handover.hand() != Some(Hand::Paid) {
-                let discount = if handover.has(IS_THE_BANKS) {
-                    handover.amount.saturating_sub(handover.price)
+            if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
+                let discount = if assignment.has(BOUGHT_BY_BANK) {
+                    assignment.amount.saturating_sub(assignment.price)
                 } else {
                     0
                 };
-                held.push_back(BoughtPart { from: handover.on, amount: handover.amount, discount });
+                held.push_back(BoughtPart { from: assignment.on, amount: assignment.amount, discount });
             }
         }
         let due_on = self.claim(claim).due_on;
@@ -121,50 +121,50 @@ impl Receivables {
 
     /// Follows a handover that is done: what a holder bought earns, what leaves a holder is settled. `banks` says which of the
     /// two sides, giver and taker, are accounts of the bank.
-    pub(crate) fn follow_discounts(&mut self, at: u32, banks: [bool; 2]) {
-        let handover = *self.handover(at);
-        let Handover { claim, from, to, amount, price, .. } = handover;
+    pub(crate) fn update_discounts(&mut self, index: u32, is_bank_side: [bool; 2]) {
+        let assignment = *self.assignment(index);
+        let Assignment { claim, from, to, amount, price, .. } = assignment;
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(0);
-        let more = signed(price).saturating_sub(signed(amount));
-        for (side, (holder, is_the_banks)) in [from, to].into_iter().zip(banks).enumerate() {
-            if !is_the_banks {
+        let price_excess = signed(price).saturating_sub(signed(amount));
+        for (side, (holder, is_bank_account)) in [from, to].into_iter().zip(is_bank_side).enumerate() {
+            if !is_bank_account {
                 continue;
             }
             // By the invariant a holder without lines has no discount, and most have none: then the claim's history is not gone through.
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
-            let buys = holder == to && handover.has(IS_THE_BANKS);
+            let buys = holder == to && assignment.has(BOUGHT_BY_BANK);
             let lines = |without| {
                 if has_lines || buys { self.bought_by(claim, holder, without) } else { DiscountLines::new() }
             };
-            let (before, after) = (lines(Some(at)), lines(None));
-            let left: i128 = before.values().sum::<i128>().saturating_sub(after.values().sum());
-            let gain = match (handover.hand(), side) {
+            let (before, after) = (lines(Some(index)), lines(None));
+            let released_discount: i128 = before.values().sum::<i128>().saturating_sub(after.values().sum());
+            let gain = match (assignment.kind(), side) {
                 // The rest of the discount is earned, and what is paid beyond the amount, or lost what is not.
-                (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => left.saturating_add(more),
-                (Some(Hand::Passed), 0) => left,
+                (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => released_discount.saturating_add(price_excess),
+                (Some(Hand::Passed), 0) => released_discount,
                 // Who answers for a part pays penalty interest with it.
-                (Some(Hand::Returned), _) => more.saturating_neg(),
+                (Some(Hand::Returned), _) => price_excess.saturating_neg(),
                 (Some(Hand::Confirmed | Hand::Passed | Hand::Sold | Hand::Paid) | None, _) => 0,
             };
             if before == after && gain == 0 {
                 continue;
             }
             let earned = self.discounts.entry(holder).or_default();
-            earned.shift(&before, &after);
+            earned.replace_lines(&before, &after);
             earned.due = earned.due.saturating_add(gain);
-            if earned.is_idle() {
+            if earned.is_empty() {
                 self.discounts.remove(&holder);
             }
         }
     }
 
     /// Whether something is earned or to be posted.
-    pub(crate) fn earns(&self) -> bool {
+    pub(crate) fn has_discounts(&self) -> bool {
         !self.discounts.is_empty()
     }
 
     /// Notes that what was to be posted when a day began is.
-    pub(crate) fn note_posted(&mut self, holder: AccountId, day: i32) {
+    pub(crate) fn mark_posted(&mut self, holder: AccountId, day: i32) {
         let Some(earned) = self.discounts.get_mut(&holder) else { return };
         (earned.posted, earned.due) = (earned.earned_by(day), 0);
         if earned.lines.is_empty() {
@@ -174,18 +174,18 @@ impl Receivables {
 
     /// Parts what is earned on claims of debtors who move to another shard from all else; what was earned of it by a day goes
     /// with it.
-    pub(crate) fn split_discounts(&mut self, moves: impl Fn(AccountId) -> bool, goes_on: bool, day: i32) {
+    pub(crate) fn split_discounts(&mut self, moves: impl Fn(AccountId) -> bool, is_parent: bool, day: i32) {
         if self.discounts.is_empty() {
             return;
         }
         let mut moved: BTreeMap<AccountId, DiscountLines> = BTreeMap::new();
-        for at in 0..u32::try_from(self.claims.len()).unwrap_or(u32::MAX) {
-            let claim = *self.claim(at);
+        for index in 0..u32::try_from(self.claims.len()).unwrap_or(u32::MAX) {
+            let claim = *self.claim(index);
             if claim.outstanding == 0 || !moves(claim.debtor) {
                 continue;
             }
             for holder in self.discounts.keys() {
-                for (days, discount) in self.bought_by(at, *holder, None) {
+                for (days, discount) in self.bought_by(index, *holder, None) {
                     let line = moved.entry(*holder).or_default().entry(days).or_default();
                     *line = line.saturating_add(discount);
                 }
@@ -193,20 +193,20 @@ impl Receivables {
         }
         for (holder, earned) in &mut self.discounts {
             let lines = moved.remove(holder).unwrap_or_default();
-            let of_moved = earned_by(&lines, day);
-            if goes_on {
-                earned.shift(&lines, &DiscountLines::new());
-                earned.posted = earned.posted.saturating_sub(of_moved);
+            let moved_income = earned_by(&lines, day);
+            if is_parent {
+                earned.replace_lines(&lines, &DiscountLines::new());
+                earned.posted = earned.posted.saturating_sub(moved_income);
             } else {
-                *earned = EarnedDiscounts { lines, posted: of_moved, due: 0 };
+                *earned = EarnedDiscounts { lines, posted: moved_income, due: 0 };
             }
         }
-        self.discounts.retain(|_, earned| !earned.is_idle());
+        self.discounts.retain(|_, earned| !earned.is_empty());
     }
 }
 
 /// Takes an amount out of parts, the oldest first: of each part's discount as much as of the part.
-fn take(held: &mut VecDeque<BoughtPart>, mut amount: u128) {
+fn remove_fifo(held: &mut VecDeque<BoughtPart>, mut amount: u128) {
     while amount > 0
         && let Some(oldest) = held.front_mut()
     {

@@ -15,11 +15,11 @@
 mod codec;
 pub(crate) mod discounts;
 pub mod order;
-mod part_order;
+mod back_links;
 pub mod register;
 pub mod status;
 pub(crate) mod tables;
-mod taken_back;
+mod sale_reversal;
 pub mod view;
 
 use crate::bank_ids::ONES;

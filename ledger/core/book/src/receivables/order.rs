@@ -10,12 +10,12 @@ pub struct ReceivableOrder {
     /// Which claim.
     pub receivable_id: u128,
     /// What.
-    pub act: ReceivableAct,
+    pub act: ReceivableAction,
 }
 
 /// See [`ReceivableOrder`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ReceivableAct {
+pub enum ReceivableAction {
     /// The debtor confirms what it owes.
     Confirm {
         /// Whom.
@@ -58,14 +58,14 @@ pub struct LateTerms {
 
 impl LateTerms {
     /// Millionths of 360 days.
-    pub(crate) const WHOLE: u128 = 360_000_000;
+    pub(crate) const RATE_DENOMINATOR: u128 = 360_000_000;
     /// The highest penalty interest: a thousand per cent a year.
     pub const PENALTY_RATE_MAX: u32 = 10_000_000;
 
     /// The penalty interest on an amount that is paid so many days late, rounded half up to the minor unit.
     pub fn penalty(self, amount: u128, days: u32) -> u128 {
-        let parts = amount.saturating_mul(self.rate_for(days));
-        parts.saturating_add(Self::WHOLE / 2) / Self::WHOLE
+        let numerator = amount.saturating_mul(self.rate_for(days));
+        numerator.saturating_add(Self::RATE_DENOMINATOR / 2) / Self::RATE_DENOMINATOR
     }
 
     /// The penalty interest for so many days, in parts of [`Self::WHOLE`].
@@ -91,11 +91,11 @@ pub struct Passing {
     pub is_elsewhere: bool,
 }
 
-impl ReceivableAct {
+impl ReceivableAction {
     /// The id of a sale, and of its payment.
     pub fn sale(&self) -> Option<u128> {
         match self {
-            Self::Sell { passing, .. } => Some(passing.id),
+            Self::Sell { passing: assignment, .. } => Some(assignment.id),
             Self::Confirm { .. } | Self::Pass(_) | Self::Settle { .. } => None,
         }
     }
@@ -104,7 +104,7 @@ impl ReceivableAct {
     pub fn holders(&self) -> Vec<AccountId> {
         match self {
             Self::Confirm { supplier, .. } => vec![*supplier],
-            Self::Pass(passing) | Self::Sell { passing, .. } => vec![passing.from, passing.to],
+            Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => vec![assignment.from, assignment.to],
             Self::Settle { .. } => Vec::new(),
         }
     }
@@ -112,8 +112,12 @@ impl ReceivableAct {
     /// The part that changes hands.
     pub fn passing(&self) -> Option<&Passing> {
         match self {
-            Self::Pass(passing) | Self::Sell { passing, .. } => Some(passing),
+            Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => Some(assignment),
             Self::Confirm { .. } | Self::Settle { .. } => None,
         }
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{ReceivableAction as ReceivableAct};

@@ -4,9 +4,9 @@
 //! same backers and the same state. Every index follows from the tables, so a checkpoint holds tables alone.
 
 use super::discounts::EarnedDiscounts;
-use super::part_order::Order;
+use super::back_links::BackLinks;
 use super::tables::{
-    Backer, Backers, Claim, Claims, FAILED, Handover, Handovers, IS_THE_BANKS, NEVER, Part, Parts, UNDER_WAY,
+    Guarantor, Guarantors, Claim, Claims, FAILED, Assignment, Assignments, BOUGHT_BY_BANK, NEVER, Part, Parts, IN_FLIGHT,
 };
 use crate::codec::{Reader, Writer};
 use crate::pages::PageCopy;
@@ -21,20 +21,20 @@ use zerocopy::IntoBytes;
 pub struct Receivables {
     pub(super) claims: Claims,
     parts: Parts,
-    handovers: Handovers,
-    backers: Backers,
+    assignments: Assignments,
+    guarantors: Guarantors,
     /// The number, plus one, of a place for a part that is free; its `next` is another.
     free: u32,
     by_id: BTreeMap<u128, u32>,
-    handed: BTreeMap<u128, u32>,
+    assignments_by_id: BTreeMap<u128, u32>,
     /// Who owes or held a part, and of which claim.
-    of_account: BTreeSet<(AccountId, u32)>,
+    by_account: BTreeSet<(AccountId, u32)>,
     wakes: BTreeSet<(i32, u32)>,
-    under_way: BTreeSet<u32>,
-    known_backers: BTreeMap<(AccountId, u32), u32>,
+    in_flight: BTreeSet<u32>,
+    guarantor_indices: BTreeMap<(AccountId, u32), u32>,
     /// Where a holder's parts of a claim are, the oldest first.
-    of_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
-    order: Order,
+    by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
+    back_links: BackLinks,
     /// What the bank's accounts earn on what they bought.
     pub(crate) discounts: BTreeMap<AccountId, EarnedDiscounts>,
 }
@@ -45,25 +45,25 @@ pub(crate) struct ReceivableTables {
     pub(crate) bytes: Vec<u8>,
     pub(crate) claims: Claims,
     pub(crate) parts: Parts,
-    pub(crate) handovers: Handovers,
-    pub(crate) backers: Backers,
+    pub(crate) assignments: Assignments,
+    pub(crate) guarantors: Guarantors,
 }
 
 /// Which part of a holder's is meant.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Which {
+pub(crate) struct PartFilter {
     pub(crate) holder: AccountId,
     /// All, or those with this backer.
-    pub(crate) backer: Option<u32>,
-    pub(crate) aside: u32,
+    pub(crate) guarantor: Option<u32>,
+    pub(crate) reserved_for: u32,
 }
 
-fn wide(number: u32) -> usize {
+fn to_usize(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-fn narrow(place: usize) -> u32 {
-    u32::try_from(place).expect("a shard holds fewer than 2^32 claims, parts and handovers")
+fn to_u32(position: usize) -> u32 {
+    u32::try_from(position).expect("a shard holds fewer than 2^32 claims, parts and handovers")
 }
 
 impl Receivables {
@@ -77,231 +77,231 @@ impl Receivables {
 
     /// Who owes a claim, also where another shard serves its account.
     pub fn debtor_of(&self, id: u128) -> Option<AccountId> {
-        self.find(id).map(|at| self.claim(at).debtor)
+        self.find(id).map(|index| self.claim(index).debtor)
     }
 
-    pub(crate) fn claim(&self, at: u32) -> &Claim {
-        self.claims.get(wide(at))
+    pub(crate) fn claim(&self, index: u32) -> &Claim {
+        self.claims.get(to_usize(index))
     }
 
-    pub(crate) fn find_handover(&self, id: u128) -> Option<(u32, &Handover)> {
-        self.handed.get(&id).map(|at| (*at, self.handover(*at)))
+    pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, &Assignment)> {
+        self.assignments_by_id.get(&id).map(|index| (*index, self.assignment(*index)))
     }
 
-    pub(crate) fn handover(&self, at: u32) -> &Handover {
-        self.handovers.get(wide(at))
+    pub(crate) fn assignment(&self, index: u32) -> &Assignment {
+        self.assignments.get(to_usize(index))
     }
 
     /// Who answers for a part, the one who is asked first before the others.
-    pub(crate) fn backers_of(&self, backer: u32) -> impl Iterator<Item = AccountId> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|place| self.backers.get(wide(place)));
-        core::iter::successors(of(backer), move |backer| of(backer.before)).map(|backer| backer.account)
+    pub(crate) fn guarantors_of(&self, guarantor: u32) -> impl Iterator<Item = AccountId> + '_ {
+        let of = |number: u32| number.checked_sub(1).map(|position| self.guarantors.get(to_usize(position)));
+        core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous)).map(|guarantor| guarantor.account)
     }
 
     /// Who answered for a part before its last backer did.
-    pub(crate) fn backer_before(&self, backer: u32) -> u32 {
-        backer.checked_sub(1).map_or(0, |place| self.backers.get(wide(place)).before)
+    pub(crate) fn previous_guarantor(&self, guarantor: u32) -> u32 {
+        guarantor.checked_sub(1).map_or(0, |position| self.guarantors.get(to_usize(position)).previous)
     }
 
     /// The backers of a part that comes to an account: nobody answers to himself.
-    pub(crate) fn without(&self, holder: AccountId, mut backer: u32) -> u32 {
-        while self.backers_of(backer).next() == Some(holder) {
-            backer = self.backer_before(backer);
+    pub(crate) fn guarantors_excluding(&self, holder: AccountId, mut guarantor: u32) -> u32 {
+        while self.guarantors_of(guarantor).next() == Some(holder) {
+            guarantor = self.previous_guarantor(guarantor);
         }
-        backer
+        guarantor
     }
 
     /// The number, plus one, of somebody who answers, and of who answered before.
-    pub(crate) fn backed_by(&mut self, account: AccountId, before: u32) -> u32 {
-        if let Some(known) = self.known_backers.get(&(account, before)) {
-            return *known;
+    pub(crate) fn intern_guarantor(&mut self, account: AccountId, before: u32) -> u32 {
+        if let Some(existing) = self.guarantor_indices.get(&(account, before)) {
+            return *existing;
         }
         let number =
-            narrow(self.backers.push(Backer { account, before, reserved: [0; 3] })).saturating_add(1);
-        self.known_backers.insert((account, before), number);
+            to_u32(self.guarantors.push(Guarantor { account, previous: before, reserved: [0; 3] })).saturating_add(1);
+        self.guarantor_indices.insert((account, before), number);
         number
     }
 
     /// The parts of a claim, the oldest first.
-    pub(crate) fn parts_of(&self, at: u32) -> impl Iterator<Item = &Part> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|place| self.parts.get(wide(place)));
-        core::iter::successors(of(self.claim(at).first_part), move |part| of(part.next))
+    pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &Part> + '_ {
+        let of = |number: u32| number.checked_sub(1).map(|position| self.parts.get(to_usize(position)));
+        core::iter::successors(of(self.claim(index).first_part), move |part| of(part.next))
     }
 
     /// The handovers of a claim, the first first.
-    pub(crate) fn handovers_of(&self, at: u32) -> impl Iterator<Item = &Handover> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|place| self.handover(place));
-        core::iter::successors(of(self.claim(at).first_handover), move |handover| of(handover.next))
+    pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = &Assignment> + '_ {
+        let of = |number: u32| number.checked_sub(1).map(|position| self.assignment(position));
+        core::iter::successors(of(self.claim(index).first_assignment), move |assignment| of(assignment.next))
     }
 
     /// Claims that an account owes, or has held a part of, in the order in which they were confirmed.
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + '_ {
-        self.of_account.range((account, 0)..=(account, u32::MAX)).map(|(_, at)| *at)
+        self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index)
     }
 
     pub(crate) fn open(&mut self, claim: Claim) -> u32 {
-        let at = narrow(self.claims.push(claim));
-        self.index_claim(at);
-        at
+        let index = to_u32(self.claims.push(claim));
+        self.index_claim(index);
+        index
     }
 
-    fn index_claim(&mut self, at: u32) {
-        let Claim { id, debtor, wakes_on, .. } = *self.claim(at);
-        self.by_id.insert(id, at);
-        self.of_account.insert((debtor, at));
+    fn index_claim(&mut self, index: u32) {
+        let Claim { id, debtor, wakes_on, .. } = *self.claim(index);
+        self.by_id.insert(id, index);
+        self.by_account.insert((debtor, index));
         if wakes_on != NEVER {
-            self.wakes.insert((wakes_on, at));
+            self.wakes.insert((wakes_on, index));
         }
     }
 
     /// Writes down that a part changes hands.
-    pub(crate) fn hand_over(&mut self, handover: Handover) -> u32 {
-        let at = narrow(self.handovers.push(handover));
-        let name = at.saturating_add(1);
-        let claim = *self.claim(handover.claim);
-        match claim.last_handover.checked_sub(1) {
-            Some(last) => self.handovers.get_mut(wide(last)).next = name,
-            None => self.claims.get_mut(wide(handover.claim)).first_handover = name,
+    pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
+        let index = to_u32(self.assignments.push(assignment));
+        let link = index.saturating_add(1);
+        let claim = *self.claim(assignment.claim);
+        match claim.last_assignment.checked_sub(1) {
+            Some(last) => self.assignments.get_mut(to_usize(last)).next = link,
+            None => self.claims.get_mut(to_usize(assignment.claim)).first_assignment = link,
         }
-        self.claims.get_mut(wide(handover.claim)).last_handover = name;
-        self.index_handover(at);
-        at
+        self.claims.get_mut(to_usize(assignment.claim)).last_assignment = link;
+        self.index_assignment(index);
+        index
     }
 
-    fn index_handover(&mut self, at: u32) {
-        let handover = *self.handover(at);
+    fn index_assignment(&mut self, index: u32) {
+        let assignment = *self.assignment(index);
         // A claim's first handover bears its id, which is no handover's own.
-        if self.claim(handover.claim).first_handover == at.saturating_add(1) {
-            self.of_account.insert((handover.from, handover.claim));
+        if self.claim(assignment.claim).first_assignment == index.saturating_add(1) {
+            self.by_account.insert((assignment.from, assignment.claim));
         } else {
-            self.handed.insert(handover.id, at);
+            self.assignments_by_id.insert(assignment.id, index);
         }
         debug_assert!(
-            self.of_account.contains(&(handover.from, handover.claim)),
+            self.by_account.contains(&(assignment.from, assignment.claim)),
             "who hands a part on has got one"
         );
-        self.of_account.insert((handover.to, handover.claim));
-        if handover.has(UNDER_WAY) {
-            self.under_way.insert(at);
+        self.by_account.insert((assignment.to, assignment.claim));
+        if assignment.has(IN_FLIGHT) {
+            self.in_flight.insert(index);
         }
     }
 
     /// The money for a part has arrived, although its payment was taken for refused.
-    pub(crate) fn arrive_after_all(&mut self, at: u32) {
-        self.handovers.get_mut(wide(at)).state &= !FAILED;
+    pub(crate) fn mark_delivered_late(&mut self, index: u32) {
+        self.assignments.get_mut(to_usize(index)).state &= !FAILED;
     }
 
     /// The bank bought a part, so that what it paid less is income.
-    pub(crate) fn note_bought_by_the_bank(&mut self, at: u32) {
-        self.handovers.get_mut(wide(at)).state |= IS_THE_BANKS;
+    pub(crate) fn mark_bought_by_bank(&mut self, index: u32) {
+        self.assignments.get_mut(to_usize(index)).state |= BOUGHT_BY_BANK;
     }
 
     /// A payment over shards has arrived, or was refused.
-    pub(crate) fn arrive(&mut self, at: u32, is_paid: bool) {
-        self.under_way.remove(&at);
-        let handover = self.handovers.get_mut(wide(at));
-        handover.state &= !UNDER_WAY;
+    pub(crate) fn complete_payment(&mut self, index: u32, is_paid: bool) {
+        self.in_flight.remove(&index);
+        let assignment = self.assignments.get_mut(to_usize(index));
+        assignment.state &= !IN_FLIGHT;
         if !is_paid {
-            handover.state |= FAILED;
+            assignment.state |= FAILED;
         }
     }
 
     /// Handovers whose payment is under way, the oldest first.
-    pub(crate) fn all_under_way(&self) -> impl Iterator<Item = &Handover> + '_ {
-        self.under_way.iter().map(|at| self.handover(*at))
+    pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = &Assignment> + '_ {
+        self.in_flight.iter().map(|index| self.assignment(*index))
     }
 
     /// What somebody holds of a claim, without what is set aside.
-    pub(crate) fn held_by(&self, at: u32, holder: AccountId) -> u128 {
-        let own = self.places_of(at, holder).iter().map(|place| self.parts.get(wide(*place)));
-        own.filter(|part| part.aside == 0).fold(0, |sum, part| sum.saturating_add(part.amount))
+    pub(crate) fn held_by(&self, index: u32, holder: AccountId) -> u128 {
+        let holder_parts = self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
+        holder_parts.filter(|part| part.reserved_for == 0).fold(0, |sum, part| sum.saturating_add(part.amount))
     }
 
     /// Where somebody's parts of a claim are, the oldest first.
-    fn places_of(&self, at: u32, holder: AccountId) -> &[u32] {
-        self.of_holder.get(&(at, holder)).map_or(&[], Vec::as_slice)
+    fn part_indices(&self, index: u32, holder: AccountId) -> &[u32] {
+        self.by_holder.get(&(index, holder)).map_or(&[], Vec::as_slice)
     }
 
     /// Takes an amount out of parts, the oldest first, and says what came from which backer's.
-    pub(crate) fn take(&mut self, at: u32, which: Which, amount: u128) -> Vec<(u32, u128)> {
-        let (mut left, mut taken) = (amount, Vec::new());
-        for place in self.places_of(at, which.holder).to_vec() {
-            let part = *self.parts.get(wide(place));
-            let is_meant =
-                part.aside == which.aside && which.backer.is_none_or(|backer| part.backer == backer);
-            let some = if is_meant { part.amount.min(left) } else { 0 };
-            if some == 0 {
+    pub(crate) fn take(&mut self, index: u32, filter: PartFilter, amount: u128) -> Vec<(u32, u128)> {
+        let (mut remaining, mut taken) = (amount, Vec::new());
+        for position in self.part_indices(index, filter.holder).to_vec() {
+            let part = *self.parts.get(to_usize(position));
+            let is_match =
+                part.reserved_for == filter.reserved_for && filter.guarantor.is_none_or(|guarantor| part.guarantor == guarantor);
+            let portion = if is_match { part.amount.min(remaining) } else { 0 };
+            if portion == 0 {
                 continue;
             }
-            left = left.saturating_sub(some);
-            taken.push((part.backer, some));
-            if some == part.amount {
-                self.unlink(at, place);
+            remaining = remaining.saturating_sub(portion);
+            taken.push((part.guarantor, portion));
+            if portion == part.amount {
+                self.unlink(index, position);
             } else {
-                self.parts.get_mut(wide(place)).amount = part.amount.saturating_sub(some);
+                self.parts.get_mut(to_usize(position)).amount = part.amount.saturating_sub(portion);
             }
         }
-        assert!(left == 0, "the plan proved that the holder has so much");
+        assert!(remaining == 0, "the plan proved that the holder has so much");
         taken
     }
 
     /// Takes a part out of its claim's list.
-    fn unlink(&mut self, at: u32, place: u32) {
-        let Part { next, holder, .. } = *self.parts.get(wide(place));
-        let before = self.order.remove(at, place, next);
+    fn unlink(&mut self, index: u32, position: u32) {
+        let Part { next, holder, .. } = *self.parts.get(to_usize(position));
+        let before = self.back_links.remove(index, position, next);
         match before.checked_sub(1) {
-            Some(before) => self.parts.get_mut(wide(before)).next = next,
-            None => self.claims.get_mut(wide(at)).first_part = next,
+            Some(before) => self.parts.get_mut(to_usize(before)).next = next,
+            None => self.claims.get_mut(to_usize(index)).first_part = next,
         }
-        if let Some(places) = self.of_holder.get_mut(&(at, holder)) {
-            places.retain(|other| *other != place);
-            if places.is_empty() {
-                self.of_holder.remove(&(at, holder));
+        if let Some(positions) = self.by_holder.get_mut(&(index, holder)) {
+            positions.retain(|other| *other != position);
+            if positions.is_empty() {
+                self.by_holder.remove(&(index, holder));
             }
         }
-        *self.parts.get_mut(wide(place)) = Part { next: self.free, ..Part::default() };
-        self.free = place.saturating_add(1);
-        let claim = self.claims.get_mut(wide(at));
+        *self.parts.get_mut(to_usize(position)) = Part { next: self.free, ..Part::default() };
+        self.free = position.saturating_add(1);
+        let claim = self.claims.get_mut(to_usize(index));
         claim.parts = claim.parts.saturating_sub(1);
     }
 
     /// Gives somebody a part of a claim; `aside` is the handover for which it is set aside.
-    pub(crate) fn give(&mut self, at: u32, (holder, backer, aside): (AccountId, u32, u32), amount: u128) {
-        let is_same = |part: &Part| (part.backer, part.aside) == (backer, aside);
-        let known = self.places_of(at, holder).iter().find(|place| is_same(self.parts.get(wide(**place))));
-        if let Some(place) = known.copied() {
-            let part = self.parts.get_mut(wide(place));
+    pub(crate) fn add_part(&mut self, index: u32, (holder, guarantor, reserved_for): (AccountId, u32, u32), amount: u128) {
+        let is_same = |part: &Part| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
+        let existing = self.part_indices(index, holder).iter().find(|position| is_same(self.parts.get(to_usize(**position))));
+        if let Some(position) = existing.copied() {
+            let part = self.parts.get_mut(to_usize(position));
             part.amount = part.amount.saturating_add(amount);
             return;
         }
-        let part = Part { holder, amount, backer, next: 0, aside, reserved: 0 };
-        let place = if let Some(free) = self.free.checked_sub(1) {
-            let place = self.parts.get_mut(wide(free));
-            self.free = place.next;
-            *place = part;
+        let part = Part { holder, amount, guarantor, next: 0, reserved_for, reserved: 0 };
+        let position = if let Some(free) = self.free.checked_sub(1) {
+            let position = self.parts.get_mut(to_usize(free));
+            self.free = position.next;
+            *position = part;
             free
         } else {
-            narrow(self.parts.push(part))
+            to_u32(self.parts.push(part))
         };
-        match self.order.last(at).checked_sub(1) {
-            Some(last) => self.parts.get_mut(wide(last)).next = place.saturating_add(1),
-            None => self.claims.get_mut(wide(at)).first_part = place.saturating_add(1),
+        match self.back_links.last(index).checked_sub(1) {
+            Some(last) => self.parts.get_mut(to_usize(last)).next = position.saturating_add(1),
+            None => self.claims.get_mut(to_usize(index)).first_part = position.saturating_add(1),
         }
-        self.index_part(at, place);
-        let claim = self.claims.get_mut(wide(at));
+        self.index_part(index, position);
+        let claim = self.claims.get_mut(to_usize(index));
         claim.parts = claim.parts.saturating_add(1);
     }
 
     /// Takes the last part of a claim's list into the indexes.
-    fn index_part(&mut self, at: u32, place: u32) {
-        let holder = self.parts.get(wide(place)).holder;
-        self.order.push(at, place);
-        self.of_holder.entry((at, holder)).or_default().push(place);
+    fn index_part(&mut self, index: u32, position: u32) {
+        let holder = self.parts.get(to_usize(position)).holder;
+        self.back_links.push(index, position);
+        self.by_holder.entry((index, holder)).or_default().push(position);
     }
 
     /// The debtor has paid so much.
-    pub(crate) fn pay(&mut self, at: u32, amount: u128) {
-        let claim = self.claims.get_mut(wide(at));
+    pub(crate) fn pay(&mut self, index: u32, amount: u128) {
+        let claim = self.claims.get_mut(to_usize(index));
         claim.outstanding = claim.outstanding.saturating_sub(amount);
     }
 
@@ -312,58 +312,58 @@ impl Receivables {
 
     /// The first claim that is to be paid by a day.
     pub(crate) fn next_due(&self, by: Day) -> Option<u32> {
-        self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, at)| *at)
+        self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn wake_on(&mut self, at: u32, on: Option<Day>) {
-        let before = self.claim(at).wakes_on;
-        self.wakes.remove(&(before, at));
+    pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
+        let before = self.claim(index).wakes_on;
+        self.wakes.remove(&(before, index));
         let on = on.map_or(NEVER, Day::number);
-        self.claims.get_mut(wide(at)).wakes_on = on;
+        self.claims.get_mut(to_usize(index)).wakes_on = on;
         if on != NEVER {
-            self.wakes.insert((on, at));
+            self.wakes.insert((on, index));
         }
     }
 
     /// Each claim whose parts do not add up, in words.
     pub fn faults(&self) -> Vec<String> {
-        let mut faults = Vec::new();
-        for at in 0..narrow(self.claims.len()) {
-            let claim = self.claim(at);
-            let (count, sum) = self.parts_of(at).fold((0_u32, 0_u128), |(count, sum), part| {
+        let mut errors = Vec::new();
+        for index in 0..to_u32(self.claims.len()) {
+            let claim = self.claim(index);
+            let (count, sum) = self.parts_of(index).fold((0_u32, 0_u128), |(count, sum), part| {
                 (count.saturating_add(1), sum.saturating_add(part.amount))
             });
             if sum != claim.outstanding || count != claim.parts {
-                faults.push(format!(
+                errors.push(format!(
                     "receivable {}: its {count} parts add up to {sum}, and {} of it is not paid",
                     claim.id, claim.outstanding
                 ));
             }
         }
-        faults
+        errors
     }
 
     pub(crate) fn freeze(&mut self) {
         self.claims.freeze();
         self.parts.freeze();
-        self.handovers.freeze();
-        self.backers.freeze();
+        self.assignments.freeze();
+        self.guarantors.freeze();
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        let named = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
-        let rest = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
-        pages.extend(self.claims.take_frozen(rest(pages)).into_iter().map(named(Table::Claims)));
-        pages.extend(self.parts.take_frozen(rest(pages)).into_iter().map(named(Table::ClaimParts)));
-        pages.extend(self.handovers.take_frozen(rest(pages)).into_iter().map(named(Table::Handovers)));
-        pages.extend(self.backers.take_frozen(rest(pages)).into_iter().map(named(Table::Backers)));
+        let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
+        let remaining = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
+        pages.extend(self.claims.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Claims)));
+        pages.extend(self.parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)));
+        pages.extend(self.assignments.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Handovers)));
+        pages.extend(self.guarantors.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Backers)));
     }
 
     pub(crate) fn has_frozen(&self) -> bool {
         self.claims.has_frozen()
             || self.parts.has_frozen()
-            || self.handovers.has_frozen()
-            || self.backers.has_frozen()
+            || self.assignments.has_frozen()
+            || self.guarantors.has_frozen()
     }
 
     /// The lengths of the tables, as bytes; none for a book without receivables.
@@ -371,7 +371,7 @@ impl Receivables {
         let mut writer = Writer::default();
         if !self.claims.is_empty() {
             let lengths =
-                [self.claims.len(), self.parts.len(), self.handovers.len(), self.backers.len()].map(narrow);
+                [self.claims.len(), self.parts.len(), self.assignments.len(), self.guarantors.len()].map(to_u32);
             lengths.into_iter().chain([self.free]).for_each(|number| writer.u32(number));
             if !self.discounts.is_empty() {
                 writer.discounts(&self.discounts);
@@ -389,8 +389,8 @@ impl Receivables {
     }
 
     fn read(tables: ReceivableTables) -> Option<Self> {
-        let ReceivableTables { bytes, claims, parts, handovers, backers } = tables;
-        let mut all = Self { claims, parts, handovers, backers, ..Self::default() };
+        let ReceivableTables { bytes, claims, parts, assignments, guarantors } = tables;
+        let mut receivables = Self { claims, parts, assignments, guarantors, ..Self::default() };
         let mut reader = Reader::new(&bytes);
         let mut lengths = [0_u32; 5];
         if !reader.is_at_end() {
@@ -398,74 +398,74 @@ impl Receivables {
                 *length = reader.u32()?;
             }
             if !reader.has_only_zeros() {
-                all.discounts = reader.discounts()?;
+                receivables.discounts = reader.discounts()?;
             }
         }
-        let [claims, parts, handovers, backers, free] = lengths;
-        all.free = free;
-        let fits = all.claims.restore_len(wide(claims))
-            && all.parts.restore_len(wide(parts))
-            && all.handovers.restore_len(wide(handovers))
-            && all.backers.restore_len(wide(backers));
-        if !fits || !reader.has_only_zeros() || !all.makes_sense(lengths) {
+        let [claims, parts, assignments, guarantors, free] = lengths;
+        receivables.free = free;
+        let is_valid = receivables.claims.restore_len(to_usize(claims))
+            && receivables.parts.restore_len(to_usize(parts))
+            && receivables.assignments.restore_len(to_usize(assignments))
+            && receivables.guarantors.restore_len(to_usize(guarantors));
+        if !is_valid || !reader.has_only_zeros() || !receivables.has_valid_links(lengths) {
             return None;
         }
-        (0..claims).for_each(|at| all.index_claim(at));
-        (0..handovers).for_each(|at| all.index_handover(at));
-        for at in 0..claims {
-            let mut next = all.claim(at).first_part;
-            while let Some(place) = next.checked_sub(1) {
-                next = all.parts.get(wide(place)).next;
-                all.index_part(at, place);
+        (0..claims).for_each(|index| receivables.index_claim(index));
+        (0..assignments).for_each(|index| receivables.index_assignment(index));
+        for index in 0..claims {
+            let mut next = receivables.claim(index).first_part;
+            while let Some(position) = next.checked_sub(1) {
+                next = receivables.parts.get(to_usize(position)).next;
+                receivables.index_part(index, position);
             }
         }
-        for place in 0..backers {
-            let backer = *all.backers.get(wide(place));
-            all.known_backers.insert((backer.account, backer.before), place.saturating_add(1));
+        for position in 0..guarantors {
+            let guarantor = *receivables.guarantors.get(to_usize(position));
+            receivables.guarantor_indices.insert((guarantor.account, guarantor.previous), position.saturating_add(1));
         }
-        Some(all)
+        Some(receivables)
     }
 
     /// Whether every number names a record that is there, and no list bites its tail.
-    fn makes_sense(&self, [claims, parts, handovers, backers, free]: [u32; 5]) -> bool {
-        let of_claims = self.claims.iter().all(|claim| {
-            claim.first_part <= parts && claim.first_handover <= handovers && claim.last_handover <= handovers
+    fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
+        let claims_valid = self.claims.iter().all(|claim| {
+            claim.first_part <= parts && claim.first_assignment <= assignments && claim.last_assignment <= assignments
         });
-        let of_handovers = (0..handovers).all(|at| {
-            let handover = self.handover(at);
-            handover.claim < claims
-                && handover.next <= handovers
-                && (handover.next == 0 || handover.next > at.saturating_add(1))
+        let assignments_valid = (0..assignments).all(|index| {
+            let assignment = self.assignment(index);
+            assignment.claim < claims
+                && assignment.next <= assignments
+                && (assignment.next == 0 || assignment.next > index.saturating_add(1))
         });
-        let of_backers = (0..backers).all(|at| self.backers.get(wide(at)).before <= at);
-        let of_parts = self
+        let guarantors_valid = (0..guarantors).all(|index| self.guarantors.get(to_usize(index)).previous <= index);
+        let parts_valid = self
             .parts
             .iter()
-            .all(|part| part.next <= parts && part.backer <= backers && part.aside <= handovers);
-        of_claims && of_handovers && of_backers && of_parts && free <= parts && self.lists_end(parts)
+            .all(|part| part.next <= parts && part.guarantor <= guarantors && part.reserved_for <= assignments);
+        claims_valid && assignments_valid && guarantors_valid && parts_valid && free <= parts && self.lists_terminate(parts)
     }
 
     /// Whether the claims' lists of parts have no more parts than there are.
-    fn lists_end(&self, parts: u32) -> bool {
-        let mut left = wide(parts);
-        (0..narrow(self.claims.len())).all(|at| {
-            let count = self.parts_of(at).take(left.saturating_add(1)).count();
-            let fits = count <= left && count == wide(self.claim(at).parts);
-            left = left.saturating_sub(count);
-            fits
+    fn lists_terminate(&self, parts: u32) -> bool {
+        let mut remaining = to_usize(parts);
+        (0..to_u32(self.claims.len())).all(|index| {
+            let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
+            let is_valid = count <= remaining && count == to_usize(self.claim(index).parts);
+            remaining = remaining.saturating_sub(count);
+            is_valid
         })
     }
 
     /// Hands out all that receivables are, as bytes: equal for equal books.
-    pub fn feed(&self, take: &mut dyn FnMut(&[u8])) {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
         }
-        take(&self.to_bytes());
-        self.claims.iter().for_each(|record| take(record.as_bytes()));
-        self.parts.iter().for_each(|record| take(record.as_bytes()));
-        self.handovers.iter().for_each(|record| take(record.as_bytes()));
-        self.backers.iter().for_each(|record| take(record.as_bytes()));
+        sink(&self.to_bytes());
+        self.claims.iter().for_each(|record| sink(record.as_bytes()));
+        self.parts.iter().for_each(|record| sink(record.as_bytes()));
+        self.assignments.iter().for_each(|record| sink(record.as_bytes()));
+        self.guarantors.iter().for_each(|record| sink(record.as_bytes()));
     }
 }
 
@@ -480,37 +480,37 @@ mod tests {
 
     /// Parts go about at random; what the indexes say of a holder is what a walk through all parts says.
     #[test]
-    fn parts_are_found_as_by_looking_at_all() {
+    fn holder_index_matches_a_full_scan() {
         let holders = [1, 2, 3, 4, 5].map(AccountId::new);
-        let mut all = Receivables::default();
+        let mut receivables = Receivables::default();
         for id in 1..=3 {
-            let at = all.open(Claim {
+            let index = receivables.open(Claim {
                 id,
                 amount: 1_000,
                 outstanding: 1_000,
                 wakes_on: NEVER,
                 ..Claim::default()
             });
-            all.give(at, (holders[0], 0, 0), 1_000);
+            receivables.add_part(index, (holders[0], 0, 0), 1_000);
         }
         let mut state = 7_u32;
-        let mut draw = |end: u32| {
+        let mut random = |end: u32| {
             state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
             (state >> 16) % end
         };
         for _ in 0..20_000 {
-            let (at, from, to) = (draw(3), holders[wide(draw(5))], holders[wide(draw(5))]);
-            let held = all.held_by(at, from);
-            let amount = u128::from(draw(400)).min(held);
-            let backed = if draw(2) == 0 { all.backed_by(from, 0) } else { 0 };
-            for (_, some) in all.take(at, Which { holder: from, backer: None, aside: 0 }, amount) {
-                all.give(at, (to, backed, 0), some);
+            let (index, from, to) = (random(3), holders[to_usize(random(5))], holders[to_usize(random(5))]);
+            let held = receivables.held_by(index, from);
+            let amount = u128::from(random(400)).min(held);
+            let guarantor = if random(2) == 0 { receivables.intern_guarantor(from, 0) } else { 0 };
+            for (_, portion) in receivables.take(index, PartFilter { holder: from, guarantor: None, reserved_for: 0 }, amount) {
+                receivables.add_part(index, (to, guarantor, 0), portion);
             }
             for holder in holders {
-                let own = all.parts_of(at).filter(|part| part.holder == holder);
-                assert_eq!(all.held_by(at, holder), own.map(|part| part.amount).sum::<u128>());
+                let holder_parts = receivables.parts_of(index).filter(|part| part.holder == holder);
+                assert_eq!(receivables.held_by(index, holder), holder_parts.map(|part| part.amount).sum::<u128>());
             }
         }
-        assert_eq!(all.faults(), Vec::<String>::new());
+        assert_eq!(receivables.faults(), Vec::<String>::new());
     }
 }

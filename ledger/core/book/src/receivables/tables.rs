@@ -12,11 +12,11 @@ pub(crate) const NEVER: i32 = i32::MAX;
 /// Who passed the part on answers for it.
 pub(crate) const WITH_RECOURSE: u16 = 1;
 /// Its payment is on its way to another shard.
-pub(crate) const UNDER_WAY: u16 = 2;
+pub(crate) const IN_FLIGHT: u16 = 2;
 /// Its payment was refused: nothing changed hands.
 pub(crate) const FAILED: u16 = 4;
 /// The bank bought it: what it paid less is income over the part's time.
-pub(crate) const IS_THE_BANKS: u16 = 8;
+pub(crate) const BOUGHT_BY_BANK: u16 = 8;
 
 named! {
     /// How a part came into other hands.
@@ -55,8 +55,8 @@ pub(crate) struct Claim {
     pub(crate) first_part: u32,
     pub(crate) parts: u32,
     /// The number, plus one, of its first handover, and of its last.
-    pub(crate) first_handover: u32,
-    pub(crate) last_handover: u32,
+    pub(crate) first_assignment: u32,
+    pub(crate) last_assignment: u32,
     /// In millionths a year.
     pub(crate) penalty_rate: u32,
     /// What was held of the debtor's money when it was confirmed, in two halves: the lower one first.
@@ -71,7 +71,7 @@ impl Claim {
     }
 
     /// The same claim, where so much was held.
-    pub(crate) fn holding(self, held: u128) -> Self {
+    pub(crate) fn with_held(self, held: u128) -> Self {
         let held = u64::try_from(held).unwrap_or(u64::MAX);
         let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(u32::MAX);
         Self { held: [half(held), half(held >> 32)], ..self }
@@ -89,18 +89,18 @@ pub(crate) struct Part {
     pub(crate) holder: AccountId,
     pub(crate) amount: u128,
     /// The number, plus one, of who answers for it.
-    pub(crate) backer: u32,
+    pub(crate) guarantor: u32,
     /// The number, plus one, of the next part.
     pub(crate) next: u32,
     /// The number, plus one, of the handover for which it is set aside.
-    pub(crate) aside: u32,
+    pub(crate) reserved_for: u32,
     pub(crate) reserved: u32,
 }
 
 /// A part changed hands: from whom, to whom; the money went the other way.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct Handover {
+pub(crate) struct Assignment {
     pub(crate) id: u128,
     pub(crate) from: AccountId,
     pub(crate) to: AccountId,
@@ -111,28 +111,28 @@ pub(crate) struct Handover {
     /// The number, plus one, of the claim's next one.
     pub(crate) next: u32,
     pub(crate) on: i32,
-    pub(crate) hand: u16,
+    pub(crate) kind: u16,
     /// [`WITH_RECOURSE`], [`UNDER_WAY`], [`FAILED`], [`IS_THE_BANKS`].
     pub(crate) state: u16,
 }
 
-impl Handover {
+impl Assignment {
     pub(crate) fn has(&self, state: u16) -> bool {
         self.state & state != 0
     }
 
-    pub(crate) fn hand(&self) -> Option<Hand> {
-        u8::try_from(self.hand).ok().and_then(Hand::from_number)
+    pub(crate) fn kind(&self) -> Option<Hand> {
+        u8::try_from(self.kind).ok().and_then(Hand::from_number)
     }
 }
 
 /// Somebody who answers for parts that he passed on, and who answered for them before.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct Backer {
+pub(crate) struct Guarantor {
     pub(crate) account: AccountId,
     /// The number, plus one, of the one before.
-    pub(crate) before: u32,
+    pub(crate) previous: u32,
     pub(crate) reserved: [u32; 3],
 }
 
@@ -141,6 +141,6 @@ pub(crate) type Claims = PagedTable<Claim, { per_page::<Claim>() }>;
 /// Parts, free places among them.
 pub(crate) type Parts = PagedTable<Part, { per_page::<Part>() }>;
 /// Handovers in their order.
-pub(crate) type Handovers = PagedTable<Handover, { per_page::<Handover>() }>;
+pub(crate) type Assignments = PagedTable<Assignment, { per_page::<Assignment>() }>;
 /// Who answers.
-pub(crate) type Backers = PagedTable<Backer, { per_page::<Backer>() }>;
+pub(crate) type Guarantors = PagedTable<Guarantor, { per_page::<Guarantor>() }>;

@@ -2,7 +2,7 @@
 
 use super::order::LateTerms;
 use super::register::day;
-use super::tables::{FAILED, Hand, Handover, UNDER_WAY, WITH_RECOURSE};
+use super::tables::{FAILED, Hand, Assignment, IN_FLIGHT, WITH_RECOURSE};
 use crate::loan::classes::Class;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_terms::Day;
@@ -35,7 +35,7 @@ pub struct ReceivableView {
     /// Who holds it.
     pub holdings: Vec<Holding>,
     /// How it came there, the first first.
-    pub handovers: Vec<HandoverView>,
+    pub handovers: Vec<AssignmentView>,
 }
 
 /// What somebody holds of a claim.
@@ -53,7 +53,7 @@ pub struct Holding {
 
 /// A part changed hands.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct HandoverView {
+pub struct AssignmentView {
     /// Its id; of a payment the transfer's.
     pub id: u128,
     /// How.
@@ -76,17 +76,21 @@ pub struct HandoverView {
     pub has_failed: bool,
 }
 
-pub(crate) fn told(handover: &Handover) -> HandoverView {
-    HandoverView {
-        id: handover.id,
-        how: handover.hand().unwrap_or(Hand::Passed),
-        from: handover.from,
-        to: handover.to,
-        amount: Amount::new(handover.amount),
-        price: Amount::new(handover.price),
-        on: day(handover.on),
-        with_recourse: handover.has(WITH_RECOURSE),
-        is_under_way: handover.has(UNDER_WAY),
-        has_failed: handover.has(FAILED),
+pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
+    AssignmentView {
+        id: assignment.id,
+        how: assignment.kind().unwrap_or(Hand::Passed),
+        from: assignment.from,
+        to: assignment.to,
+        amount: Amount::new(assignment.amount),
+        price: Amount::new(assignment.price),
+        on: day(assignment.on),
+        with_recourse: assignment.has(WITH_RECOURSE),
+        is_under_way: assignment.has(IN_FLIGHT),
+        has_failed: assignment.has(FAILED),
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{AssignmentView as HandoverView};

@@ -4,12 +4,12 @@
 use super::pair::Sealed;
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
 use fen_book::{
-    Account, AccountOpening, Behaviour, Book, ChainEnd, Command, LimitChange, Reply, Stamp, Transfer,
+    Account, AccountOpening, Behaviour, Book, ChainEnd, Command, LimitChange, Reply, Timestamp, Transfer,
 };
 use std::collections::BTreeMap;
 
 /// A command as the log keeps it.
-pub(crate) enum Logged {
+pub(crate) enum LoggedCommand {
     CreateAccounts(Vec<Account>),
     CreateTransfers(Vec<Transfer>),
     CreateTransfersWithBalances(Vec<Transfer>),
@@ -23,7 +23,7 @@ pub(crate) enum Logged {
     Pulse,
 }
 
-impl Logged {
+impl LoggedCommand {
     fn of(command: &Command<'_>) -> Self {
         match command {
             Command::CreateAccounts(events) => Self::CreateAccounts(events.to_vec()),
@@ -67,7 +67,7 @@ struct Checkpoint {
 }
 
 /// What of a checkpoint has been taken so far.
-struct Unfinished {
+struct PartialCheckpoint {
     header: Header,
     pages: Vec<TablePage>,
     /// How long the log was at its moment.
@@ -78,57 +78,57 @@ struct Unfinished {
 #[derive(Default)]
 pub(crate) struct Disk {
     checkpoint: Checkpoint,
-    unfinished: Option<Unfinished>,
+    in_progress: Option<PartialCheckpoint>,
     /// Commands since the checkpoint's moment, and their answers.
-    log: Vec<(Logged, Stamp, Reply)>,
+    log: Vec<(LoggedCommand, Timestamp, Reply)>,
 }
 
 impl Disk {
-    pub(crate) fn note(&mut self, command: &Command<'_>, stamp: Stamp, reply: &Reply) {
-        self.log.push((Logged::of(command), stamp, reply.clone()));
+    pub(crate) fn append(&mut self, command: &Command<'_>, timestamp: Timestamp, reply: &Reply) {
+        self.log.push((LoggedCommand::of(command), timestamp, reply.clone()));
     }
 
     pub(crate) fn is_writing(&self) -> bool {
-        self.unfinished.is_some()
+        self.in_progress.is_some()
     }
 
     /// Begins a checkpoint, or takes a few pages of the one that is being written.
-    pub(crate) fn go_on(&mut self, book: &mut Book, pages_max: usize) {
-        let Some(unfinished) = &mut self.unfinished else {
+    pub(crate) fn advance_checkpoint(&mut self, book: &mut Book, pages_max: usize) {
+        let Some(in_progress) = &mut self.in_progress else {
             let frozen = book.freeze();
             let log_from = self.log.len();
-            self.unfinished = Some(Unfinished { header: frozen.header, pages: frozen.pages, log_from });
+            self.in_progress = Some(PartialCheckpoint { header: frozen.header, pages: frozen.pages, log_from });
             return;
         };
-        unfinished.pages.extend(book.take_frozen(pages_max));
+        in_progress.pages.extend(book.take_frozen(pages_max));
         if book.has_frozen() {
             return;
         }
-        let done = self.unfinished.take().expect("a checkpoint was being written");
-        self.checkpoint.header = done.header;
+        let finished = self.in_progress.take().expect("a checkpoint was being written");
+        self.checkpoint.header = finished.header;
         // The open chunk is written anew by every checkpoint; of the tables, only what changed.
-        let of_chunk = [Table::Records, Table::Touches, Table::PartPosts].map(Table::number);
-        self.checkpoint.pages.retain(|(table, _), _| !of_chunk.contains(table));
-        for page in done.pages {
+        let chunk_tables = [Table::Records, Table::Touches, Table::PartPosts].map(Table::number);
+        self.checkpoint.pages.retain(|(table, _), _| !chunk_tables.contains(table));
+        for page in finished.pages {
             self.checkpoint.pages.insert((page.table.number(), page.page), page.bytes);
         }
-        self.log.drain(..done.log_from);
+        self.log.drain(..finished.log_from);
     }
 
     /// The book after a crash: the last whole checkpoint, and every command since, which must be answered as before.
     /// Chunks that were sealed after the checkpoint's moment are not yet known to its book: they fill again.
     pub(crate) fn recover(&mut self, sealed: &mut Sealed) -> Book {
-        self.unfinished = None;
-        sealed.keep_before(self.checkpoint.header.chunk);
+        self.in_progress = None;
+        sealed.truncate(self.checkpoint.header.chunk);
         let mut restore = Restore::of(&self.checkpoint.header).expect("the same release");
         for ((table, page), bytes) in &self.checkpoint.pages {
             restore.page(*table, *page, bytes).expect("a page that was taken can be restored");
         }
         let mut book = restore.finish().expect("a whole checkpoint can be restored");
-        for (logged, stamp, reply) in &self.log {
+        for (logged, timestamp, reply) in &self.log {
             let command = logged.command();
-            let again = book.apply(&command, *stamp, &sealed.prefetch(&command));
-            assert_eq!(again, *reply, "a replay (left) answers differently to {command:?}");
+            let replayed = book.apply(&command, *timestamp, &sealed.prefetch(&command));
+            assert_eq!(replayed, *reply, "a replay (left) answers differently to {command:?}");
         }
         book
     }

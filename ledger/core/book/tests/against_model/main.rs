@@ -10,6 +10,6 @@ mod pair;
 mod products;
 mod random;
 mod sealed;
-mod small_worlds;
+mod exhaustive;
 
-pub(crate) use random::Dice;
+pub(crate) use random::Rng;

@@ -3,7 +3,7 @@
 use super::crash::Disk;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Book, Chunk, Command, Named, Prefetch,
-    QueryFilter, Reply, Stamp, Transfer, TransferFlags, TransferId,
+    QueryFilter, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_model::Model;
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub(crate) struct Pair {
     pub(crate) book: Book,
     pub(crate) model: Model,
-    pub(crate) clock: Stamp,
+    pub(crate) clock: Timestamp,
     pub(crate) sealed: Sealed,
     pub(crate) disk: Disk,
 }
@@ -40,7 +40,7 @@ impl Sealed {
     }
 
     /// Forgets what was sealed from this chunk on.
-    pub(crate) fn keep_before(&mut self, number: u32) {
+    pub(crate) fn truncate(&mut self, number: u32) {
         let chunks = std::mem::take(&mut self.chunks);
         *self = Self::default();
         chunks.into_iter().filter(|chunk| chunk.number < number).for_each(|chunk| self.add(chunk));
@@ -49,18 +49,18 @@ impl Sealed {
     /// What storage finds for a command before the book sees it.
     pub(crate) fn prefetch(&self, command: &Command<'_>) -> Prefetch {
         let mut prefetch = Prefetch::nothing();
-        let named = Named::by(command);
-        for id in named.ids.iter().chain(&named.pending_ids) {
+        let referenced = Named::by(command);
+        for id in referenced.ids.iter().chain(&referenced.pending_ids) {
             if let Some(record) = self.records.get(id) {
                 prefetch.add_record(*record);
             }
         }
-        for record in named.pending_ids.iter().filter_map(|id| self.resolutions.get(id)) {
+        for record in referenced.pending_ids.iter().filter_map(|id| self.resolutions.get(id)) {
             prefetch.add_resolution(*record);
         }
-        for stamp in named.stamps {
-            if self.transfers().any(|transfer| transfer.timestamp == stamp) {
-                prefetch.add_stamp(stamp);
+        for timestamp in referenced.stamps {
+            if self.transfers().any(|transfer| transfer.timestamp == timestamp) {
+                prefetch.add_stamp(timestamp);
             }
         }
         prefetch
@@ -77,7 +77,7 @@ impl Pair {
         Self {
             book: Book::new(),
             model: Model::new(),
-            clock: Stamp::new(start),
+            clock: Timestamp::new(start),
             sealed: Sealed::default(),
             disk: Disk::default(),
         }
@@ -85,13 +85,13 @@ impl Pair {
 
     /// Gives both the command at the next stamps; the answers must be the same.
     pub(crate) fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock = Stamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
+        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
         let prefetch = self.sealed.prefetch(command);
-        let of_book = self.book.apply(command, self.clock, &prefetch);
-        let of_model = self.model.apply(command, self.clock);
-        assert_eq!(of_book, of_model, "book (left) and model answer differently to {command:?}");
-        self.disk.note(command, self.clock, &of_book);
-        of_book
+        let book_result = self.book.apply(command, self.clock, &prefetch);
+        let model_result = self.model.apply(command, self.clock);
+        assert_eq!(book_result, model_result, "book (left) and model answer differently to {command:?}");
+        self.disk.append(command, self.clock, &book_result);
+        book_result
     }
 
     /// Begins a checkpoint or goes on with it. What is no longer in the open chunk must be sealed by its end.
@@ -101,7 +101,7 @@ impl Pair {
                 self.seal_oldest();
             }
         }
-        self.disk.go_on(&mut self.book, pages_max);
+        self.disk.advance_checkpoint(&mut self.book, pages_max);
     }
 
     /// All memory is lost.
@@ -114,68 +114,68 @@ impl Pair {
     }
 
     pub(crate) fn tick(&mut self, nanoseconds: u64) {
-        self.clock = Stamp::new(self.clock.get() + nanoseconds);
+        self.clock = Timestamp::new(self.clock.get() + nanoseconds);
         self.apply(&Command::Pulse);
     }
 
     /// These accounts must have the same balances, flags and reservations in both.
     pub(crate) fn compare_accounts(&self, ids: &[AccountId]) {
-        for (id, of_model) in ids.iter().zip(self.model.lookup_accounts(ids)) {
-            assert_eq!(self.book.account(*id), of_model, "book (left) and model differ in account {id}");
-            let of_book = self.book.position(*id).map(|position| (position.limit, position.pendings));
-            let of_model = of_model.map(|_| (self.model.limit_of(*id), self.model.pendings_of(*id)));
-            assert_eq!(of_book, of_model, "book (left) and model differ in what account {id} has reserved");
+        for (id, model_result) in ids.iter().zip(self.model.lookup_accounts(ids)) {
+            assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
+            let book_result = self.book.position(*id).map(|position| (position.limit, position.pendings));
+            let model_result = model_result.map(|_| (self.model.limit_of(*id), self.model.pendings_of(*id)));
+            assert_eq!(book_result, model_result, "book (left) and model differ in what account {id} has reserved");
         }
     }
 
     /// These transfers must be the same in both.
     pub(crate) fn compare_transfers(&self, ids: &[TransferId]) {
-        for (id, of_model) in ids.iter().zip(self.model.lookup_transfers(ids)) {
+        for (id, model_result) in ids.iter().zip(self.model.lookup_transfers(ids)) {
             let record = self.book.tail().find(*id).or_else(|| self.sealed.records.get(id));
-            let of_book = record.filter(|record| record.is_transfer()).copied();
-            assert_eq!(of_book, of_model, "book (left) and model differ in transfer {id}");
+            let book_result = record.filter(|record| record.is_transfer()).copied();
+            assert_eq!(book_result, model_result, "book (left) and model differ in transfer {id}");
         }
     }
 
     pub(crate) fn compare_account_queries(&self, filter: &QueryFilter) {
-        let of_book = self.book.query_accounts(filter);
-        assert_eq!(of_book, self.model.query_accounts(filter), "book (left) and model differ in {filter:?}");
+        let book_result = self.book.query_accounts(filter);
+        assert_eq!(book_result, self.model.query_accounts(filter), "book (left) and model differ in {filter:?}");
     }
 
     /// The tail of what the model finds, oldest first; all of it where nothing is sealed.
     pub(crate) fn compare_transfer_queries(&self, filter: &QueryFilter) {
-        let of_book = self.book.query_tail_transfers(filter);
-        let of_model = self.model.query_transfers(filter);
-        self.agree(&of_book, &of_model, filter.reversed, filter.limit, &format!("{filter:?}"));
+        let book_result = self.book.query_tail_transfers(filter);
+        let model_result = self.model.query_transfers(filter);
+        self.assert_agree(&book_result, &model_result, filter.reversed, filter.limit, &format!("{filter:?}"));
     }
 
     pub(crate) fn compare_statements(&self, filter: &AccountFilter) {
-        let of_book = self.book.tail_account_transfers(filter);
-        let of_model = self.model.account_transfers(filter);
-        self.agree(&of_book, &of_model, filter.reversed, filter.limit, &format!("{filter:?}"));
-        let of_book: Vec<BalanceLine> = self.book.tail_account_balances(filter);
+        let book_result = self.book.tail_account_transfers(filter);
+        let model_result = self.model.account_transfers(filter);
+        self.assert_agree(&book_result, &model_result, filter.reversed, filter.limit, &format!("{filter:?}"));
+        let book_result: Vec<BalanceLine> = self.book.tail_account_balances(filter);
         let history = self.model.lookup_accounts(&[filter.account_id])[0]
             .is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
         if history {
-            let of_model = self.model.account_balances(filter);
-            self.agree(&of_book, &of_model, filter.reversed, filter.limit, &format!("balances, {filter:?}"));
+            let model_result = self.model.account_balances(filter);
+            self.assert_agree(&book_result, &model_result, filter.reversed, filter.limit, &format!("balances, {filter:?}"));
         }
     }
 
-    fn agree<T: PartialEq + std::fmt::Debug>(
+    fn assert_agree<T: PartialEq + std::fmt::Debug>(
         &self,
-        of_book: &[T],
-        of_model: &[T],
+        book_result: &[T],
+        model_result: &[T],
         reversed: bool,
         limit: u32,
-        what: &str,
+        context: &str,
     ) {
         if self.sealed.chunks.is_empty() {
-            assert_eq!(of_book, of_model, "book (left) and model differ in {what}");
+            assert_eq!(book_result, model_result, "book (left) and model differ in {context}");
         } else if reversed {
-            assert!(of_model.starts_with(of_book), "{what}: book {of_book:?}, model {of_model:?}");
+            assert!(model_result.starts_with(book_result), "{context}: book {book_result:?}, model {model_result:?}");
         } else if limit == u32::MAX {
-            assert!(of_model.ends_with(of_book), "{what}: book {of_book:?}, model {of_model:?}");
+            assert!(model_result.ends_with(book_result), "{context}: book {book_result:?}, model {model_result:?}");
         }
     }
 
@@ -191,7 +191,7 @@ impl Pair {
     /// Where the journal's chunks say that an account has entries must be where it has them.
     pub(crate) fn compare_chunk_chain(&self, id: AccountId) {
         let Some(slot) = self.book.accounts().slot_of(id) else { return };
-        let moves = |chunk: &Chunk| {
+        let touches_account = |chunk: &Chunk| {
             let is_side = |record: &Transfer| {
                 !record.flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY))
                     && (record.debit_account_id == id || record.credit_account_id == id)
@@ -201,7 +201,7 @@ impl Pair {
         let mut chunks: Vec<&Chunk> = self.sealed.chunks.iter().map(|chunk| &**chunk).collect();
         chunks.extend(self.book.tail().chunks());
         let expected: Vec<u32> =
-            chunks.iter().rev().filter(|chunk| moves(chunk)).map(|chunk| chunk.number).collect();
+            chunks.iter().rev().filter(|chunk| touches_account(chunk)).map(|chunk| chunk.number).collect();
         let mut found = Vec::new();
         let mut next = self.book.accounts().get(slot).reserved;
         while next != 0 {

@@ -2,10 +2,10 @@
 //! nanosecond, imports on and around taken stamps.
 
 use super::pair::Pair;
-use super::products::{BANK, OF_THE_BANK, whole};
+use super::products::{BANK_SENTINEL, BANK_RESERVED_ID, widen_id};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, Code,
-    Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, Stamp,
+    Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, Timestamp,
     TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
@@ -14,15 +14,15 @@ const SECOND: u64 = 1_000_000_000;
 const START: u64 = 1_000_000 * SECOND;
 
 /// A xorshift generator: the same seed gives the same story on every machine.
-pub(crate) struct Dice(u64);
+pub(crate) struct Rng(u64);
 
-impl Dice {
+impl Rng {
     pub(crate) fn new(seed: u64) -> Self {
         // Neighbouring seeds must not give neighbouring stories.
         Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
     }
 
-    fn roll(&mut self) -> u64 {
+    fn next_u64(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
@@ -31,7 +31,7 @@ impl Dice {
 
     /// From zero to below `n`.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
-        self.roll() % n
+        self.next_u64() % n
     }
 
     /// True once in `n`.
@@ -39,7 +39,7 @@ impl Dice {
         self.below(n) == 0
     }
 
-    pub(crate) fn of<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(crate) fn choose<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[usize::try_from(self.below(choices.len() as u64)).unwrap()]
     }
 }
@@ -48,7 +48,7 @@ impl Dice {
 const ACCOUNTS: u64 = 6;
 
 /// What every story begins with: all accounts but two, most of them without a limit.
-fn first_accounts(dice: &mut Dice) -> Vec<Account> {
+fn first_accounts(rng: &mut Rng) -> Vec<Account> {
     let kinds = [
         AccountFlags::NONE,
         AccountFlags::HISTORY,
@@ -60,60 +60,60 @@ fn first_accounts(dice: &mut Dice) -> Vec<Account> {
         id: AccountId::new(id.into()),
         ledger: LedgerCode::new(156),
         code: Code::new(1),
-        flags: dice.of(&kinds),
+        flags: rng.choose(&kinds),
         ..Account::default()
     };
     (1..ACCOUNTS - 1).map(account).collect()
 }
 
 /// One story: a pair, and what to collide with.
-pub(crate) struct Story {
+pub(crate) struct Scenario {
     pub(crate) pair: Pair,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
     /// Ids are drawn from a window that moves on slowly.
     first_id: u64,
     pendings: Vec<u64>,
     /// How often each status came up.
     pub(crate) statuses: BTreeMap<CreateTransferStatus, u64>,
     /// How many chains of several reservations were ended.
-    pub(crate) ended_together: usize,
+    pub(crate) multi_member_chain_ends: usize,
     chain_ends: Vec<u64>,
     sent: Vec<Transfer>,
-    stamps: Vec<Stamp>,
+    timestamps: Vec<Timestamp>,
 }
 
-impl Story {
+impl Scenario {
     pub(crate) fn new(seed: u64) -> Self {
-        let mut dice = Dice::new(seed);
-        let mut pair = Pair::new(START + dice.below(1_000));
+        let mut rng = Rng::new(seed);
+        let mut pair = Pair::new(START + rng.below(1_000));
         if seed % 2 == 1 {
             pair.apply(&Command::Behave(&Behaviour::NEWEST));
         }
-        pair.create_accounts(&first_accounts(&mut dice));
+        pair.create_accounts(&first_accounts(&mut rng));
         Self {
             pair,
-            dice,
+            rng,
             first_id: 1,
             pendings: Vec::new(),
             statuses: BTreeMap::new(),
-            ended_together: 0,
+            multi_member_chain_ends: 0,
             chain_ends: Vec::new(),
             sent: Vec::new(),
-            stamps: Vec::new(),
+            timestamps: Vec::new(),
         }
     }
 
     pub(crate) fn account_ids() -> Vec<AccountId> {
         let small = (0..=ACCOUNTS + 1).map(u128::from);
-        small.chain([OF_THE_BANK]).map(AccountId::new).collect()
+        small.chain([BANK_RESERVED_ID]).map(AccountId::new).collect()
     }
 
     /// One random command, and what must hold after it.
     pub(crate) fn step(&mut self) {
-        match self.dice.below(25) {
+        match self.rng.below(25) {
             0..=1 => self.open_accounts(),
             2..=4 => self.pass_time(),
-            5 => self.open_with_more(),
+            5 => self.open_with_balances(),
             6 => self.set_limits(),
             7 => self.reserve_in_chain(),
             8 => self.end_chains(),
@@ -124,26 +124,26 @@ impl Story {
     }
 
     /// Checkpoints go on beside the commands; sometimes everything is lost and comes back.
-    pub(crate) fn misfortune(&mut self, odds: u64) {
-        if self.dice.once_in(3) {
-            let pages_max = 1 + usize::try_from(self.dice.below(3)).unwrap();
+    pub(crate) fn checkpoint_or_crash(&mut self, odds: u64) {
+        if self.rng.once_in(3) {
+            let pages_max = 1 + usize::try_from(self.rng.below(3)).unwrap();
             self.pair.checkpoint(pages_max);
         }
-        if self.dice.once_in(odds) {
+        if self.rng.once_in(odds) {
             self.pair.crash();
             self.pair.compare_accounts(&Self::account_ids());
         }
     }
 
     fn open_accounts(&mut self) {
-        let imported = self.dice.once_in(3);
-        let count = 1 + self.dice.below(3);
+        let imported = self.rng.once_in(3);
+        let count = 1 + self.rng.below(3);
         let events: Vec<Account> = (0..count).map(|_| self.account(imported)).collect();
         self.pair.create_accounts(&events);
     }
 
     fn account(&mut self, imported: bool) -> Account {
-        let mut flags = self.dice.of(&[
+        let mut flags = self.rng.choose(&[
             AccountFlags::NONE,
             AccountFlags::HISTORY,
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
@@ -156,93 +156,93 @@ impl Story {
             (40, AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS),
             (40, AccountFlags::from_bits(1 << 9)),
         ] {
-            if self.dice.once_in(odds) {
+            if self.rng.once_in(odds) {
                 flags = flags.with(flag);
             }
         }
-        let imported = if self.dice.once_in(20) { !imported } else { imported };
+        let imported = if self.rng.once_in(20) { !imported } else { imported };
         if imported {
             flags = flags.with(AccountFlags::IMPORTED);
         }
-        let nearly_none = self.dice.of(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
+        let mostly_zero = self.rng.choose(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
         Account {
-            id: AccountId::new(whole(self.account_id())),
-            ledger: LedgerCode::new(self.dice.of(&[156, 156, 156, 156, 156, 156, 156, 156, 840, 0])),
-            code: Code::new(self.dice.of(&[1, 1, 1, 2, 0])),
-            user_data_128: self.dice.of(&[0, 0, 1]),
-            user_data_64: self.dice.of(&[0, 0, 1]),
-            user_data_32: self.dice.of(&[0, 0, 1]),
-            reserved: u32::from(self.dice.once_in(60)),
-            debits_posted: Amount::new(nearly_none),
+            id: AccountId::new(widen_id(self.account_id())),
+            ledger: LedgerCode::new(self.rng.choose(&[156, 156, 156, 156, 156, 156, 156, 156, 840, 0])),
+            code: Code::new(self.rng.choose(&[1, 1, 1, 2, 0])),
+            user_data_128: self.rng.choose(&[0, 0, 1]),
+            user_data_64: self.rng.choose(&[0, 0, 1]),
+            user_data_32: self.rng.choose(&[0, 0, 1]),
+            reserved: u32::from(self.rng.once_in(60)),
+            debits_posted: Amount::new(mostly_zero),
             flags,
-            timestamp: self.own_stamp(imported),
+            timestamp: self.client_timestamp(imported),
             ..Account::default()
         }
     }
 
     fn account_id(&mut self) -> u64 {
-        if self.dice.once_in(60) {
-            return self.dice.of(&[0, ACCOUNTS + 1, BANK, BANK, BANK, u64::MAX]);
+        if self.rng.once_in(60) {
+            return self.rng.choose(&[0, ACCOUNTS + 1, BANK_SENTINEL, BANK_SENTINEL, BANK_SENTINEL, u64::MAX]);
         }
-        let last = if self.dice.once_in(20) { ACCOUNTS } else { ACCOUNTS - 1 };
-        1 + self.dice.below(last)
+        let last = if self.rng.once_in(20) { ACCOUNTS } else { ACCOUNTS - 1 };
+        1 + self.rng.below(last)
     }
 
     /// Mostly an id of its own; now and then one that was used or will be.
     fn transfer_id(&mut self) -> u64 {
-        if self.dice.once_in(8) {
-            return self.first_id.saturating_sub(6) + self.dice.below(9);
+        if self.rng.once_in(8) {
+            return self.first_id.saturating_sub(6) + self.rng.below(9);
         }
-        if self.dice.once_in(200) {
-            return self.dice.of(&[0, BANK, u64::MAX]);
+        if self.rng.once_in(200) {
+            return self.rng.choose(&[0, BANK_SENTINEL, u64::MAX]);
         }
         self.first_id += 1;
         self.first_id
     }
 
-    fn own_stamp(&mut self, imported: bool) -> Stamp {
+    fn client_timestamp(&mut self, imported: bool) -> Timestamp {
         if !imported {
-            return if self.dice.once_in(80) { Stamp::new(5) } else { Stamp::ZERO };
+            return if self.rng.once_in(80) { Timestamp::new(5) } else { Timestamp::ZERO };
         }
         let account = AccountId::new(self.account_id().into());
         let opened = self.pair.book.account(account).map(|account| account.timestamp);
-        let near = if let Some(opened) = opened.filter(|_| self.dice.once_in(6)) {
+        let near = if let Some(opened) = opened.filter(|_| self.rng.once_in(6)) {
             opened
-        } else if self.stamps.is_empty() || self.dice.once_in(4) {
+        } else if self.timestamps.is_empty() || self.rng.once_in(4) {
             self.pair.clock
         } else {
-            let recent = self.stamps.len().saturating_sub(2);
-            self.dice.of(&self.stamps[recent..])
+            let recent = self.timestamps.len().saturating_sub(2);
+            self.rng.choose(&self.timestamps[recent..])
         };
-        let shift = self.dice.of(&[0, 1, 1, 2, 3, 4, 5, 100]);
-        let later = near < self.pair.clock && !self.dice.once_in(5);
-        let stamp = if later { near.get().saturating_add(shift) } else { near.get().saturating_sub(shift) };
-        let stamp = Stamp::new(if self.dice.once_in(50) { self.dice.of(&[0, u64::MAX]) } else { stamp });
-        if stamp.is_in_range() {
-            self.stamps.push(stamp);
+        let shift = self.rng.choose(&[0, 1, 1, 2, 3, 4, 5, 100]);
+        let later = near < self.pair.clock && !self.rng.once_in(5);
+        let timestamp = if later { near.get().saturating_add(shift) } else { near.get().saturating_sub(shift) };
+        let timestamp = Timestamp::new(if self.rng.once_in(50) { self.rng.choose(&[0, u64::MAX]) } else { timestamp });
+        if timestamp.is_in_range() {
+            self.timestamps.push(timestamp);
         }
-        stamp
+        timestamp
     }
 
     fn pass_time(&mut self) {
         let next = self.pair.book.next_expiry().map(|end| end.get().saturating_sub(self.pair.clock.get()));
         let nanoseconds = match next {
             // Just before the next expiry, so that the following events straddle it.
-            Some(left) if self.dice.once_in(2) => left.saturating_sub(self.dice.below(6)),
-            Some(_) | None => self.dice.of(&[1, 10, SECOND / 2, SECOND, 3 * SECOND]),
+            Some(remaining) if self.rng.once_in(2) => remaining.saturating_sub(self.rng.below(6)),
+            Some(_) | None => self.rng.choose(&[1, 10, SECOND / 2, SECOND, 3 * SECOND]),
         };
         self.pair.tick(nanoseconds);
     }
 
     fn transfer(&mut self) {
-        let imported = self.dice.once_in(6);
-        let count = 1 + self.dice.below(5);
+        let imported = self.rng.once_in(6);
+        let count = 1 + self.rng.below(5);
         let mut events = Vec::new();
         for _ in 0..count {
             let event = self.event(imported);
             events.push(event);
         }
-        if let Some(last) = events.last_mut().filter(|_| !self.dice.once_in(20)) {
+        if let Some(last) = events.last_mut().filter(|_| !self.rng.once_in(20)) {
             last.flags = last.flags.without(TransferFlags::LINKED);
         }
         let outcomes = self.send(&events);
@@ -254,14 +254,14 @@ impl Story {
             }
         }
         if !imported {
-            self.stamps.push(self.pair.clock);
+            self.timestamps.push(self.pair.clock);
         }
         self.sent.extend(events);
     }
 
     /// Sends a batch, now and then asking for the balances after each.
     fn send(&mut self, events: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
-        if self.dice.once_in(4) {
+        if self.rng.once_in(4) {
             let Reply::Receipts(receipts) = self.pair.apply(&Command::CreateTransfersWithBalances(events))
             else {
                 panic!("receipts were asked for");
@@ -274,33 +274,33 @@ impl Story {
         outcomes
     }
 
-    fn open_with_more(&mut self) {
-        let imported = self.dice.once_in(3);
-        let count = 1 + self.dice.below(2);
+    fn open_with_balances(&mut self) {
+        let imported = self.rng.once_in(3);
+        let count = 1 + self.rng.below(2);
         let event = |_| {
             let account = self.account(imported);
             let contra = self.account_id();
             AccountOpening {
                 account,
-                limit: Amount::new(self.dice.of(&[0, 0, 5, 100, Amount::MAX.get()])),
-                opening_debit: Amount::new(self.dice.of(&[0, 0, 0, 10, 1000])),
-                opening_credit: Amount::new(self.dice.of(&[0, 0, 0, 10, Amount::MAX.get()])),
-                contra_account_id: AccountId::new(whole(contra)),
-                transfer_id: TransferId::new(whole(self.transfer_id())),
-                reserved: [0, 0, u128::from(self.dice.once_in(40))],
+                limit: Amount::new(self.rng.choose(&[0, 0, 5, 100, Amount::MAX.get()])),
+                opening_debit: Amount::new(self.rng.choose(&[0, 0, 0, 10, 1000])),
+                opening_credit: Amount::new(self.rng.choose(&[0, 0, 0, 10, Amount::MAX.get()])),
+                contra_account_id: AccountId::new(widen_id(contra)),
+                transfer_id: TransferId::new(widen_id(self.transfer_id())),
+                reserved: [0, 0, u128::from(self.rng.once_in(40))],
             }
         };
         let events: Vec<AccountOpening> = (0..count).map(event).collect();
         self.pair.apply(&Command::OpenAccounts(&events));
-        self.stamps
-            .extend(events.iter().map(|event| event.account.timestamp).filter(|stamp| stamp.is_in_range()));
+        self.timestamps
+            .extend(events.iter().map(|event| event.account.timestamp).filter(|timestamp| timestamp.is_in_range()));
     }
 
     fn set_limits(&mut self) {
-        let count = 1 + self.dice.below(3);
+        let count = 1 + self.rng.below(3);
         let event = |_| LimitChange {
-            account_id: AccountId::new(whole(self.account_id())),
-            limit: Amount::new(self.dice.of(&[0, 5, 100, 1000, 1_000_000, Amount::MAX.get()])),
+            account_id: AccountId::new(widen_id(self.account_id())),
+            limit: Amount::new(self.rng.choose(&[0, 5, 100, 1000, 1_000_000, Amount::MAX.get()])),
         };
         let events: Vec<LimitChange> = (0..count).map(event).collect();
         self.pair.apply(&Command::SetLimits(&events));
@@ -308,27 +308,27 @@ impl Story {
 
     /// Reservations linked together, between accounts that are there.
     fn reserve_in_chain(&mut self) {
-        let count = 2 + self.dice.below(3);
+        let count = 2 + self.rng.below(3);
         let event = |number| {
-            let debit = 1 + self.dice.below(3);
+            let debit = 1 + self.rng.below(3);
             let flags = TransferFlags::PENDING;
-            let sound = Transfer {
+            let valid = Transfer {
                 id: TransferId::new(self.transfer_id().into()),
                 debit_account_id: AccountId::new(debit.into()),
                 credit_account_id: AccountId::new((1 + debit % 3).into()),
-                amount: Amount::new(self.dice.of(&[0, 1, 5])),
-                timeout: TimeoutSeconds::new(self.dice.of(&[0, 0, 0, 1])),
+                amount: Amount::new(self.rng.choose(&[0, 1, 5])),
+                timeout: TimeoutSeconds::new(self.rng.choose(&[0, 0, 0, 1])),
                 ledger: LedgerCode::new(156),
                 code: Code::new(1),
                 flags: if number + 1 < count { flags.with(TransferFlags::LINKED) } else { flags },
                 ..Transfer::default()
             };
             // A member may be of another kind: it is no part of what is ended.
-            if self.dice.once_in(6) {
-                let flags = sound.flags.without(TransferFlags::PENDING);
-                return Transfer { flags, timeout: TimeoutSeconds::ZERO, ..sound };
+            if self.rng.once_in(6) {
+                let flags = valid.flags.without(TransferFlags::PENDING);
+                return Transfer { flags, timeout: TimeoutSeconds::ZERO, ..valid };
             }
-            sound
+            valid
         };
         let events: Vec<Transfer> = (0..count).map(event).collect();
         for (event, outcome) in events.iter().zip(self.send(&events)) {
@@ -341,18 +341,18 @@ impl Story {
     }
 
     fn end_chains(&mut self) {
-        let count = 1 + self.dice.below(2);
+        let count = 1 + self.rng.below(2);
         let event = |_| {
             let recent = self.pendings.len().saturating_sub(6);
             let pending_id =
-                if self.pendings.is_empty() { 0 } else { self.dice.of(&self.pendings[recent..]) };
-            let id = if self.dice.once_in(3) { self.chain_ends.last().copied() } else { None };
+                if self.pendings.is_empty() { 0 } else { self.rng.choose(&self.pendings[recent..]) };
+            let id = if self.rng.once_in(3) { self.chain_ends.last().copied() } else { None };
             let id = id.unwrap_or_else(|| self.transfer_id());
             self.chain_ends.push(id);
             ChainEnd {
-                id: TransferId::new(whole(id)),
-                pending_id: TransferId::new(whole(pending_id)),
-                flags: self.dice.of(&[
+                id: TransferId::new(widen_id(id)),
+                pending_id: TransferId::new(widen_id(pending_id)),
+                flags: self.rng.choose(&[
                     TransferFlags::POST_PENDING_TRANSFER,
                     TransferFlags::POST_PENDING_TRANSFER,
                     TransferFlags::VOID_PENDING_TRANSFER,
@@ -369,18 +369,18 @@ impl Story {
         let Reply::ChainEnds(outcomes) = self.pair.apply(&Command::EndChains(&events)) else {
             panic!("ends of chains were asked for");
         };
-        self.ended_together += outcomes.iter().filter(|outcome| outcome.members > 1).count();
+        self.multi_member_chain_ends += outcomes.iter().filter(|outcome| outcome.members > 1).count();
         // Its members' ids may be taken now.
-        self.first_id += self.dice.below(5);
+        self.first_id += self.rng.below(5);
     }
 
     fn event(&mut self, imported: bool) -> Transfer {
-        if !self.sent.is_empty() && self.dice.once_in(8) {
+        if !self.sent.is_empty() && self.rng.once_in(8) {
             return self.retry();
         }
-        let imported = if self.dice.once_in(80) { !imported } else { imported };
+        let imported = if self.rng.once_in(80) { !imported } else { imported };
         let closing = self.closing();
-        let mut flags = self.dice.of(&[
+        let mut flags = self.rng.choose(&[
             TransferFlags::NONE,
             TransferFlags::NONE,
             TransferFlags::NONE,
@@ -404,7 +404,7 @@ impl Story {
             (200, TransferFlags::BURNED),
             (200, TransferFlags::EXPIRY),
         ] {
-            if self.dice.once_in(odds) {
+            if self.rng.once_in(odds) {
                 flags = flags.with(flag);
             }
         }
@@ -416,23 +416,23 @@ impl Story {
 
     /// A reservation that closes an account: seldom, or nothing else would happen.
     fn closing(&mut self) -> TransferFlags {
-        let side = self.dice.of(&[TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT]);
-        let closes = self.dice.once_in(3);
+        let side = self.rng.choose(&[TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT]);
+        let closes = self.rng.once_in(3);
         if closes { TransferFlags::PENDING.with(side) } else { TransferFlags::PENDING }
     }
 
     fn with_fields(&mut self, flags: TransferFlags, imported: bool) -> Transfer {
         let ends =
             flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER));
-        let absent = ends && !self.dice.once_in(8);
+        let absent = ends && !self.rng.once_in(8);
         let id = self.transfer_id();
         let pending_id = match self.pendings.last() {
-            _ if ends && self.dice.once_in(60) => 0,
+            _ if ends && self.rng.once_in(60) => 0,
             Some(_) if ends => {
                 let recent = self.pendings.len().saturating_sub(4);
-                self.dice.of(&self.pendings[recent..])
+                self.rng.choose(&self.pendings[recent..])
             }
-            _ if ends || self.dice.once_in(80) => self.dice.of(&[self.first_id + 3, self.first_id, u64::MAX]),
+            _ if ends || self.rng.once_in(80) => self.rng.choose(&[self.first_id + 3, self.first_id, u64::MAX]),
             _ => 0,
         };
         let large = Amount::MAX.get();
@@ -441,54 +441,54 @@ impl Story {
             amounts.extend([large; 20]);
         } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             amounts.extend([0; 20]);
-        } else if self.dice.once_in(12) {
+        } else if self.rng.once_in(12) {
             amounts.extend([large, large - 1, large / 2, large, 0]);
         }
-        let can_wait = flags.contains(TransferFlags::PENDING) && !imported;
-        let timeout = if can_wait { self.dice.of(&[0, 0, 1, 1, 2, u32::MAX]) } else { 0 };
+        let can_expire = flags.contains(TransferFlags::PENDING) && !imported;
+        let timeout = if can_expire { self.rng.choose(&[0, 0, 1, 1, 2, u32::MAX]) } else { 0 };
         let debit = self.account_id();
         let mut credit = self.account_id();
-        if credit == debit && !self.dice.once_in(20) {
+        if credit == debit && !self.rng.once_in(20) {
             credit = 1 + debit % 4;
         }
         Transfer {
-            id: TransferId::new(whole(id)),
-            debit_account_id: AccountId::new(if absent { 0 } else { whole(debit) }),
-            credit_account_id: AccountId::new(if absent { 0 } else { whole(credit) }),
-            amount: Amount::new(self.dice.of(&amounts)),
-            pending_id: TransferId::new(whole(pending_id)),
-            user_data_128: self.dice.of(&[0, 0, 0, 1]),
-            user_data_64: self.dice.of(&[0, 0, 0, 1]),
-            user_data_32: self.dice.of(&[0, 0, 0, 1]),
-            timeout: TimeoutSeconds::new(if self.dice.once_in(80) { 1 } else { timeout }),
+            id: TransferId::new(widen_id(id)),
+            debit_account_id: AccountId::new(if absent { 0 } else { widen_id(debit) }),
+            credit_account_id: AccountId::new(if absent { 0 } else { widen_id(credit) }),
+            amount: Amount::new(self.rng.choose(&amounts)),
+            pending_id: TransferId::new(widen_id(pending_id)),
+            user_data_128: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_64: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_32: self.rng.choose(&[0, 0, 0, 1]),
+            timeout: TimeoutSeconds::new(if self.rng.once_in(80) { 1 } else { timeout }),
             ledger: LedgerCode::new(if absent { 0 } else { self.mostly(156, &[840, 0]) }),
             code: Code::new(if absent { 0 } else { self.mostly(1, &[2, 0]) }),
             flags,
-            timestamp: self.own_stamp(imported),
+            timestamp: self.client_timestamp(imported),
         }
     }
 
     /// What is right, but for once in a while.
-    fn mostly<T: Copy>(&mut self, right: T, wrong: &[T]) -> T {
-        if self.dice.once_in(100) { self.dice.of(wrong) } else { right }
+    fn mostly<T: Copy>(&mut self, valid: T, invalid: &[T]) -> T {
+        if self.rng.once_in(100) { self.rng.choose(invalid) } else { valid }
     }
 
     /// Something that was sent before, as it was or with one field changed.
     fn retry(&mut self) -> Transfer {
         let recent = self.sent.len().saturating_sub(20);
-        let mut event = self.dice.of(&self.sent[recent..]);
-        match self.dice.below(14) {
-            0 => event.amount = Amount::new(self.dice.of(&[0, 1, 7, Amount::MAX.get()])),
+        let mut event = self.rng.choose(&self.sent[recent..]);
+        match self.rng.below(14) {
+            0 => event.amount = Amount::new(self.rng.choose(&[0, 1, 7, Amount::MAX.get()])),
             1 => event.user_data_64 ^= 1,
-            2 => event.code = Code::new(self.dice.of(&[0, 1, 2])),
+            2 => event.code = Code::new(self.rng.choose(&[0, 1, 2])),
             3 => event.timeout = TimeoutSeconds::new(1),
             4 => event.flags = TransferFlags::from_bits(event.flags.bits() ^ 2),
-            5 => event.debit_account_id = AccountId::new(whole(self.account_id())),
+            5 => event.debit_account_id = AccountId::new(widen_id(self.account_id())),
             6 => event.pending_id = TransferId::new((self.first_id + 3).into()),
             7 => event.user_data_128 ^= 1,
             9 => event.user_data_32 ^= 1,
-            10 => event.credit_account_id = AccountId::new(whole(self.account_id())),
-            8 => event.ledger = LedgerCode::new(self.dice.of(&[0, 156, 840])),
+            10 => event.credit_account_id = AccountId::new(widen_id(self.account_id())),
+            8 => event.ledger = LedgerCode::new(self.rng.choose(&[0, 156, 840])),
             _ => {}
         }
         event.flags = event.flags.without(TransferFlags::LINKED);
@@ -496,7 +496,7 @@ impl Story {
     }
 
     /// Everything that can be asked, compared.
-    pub(crate) fn look_around(&mut self) {
+    pub(crate) fn compare_queries(&mut self) {
         let ids: Vec<_> = (0..self.first_id + 12).map(|id| TransferId::new(id.into())).collect();
         self.pair.compare_transfers(&ids);
         for _ in 0..6 {
@@ -511,49 +511,49 @@ impl Story {
         }
     }
 
-    fn bound(&mut self) -> Stamp {
-        if self.stamps.is_empty() || self.dice.once_in(2) {
-            return Stamp::ZERO;
+    fn bound(&mut self) -> Timestamp {
+        if self.timestamps.is_empty() || self.rng.once_in(2) {
+            return Timestamp::ZERO;
         }
-        let stamp = self.dice.of(&self.stamps);
-        if self.dice.once_in(20) { Stamp::MAX } else { stamp }
+        let timestamp = self.rng.choose(&self.timestamps);
+        if self.rng.once_in(20) { Timestamp::MAX } else { timestamp }
     }
 
     fn query(&mut self) -> QueryFilter {
         QueryFilter {
-            user_data_128: self.dice.of(&[0, 0, 0, 1]),
-            user_data_64: self.dice.of(&[0, 0, 0, 1]),
-            user_data_32: self.dice.of(&[0, 0, 0, 1]),
-            ledger: self.dice.of(&[0, 156, 840]),
-            code: self.dice.of(&[0, 0, 1, 2]),
+            user_data_128: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_64: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_32: self.rng.choose(&[0, 0, 0, 1]),
+            ledger: self.rng.choose(&[0, 156, 840]),
+            code: self.rng.choose(&[0, 0, 1, 2]),
             timestamp_min: self.bound(),
             timestamp_max: self.bound(),
-            limit: self.dice.of(&[0, 1, 3, u32::MAX, u32::MAX]),
-            reversed: self.dice.once_in(2),
+            limit: self.rng.choose(&[0, 1, 3, u32::MAX, u32::MAX]),
+            reversed: self.rng.once_in(2),
         }
     }
 
     fn account_filter(&mut self, account_id: AccountId) -> AccountFilter {
         AccountFilter {
             account_id,
-            user_data_128: self.dice.of(&[0, 0, 0, 1]),
-            user_data_64: self.dice.of(&[0, 0, 0, 1]),
-            user_data_32: self.dice.of(&[0, 0, 0, 1]),
-            code: self.dice.of(&[0, 0, 1, 2]),
+            user_data_128: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_64: self.rng.choose(&[0, 0, 0, 1]),
+            user_data_32: self.rng.choose(&[0, 0, 0, 1]),
+            code: self.rng.choose(&[0, 0, 1, 2]),
             timestamp_min: self.bound(),
             timestamp_max: self.bound(),
-            limit: self.dice.of(&[1, 3, u32::MAX, u32::MAX]),
-            debits: !self.dice.once_in(4),
-            credits: !self.dice.once_in(4),
-            reversed: self.dice.once_in(2),
+            limit: self.rng.choose(&[1, 3, u32::MAX, u32::MAX]),
+            debits: !self.rng.once_in(4),
+            credits: !self.rng.once_in(4),
+            reversed: self.rng.once_in(2),
         }
     }
 }
 
 /// Says which seed was running when something went wrong.
-pub(crate) struct Seed(pub(crate) u64);
+pub(crate) struct SeedGuard(pub(crate) u64);
 
-impl Drop for Seed {
+impl Drop for SeedGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("this was seed {} (FEN_SEED={} runs it alone)", self.0, self.0);
@@ -563,35 +563,35 @@ impl Drop for Seed {
 
 /// The seeds to run: `count` of them, or `FEN_SEEDS` where it is given; `FEN_SEED` alone, where that is.
 pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
-    let given =
+    let from_env =
         |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed is a number"));
-    let all = 0..given("FEN_SEEDS").unwrap_or(count);
-    let seeds = given("FEN_SEED").map_or(all, |seed| seed..seed + 1);
+    let all = 0..from_env("FEN_SEEDS").unwrap_or(count);
+    let seeds = from_env("FEN_SEED").map_or(all, |seed| seed..seed + 1);
     println!("seeds {seeds:?}");
     seeds
 }
 
 #[test]
-fn random_commands_get_the_models_answers() {
+fn random_commands_match_the_model() {
     let seeds = seeds(600);
-    let all = seeds.end - seeds.start > 1;
+    let is_full_run = seeds.end - seeds.start > 1;
     let mut statuses: BTreeMap<CreateTransferStatus, u64> = BTreeMap::new();
-    let mut ended_together = 0;
+    let mut multi_member_chain_ends = 0;
     for seed in seeds {
-        let _named = Seed(seed);
-        let mut story = Story::new(seed);
+        let _guard = SeedGuard(seed);
+        let mut scenario = Scenario::new(seed);
         for _ in 0..60 {
-            story.step();
-            story.misfortune(15);
+            scenario.step();
+            scenario.checkpoint_or_crash(15);
         }
-        story.look_around();
-        ended_together += story.ended_together;
-        for (status, count) in &story.statuses {
+        scenario.compare_queries();
+        multi_member_chain_ends += scenario.multi_member_chain_ends;
+        for (status, count) in &scenario.statuses {
             *statuses.entry(*status).or_default() += count;
         }
     }
-    println!("{ended_together} chains were ended whole; {statuses:?}");
-    if all {
+    println!("{multi_member_chain_ends} chains were ended whole; {statuses:?}");
+    if is_full_run {
         // A story that never comes near a rule proves nothing about it.
         let missing = CreateTransferStatus::ALL.iter().filter(|status| {
             !statuses.contains_key(status)
@@ -599,7 +599,7 @@ fn random_commands_get_the_models_answers() {
                 // The model has no spending rules; `purpose.rs` has a test for each of their refusals.
                 && !CreateTransferStatus::OF_RULES.contains(status)
         });
-        assert!(ended_together > 0);
+        assert!(multi_member_chain_ends > 0);
         assert_eq!(missing.collect::<Vec<_>>(), Vec::<&CreateTransferStatus>::new());
     }
 }

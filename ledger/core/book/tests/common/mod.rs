@@ -15,16 +15,16 @@ impl Pages {
     /// Takes a checkpoint of the book: what changed since the last one.
     pub(crate) fn checkpoint(&mut self, book: &mut Book, pages_max: usize) {
         let frozen = book.freeze();
-        let always: Vec<u16> = Table::OF_OPEN_CHUNK.iter().map(|table| table.number()).collect();
-        self.pages.retain(|(table, _), _| !always.contains(table));
-        let mut keep = |pages: Vec<fen_book::snapshot::TablePage>| {
+        let rewritten_tables: Vec<u16> = Table::OF_OPEN_CHUNK.iter().map(|table| table.number()).collect();
+        self.pages.retain(|(table, _), _| !rewritten_tables.contains(table));
+        let mut store = |pages: Vec<fen_book::snapshot::TablePage>| {
             for page in pages {
                 self.pages.insert((page.table.number(), page.page), page.bytes);
             }
         };
-        keep(frozen.pages);
+        store(frozen.pages);
         while book.has_frozen() {
-            keep(book.take_frozen(pages_max));
+            store(book.take_frozen(pages_max));
         }
         self.header = frozen.header;
     }
@@ -40,7 +40,7 @@ impl Pages {
 }
 
 /// All that the loan side of a book is.
-pub(crate) fn loans_of(book: &Book) -> Vec<u8> {
+pub(crate) fn loan_state_bytes(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
     book.loans().feed(&mut |part| bytes.extend_from_slice(part));
     bytes

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_certificate_pays_when_it_matures_and_less_when_it_is_broken() {
+fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     let certificate = DepositTerms {
         term: Some(Term::Months(36)),
         early: Some(Early {
@@ -15,38 +15,38 @@ fn a_certificate_pays_when_it_matures_and_less_when_it_is_broken() {
         }),
         ..terms(PostingEvery::End, Compounding::None)
     };
-    let begun = || {
+    let start_bank = || {
         let mut bank = Bank::new();
         assert_eq!(bank.put(&certificate), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), true), Status::Created);
         bank.pay(1_000_000);
         bank
     };
-    let mut broken = begun();
-    broken.move_on_to(day("2026-04-11"));
-    assert_eq!(broken.earned(), (0, 0), "nothing before its end");
-    assert_eq!(broken.close(), Status::Created);
-    assert_eq!(broken.earned().0, 1_000, "100 days at a tenth of the rate");
+    let mut closed_early = start_bank();
+    closed_early.advance_to(day("2026-04-11"));
+    assert_eq!(closed_early.earned(), (0, 0), "nothing before its end");
+    assert_eq!(closed_early.close(), Status::Created);
+    assert_eq!(closed_early.earned().0, 1_000, "100 days at a tenth of the rate");
 
     // What is taken out has the lower rate from its first day on, and the rest the agreed one.
-    let mut parted = begun();
-    parted.move_on_to(day("2026-04-11"));
-    parted.pay(-400_000);
-    parted.move_on_to(day("2026-04-12"));
-    assert_eq!(parted.earned().0, 400, "at the end of the day");
-    let mut parted = parted.restored();
-    parted.move_on_to(day("2026-04-21"));
-    let view = parted.book.deposit(SAVINGS).unwrap();
+    let mut partly_withdrawn = start_bank();
+    partly_withdrawn.advance_to(day("2026-04-11"));
+    partly_withdrawn.pay(-400_000);
+    partly_withdrawn.advance_to(day("2026-04-12"));
+    assert_eq!(partly_withdrawn.earned().0, 400, "at the end of the day");
+    let mut partly_withdrawn = partly_withdrawn.restored();
+    partly_withdrawn.advance_to(day("2026-04-21"));
+    let view = partly_withdrawn.book.deposit(SAVINGS).unwrap();
     assert_eq!((view.accrued, view.next_posting_on), (6_600, Some(day("2029-01-01"))));
     let payable = deposit_control_account(5, DepositRole::InterestPayable);
-    assert_eq!(parted.balance(payable), 6_600, "as if the part had never been there");
-    parted.move_on_to(day("2029-01-02"));
-    assert_eq!((parted.earned().0, parted.balance(payable)), (0, 66), "it begins anew with 666,160");
+    assert_eq!(partly_withdrawn.balance(payable), 6_600, "as if the part had never been there");
+    partly_withdrawn.advance_to(day("2029-01-02"));
+    assert_eq!((partly_withdrawn.earned().0, partly_withdrawn.balance(payable)), (0, 66), "it begins anew with 666,160");
 
-    let mut kept = begun();
-    kept.move_on_to(day("2029-01-02"));
-    assert_eq!(kept.balance(SAVINGS), 1_000_000 + 109_600, "1,096 days");
-    let view = kept.book.deposit(SAVINGS).unwrap();
+    let mut held_to_maturity = start_bank();
+    held_to_maturity.advance_to(day("2029-01-02"));
+    assert_eq!(held_to_maturity.balance(SAVINGS), 1_000_000 + 109_600, "1,096 days");
+    let view = held_to_maturity.book.deposit(SAVINGS).unwrap();
     assert_eq!(
         (view.opened_on, view.matures_on),
         (day("2029-01-01"), Some(day("2032-01-01"))),
@@ -56,7 +56,7 @@ fn a_certificate_pays_when_it_matures_and_less_when_it_is_broken() {
 }
 
 #[test]
-fn interest_that_a_certificate_paid_can_be_taken_out_whenever() {
+fn paid_certificate_interest_can_be_withdrawn_any_time() {
     let early = Early {
         way: EarlyWay::OtherRate,
         annual_rate: AnnualRate::parse("0.365"),
@@ -68,21 +68,21 @@ fn interest_that_a_certificate_paid_can_be_taken_out_whenever() {
         DepositTerms { term: Some(Term::Months(36)), ..terms(PostingEvery::Year, Compounding::None) };
     // The 100,000 that are taken out after 731 days keep the agreed rate, or have a tenth of it from their first day on.
     let afterwards = 900_000 * 365 / 10_000;
-    for (early, in_the_end) in
+    for (early, expected_total) in
         [(None, 73_000 + 10 + afterwards), (Some(early), 73_000 - (7_300 - 731) + afterwards)]
     {
         let mut bank = Bank::new();
         bank.put(&DepositTerms { early, ..yearly.clone() });
         bank.open(day("2025-01-01"), false);
         bank.pay(1_000_000);
-        bank.move_on_to(day("2026-01-02"));
+        bank.advance_to(day("2026-01-02"));
         assert_eq!(bank.earned().0, 36_500);
         bank.pay(-30_000);
         bank.pay(-6_500);
-        bank.move_on_to(day("2027-01-02"));
+        bank.advance_to(day("2027-01-02"));
         assert_eq!((bank.earned().0, bank.balance(SAVINGS)), (73_000, 1_036_500), "all of it has stayed");
         bank.pay(-136_500);
-        bank.move_on_to(day("2028-01-02"));
-        assert_eq!(bank.earned().0, in_the_end);
+        bank.advance_to(day("2028-01-02"));
+        assert_eq!(bank.earned().0, expected_total);
     }
 }

@@ -11,13 +11,13 @@ use fen_book::loan::allocation::{Age, Allocation, Direction, InAdvance, Target};
 use fen_book::loan::control::Role;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Component;
-use fen_book::loan::order::{LoanAct, Opening};
-use fen_book::loan::product::{Funder, Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, Opening};
+use fen_book::loan::product::{Funder, Product, SpecifiedTerms};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Amortisation, Day, DayCount, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
-use model::{Agreed, Happened, Shape, What};
+use model::{ModelTerms, ModelEvent, Shape, ModelEventKind};
 use proptest::prelude::*;
 use world::{ANNA, CNY, MICROLOAN, World};
 
@@ -30,7 +30,7 @@ fn cases() -> u32 {
 #[derive(Clone, Debug)]
 enum Step {
     Days(u16),
-    Repay { back: u16, share: u16 },
+    Repay { days_back: u16, share: u16 },
     Charge { is_fee: bool, amount: u32, due_in: i16 },
     Waive(usize),
     Reverse(usize),
@@ -39,7 +39,7 @@ enum Step {
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         3 => (1..50_u16).prop_map(Step::Days),
-        4 => (0..60_u16, 1..1_300_u16).prop_map(|(back, share)| Step::Repay { back, share }),
+        4 => (0..60_u16, 1..1_300_u16).prop_map(|(days_back, share)| Step::Repay { days_back, share }),
         2 => (any::<bool>(), 1..100_000_u32, -40..120_i16)
             .prop_map(|(is_fee, amount, due_in)| Step::Charge { is_fee, amount, due_in }),
         1 => (0..8_usize).prop_map(Step::Waive),
@@ -47,7 +47,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn agreed() -> impl Strategy<Value = Agreed> {
+fn model_terms() -> impl Strategy<Value = ModelTerms> {
     let shape = prop_oneof![
         Just(Shape::EqualPrincipal),
         Just(Shape::EqualInstalment),
@@ -63,7 +63,7 @@ fn agreed() -> impl Strategy<Value = Agreed> {
             Age::Due => 1,
             Age::InAdvance => 2,
         };
-        Agreed {
+        ModelTerms {
             principal,
             drawn_on: Day::from_number(17_000 + day).unwrap(),
             periods,
@@ -78,21 +78,21 @@ fn agreed() -> impl Strategy<Value = Agreed> {
     })
 }
 
-fn product(agreed: &Agreed, funders: Vec<Funder>) -> Product {
-    let order: Vec<Target> = agreed
+fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
+    let order: Vec<Target> = model_terms
         .order
         .iter()
         .map(|(age, component)| Target { age: Age::ALL[usize::from(*age)], component: *component })
         .collect();
-    let direction = if agreed.vertical { Direction::Vertical } else { Direction::Horizontal };
+    let direction = if model_terms.vertical { Direction::Vertical } else { Direction::Horizontal };
     Product {
         id: MICROLOAN,
         ledger: CNY,
-        terms: StatedTerms {
-            rate: Some(Rate::daily(Percent::new(u64::from(agreed.daily_millionths), 10_000).unwrap())),
-            periods: Some(agreed.periods),
+        terms: SpecifiedTerms {
+            rate: Some(Rate::daily(Percent::new(u64::from(model_terms.daily_millionths), 10_000).unwrap())),
+            periods: Some(model_terms.periods),
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
-            amortisation: Some(match agreed.shape {
+            amortisation: Some(match model_terms.shape {
                 Shape::EqualPrincipal => Amortisation::EqualPrincipal,
                 Shape::EqualInstalment => Amortisation::EqualInstalment,
                 Shape::InterestOnly => Amortisation::InterestOnly,
@@ -100,50 +100,50 @@ fn product(agreed: &Agreed, funders: Vec<Funder>) -> Product {
             }),
             day_count: Some(DayCount::Actual365),
             rounding: Some(Rounding {
-                mode: if agreed.half_even { RoundingMode::HalfEven } else { RoundingMode::HalfUp },
+                mode: if model_terms.half_even { RoundingMode::HalfEven } else { RoundingMode::HalfUp },
                 to: fen_terms::Money::new(1),
                 instalment_to: None,
             }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         allocation: Allocation::new(&order, direction).unwrap(),
-        in_advance: if agreed.last_first { InAdvance::LastInstalments } else { InAdvance::NextInstalments },
-        penalty_multiple: Percent::new(u64::from(agreed.late_tenths), 10),
+        in_advance: if model_terms.last_first { InAdvance::LastInstalments } else { InAdvance::NextInstalments },
+        penalty_multiple: Percent::new(u64::from(model_terms.late_tenths), 10),
         funders,
         ..Product::default()
     }
 }
 
 /// A world, its loan, and what has happened to it.
-struct Told {
+struct Scenario {
     world: World,
-    agreed: Agreed,
-    events: Vec<Happened>,
+    model_terms: ModelTerms,
+    events: Vec<ModelEvent>,
     /// Ids of the events that were granted, in order.
     ids: Vec<u128>,
     today: Day,
 }
 
-impl Told {
-    fn begin(agreed: Agreed, funders: Vec<Funder>) -> Self {
-        let mut world = World::new(&product(&agreed, funders));
-        world.book_money(1_000_000_000_000);
+impl Scenario {
+    fn new(model_terms: ModelTerms, funders: Vec<Funder>) -> Self {
+        let mut world = World::new(&product(&model_terms, funders));
+        world.fund_anna(1_000_000_000_000);
         let opening = Opening {
             product_id: MICROLOAN,
             account_id: ANNA,
-            amount: Amount::new(u128::try_from(agreed.principal).unwrap()),
+            amount: Amount::new(u128::try_from(model_terms.principal).unwrap()),
             ..Opening::default()
         };
-        let today = agreed.drawn_on;
-        assert_eq!(world.act(&today.to_string(), LoanAct::Disburse(Box::new(opening))), LoanStatus::Created);
-        Self { world, agreed, events: Vec::new(), ids: Vec::new(), today }
+        let today = model_terms.drawn_on;
+        assert_eq!(world.apply_action(&today.to_string(), LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+        Self { world, model_terms, events: Vec::new(), ids: Vec::new(), today }
     }
 
-    fn act(&mut self, on: Day, act: LoanAct, what: Option<What>) {
-        if self.world.act(&on.to_string(), act) == LoanStatus::Created {
+    fn act(&mut self, on: Day, act: LoanAction, event_kind: Option<ModelEventKind>) {
+        if self.world.apply_action(&on.to_string(), act) == LoanStatus::Created {
             let id = self.world.next_id;
             self.ids.push(id);
-            self.events.extend(what.map(|what| Happened { id, on, what }));
+            self.events.extend(event_kind.map(|event_kind| ModelEvent { id, on, kind: event_kind }));
         }
     }
 
@@ -154,33 +154,33 @@ impl Told {
                 assert_eq!(self.world.day_end(&through.to_string()), LoanStatus::Created);
                 self.today = through.plus_days(1).unwrap();
             }
-            Step::Repay { back, share } => {
-                let on = self.today.plus_days(-i64::from(*back)).unwrap().max(self.agreed.drawn_on);
-                let amount = (self.agreed.principal * i128::from(*share) / 1_000).max(1);
-                let asked = Amount::new(u128::try_from(amount).unwrap());
-                let act = LoanAct::Repay { account_id: AccountId::ZERO, amount: asked, in_advance: None };
-                self.act(on, act, Some(What::Repay { amount }));
+            Step::Repay { days_back, share } => {
+                let on = self.today.plus_days(-i64::from(*days_back)).unwrap().max(self.model_terms.drawn_on);
+                let amount = (self.model_terms.principal * i128::from(*share) / 1_000).max(1);
+                let requested = Amount::new(u128::try_from(amount).unwrap());
+                let act = LoanAction::Repay { account_id: AccountId::ZERO, amount: requested, in_advance: None };
+                self.act(on, act, Some(ModelEventKind::Repay { amount }));
             }
             Step::Charge { is_fee, amount, due_in } => {
-                let due_on = self.today.plus_days(i64::from(*due_in)).unwrap().max(self.agreed.drawn_on);
+                let due_on = self.today.plus_days(i64::from(*due_in)).unwrap().max(self.model_terms.drawn_on);
                 let kind = if *is_fee { ChargeKind::Fee } else { ChargeKind::Penalty };
                 let component = if *is_fee { Component::Fee } else { Component::Penalty };
-                let act = LoanAct::Charge {
+                let act = LoanAction::Charge {
                     kind,
                     amount: Amount::new(u128::from(*amount)),
                     due_on: BusinessDate::new(due_on.number()),
                 };
-                let what = What::Charge { component, amount: i128::from(*amount), due_on };
-                self.act(self.today, act, Some(what));
+                let event_kind = ModelEventKind::Charge { component, amount: i128::from(*amount), due_on };
+                self.act(self.today, act, Some(event_kind));
             }
-            Step::Waive(place) => {
-                let Some(charge) = self.ids.get(*place).copied() else { return };
-                let act = LoanAct::Waive { event_id: charge, forgive: None };
-                self.act(self.today, act, Some(What::Waive { charge }));
+            Step::Waive(index) => {
+                let Some(charge) = self.ids.get(*index).copied() else { return };
+                let act = LoanAction::Waive { event_id: charge, forgive: None };
+                self.act(self.today, act, Some(ModelEventKind::Waive { charge }));
             }
-            Step::Reverse(place) => {
-                let Some(event_id) = self.ids.get(*place).copied() else { return };
-                let act = LoanAct::Reverse { event_id };
+            Step::Reverse(index) => {
+                let Some(event_id) = self.ids.get(*index).copied() else { return };
+                let act = LoanAction::Reverse { event_id };
                 let before = self.ids.len();
                 self.act(self.today, act, None);
                 if self.ids.len() > before {
@@ -192,27 +192,27 @@ impl Told {
 
     /// Whether the loan is what the model reckons; where the model gives up, there is nothing to compare.
     fn compare(&self) {
-        let Some((rows, overpaid)) = self.agreed.live(&self.events, self.today) else { return };
-        let earned = self.agreed.unbilled(&rows, self.today);
+        let Some((rows, overpaid)) = self.model_terms.simulate(&self.events, self.today) else { return };
+        let earned = self.model_terms.unbilled(&rows, self.today);
         assert_eq!(
-            self.world.control(Role::InterestAccrued),
+            self.world.control_balance(Role::InterestAccrued),
             earned,
             "interest accrued as of {}",
             self.today
         );
         let view = self.world.view();
-        let of_book: Vec<_> = (view.rows.iter())
+        let book_rows: Vec<_> = (view.rows.iter())
             .map(|row| (row.due_on, row.due, row.paid, row.paid_early, row.paid_late, row.waived))
             .collect();
-        let of_model: Vec<_> =
+        let model_rows: Vec<_> =
             rows.iter().map(|row| (row.due_on, row.due, row.paid, row.early, row.late, row.waived)).collect();
-        assert_eq!(of_book, of_model, "as of {}", self.today);
+        assert_eq!(book_rows, model_rows, "as of {}", self.today);
         assert_eq!(view.overpaid.get(), overpaid);
         let lent: i128 = (view.rows.iter())
             .filter(|row| row.kind == RowKind::Instalment)
             .map(|row| row.due.principal.get())
             .sum();
-        assert_eq!(lent, self.agreed.principal, "the principal of all instalments is the loan");
+        assert_eq!(lent, self.model_terms.principal, "the principal of all instalments is the loan");
     }
 }
 
@@ -220,16 +220,16 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_loan_is_what_the_model_reckons_from_its_events(
-        agreed in agreed(),
+    fn loan_matches_the_reference_model(
+        agreed in model_terms(),
         shares in prop::collection::vec(1..30_u64, 0..3),
         steps in prop::collection::vec(step(), 1..14),
     ) {
         let funders = (1_u128..).zip(&shares).map(|(id, share)| Funder { id, share: Percent::new(*share, 1).unwrap() });
-        let mut told = Told::begin(agreed, funders.collect());
+        let mut scenario = Scenario::new(agreed, funders.collect());
         for step in &steps {
-            told.step(step);
-            told.compare();
+            scenario.step(step);
+            scenario.compare();
         }
     }
 }

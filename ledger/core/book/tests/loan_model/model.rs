@@ -23,7 +23,7 @@ pub(crate) enum Shape {
 
 /// What was agreed.
 #[derive(Clone, Debug)]
-pub(crate) struct Agreed {
+pub(crate) struct ModelTerms {
     pub(crate) principal: i128,
     pub(crate) drawn_on: Day,
     pub(crate) periods: u16,
@@ -40,17 +40,17 @@ pub(crate) struct Agreed {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum What {
+pub(crate) enum ModelEventKind {
     Repay { amount: i128 },
     Charge { component: Component, amount: i128, due_on: Day },
     Waive { charge: u128 },
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Happened {
+pub(crate) struct ModelEvent {
     pub(crate) id: u128,
     pub(crate) on: Day,
-    pub(crate) what: What,
+    pub(crate) kind: ModelEventKind,
 }
 
 #[derive(Clone, Debug)]
@@ -62,8 +62,8 @@ pub(crate) struct ModelRow {
     pub(crate) late: Parts,
     pub(crate) waived: Parts,
     is_extra: bool,
-    lateness: BigRational,
-    lateness_billed: i128,
+    late_interest: BigRational,
+    late_interest_billed: i128,
     charges: Vec<(u128, Component, i128)>,
 }
 
@@ -78,33 +78,33 @@ impl ModelRow {
             late: Parts::ZERO,
             waived: Parts::ZERO,
             is_extra: false,
-            lateness: BigRational::zero(),
-            lateness_billed: 0,
+            late_interest: BigRational::zero(),
+            late_interest_billed: 0,
             charges: Vec::new(),
         }
     }
 
-    fn open(&self, component: Component) -> i128 {
+    fn outstanding(&self, component: Component) -> i128 {
         (self.due[component] - self.paid[component] - self.waived[component]).get()
     }
 }
 
-fn whole(number: i128) -> BigRational {
+fn integer(number: i128) -> BigRational {
     BigRational::from_integer(BigInt::from(number))
 }
 
-impl Agreed {
+impl ModelTerms {
     fn rate(&self) -> BigRational {
-        whole(i128::from(self.daily_millionths)) / whole(1_000_000)
+        integer(i128::from(self.daily_millionths)) / integer(1_000_000)
     }
 
     fn round(&self, exact: &BigRational) -> i128 {
-        let below = exact.floor();
-        let rest = exact - &below;
-        let half = whole(1) / whole(2);
-        let below = below.to_integer().to_i128().unwrap();
-        let goes_up = rest > half || (rest == half && (!self.half_even || below % 2 != 0));
-        if goes_up { below + 1 } else { below }
+        let floor = exact.floor();
+        let rest = exact - &floor;
+        let half = integer(1) / integer(2);
+        let floor = floor.to_integer().to_i128().unwrap();
+        let rounds_up = rest > half || (rest == half && (!self.half_even || floor % 2 != 0));
+        if rounds_up { floor + 1 } else { floor }
     }
 
     /// The day so many months after the draw, no later than its month's end.
@@ -118,20 +118,20 @@ impl Agreed {
     /// The schedule.
     fn rows(&self) -> Vec<ModelRow> {
         let dues: Vec<Day> = (1..=self.periods).map(|month| self.due_on(month)).collect();
-        let begins = std::iter::once(self.drawn_on).chain(dues.iter().copied());
-        let days: Vec<i128> = begins.zip(&dues).map(|(from, to)| i128::from(from.days_until(*to))).collect();
-        let bears = |owed: i128, days: i128| whole(owed) * self.rate() * whole(days);
+        let starts = std::iter::once(self.drawn_on).chain(dues.iter().copied());
+        let days: Vec<i128> = starts.zip(&dues).map(|(from, to)| i128::from(from.days_until(*to))).collect();
+        let interest_on = |owed: i128, days: i128| integer(owed) * self.rate() * integer(days);
         if self.shape == Shape::Bullet {
-            let interest = self.round(&bears(self.principal, days.iter().sum()));
+            let interest = self.round(&interest_on(self.principal, days.iter().sum()));
             return vec![ModelRow::new(*dues.last().unwrap(), self.principal, interest)];
         }
         let level = self.level(&days);
-        let part = self.round(&(whole(self.principal) / whole(i128::from(self.periods))));
+        let part = self.round(&(integer(self.principal) / integer(i128::from(self.periods))));
         let mut owed = self.principal;
         let mut rows = Vec::new();
-        for (place, (due_on, days)) in dues.iter().zip(&days).enumerate() {
-            let interest = self.round(&bears(owed, *days));
-            let is_last = place + 1 == dues.len();
+        for (index, (due_on, days)) in dues.iter().zip(&days).enumerate() {
+            let interest = self.round(&interest_on(owed, *days));
+            let is_last = index + 1 == dues.len();
             let principal = match self.shape {
                 _ if is_last => owed,
                 Shape::EqualPrincipal => part.min(owed),
@@ -146,32 +146,32 @@ impl Agreed {
 
     /// What each instalment must be for the present value of all to be the loan.
     fn level(&self, days: &[i128]) -> i128 {
-        let mut discount = whole(1);
+        let mut discount = integer(1);
         let mut sum = BigRational::zero();
         for days in days {
-            discount /= whole(1) + self.rate() * whole(*days);
+            discount /= integer(1) + self.rate() * integer(*days);
             sum += &discount;
         }
-        self.round(&(whole(self.principal) / sum))
+        self.round(&(integer(self.principal) / sum))
     }
 
     /// The rows as of a day, and what is overpaid; `None` where the model gives up.
-    pub(crate) fn live(&self, events: &[Happened], as_of: Day) -> Option<(Vec<ModelRow>, i128)> {
+    pub(crate) fn simulate(&self, events: &[ModelEvent], as_of: Day) -> Option<(Vec<ModelRow>, i128)> {
         let mut rows = self.rows();
         let mut overpaid = 0;
         let mut day = self.drawn_on;
         loop {
-            self.grow_late(&mut rows, day);
-            for event in events.iter().filter(|event| counts_from(event) == day) {
-                match &event.what {
-                    What::Repay { amount } => overpaid += self.pay(&mut rows, *amount, day),
-                    What::Charge { component, amount, due_on } => {
+            self.accrue_late_interest(&mut rows, day);
+            for event in events.iter().filter(|event| effective_date(event) == day) {
+                match &event.kind {
+                    ModelEventKind::Repay { amount } => overpaid += self.pay(&mut rows, *amount, day),
+                    ModelEventKind::Charge { component, amount, due_on } => {
                         if overpaid > 0 {
                             return None;
                         }
                         charge(&mut rows, (event.id, *component, *amount), *due_on);
                     }
-                    What::Waive { charge } => waive(&mut rows, *charge)?,
+                    ModelEventKind::Waive { charge } => waive(&mut rows, *charge)?,
                 }
             }
             if day == as_of {
@@ -186,41 +186,41 @@ impl Agreed {
     pub(crate) fn unbilled(&self, rows: &[ModelRow], today: Day) -> i128 {
         const ALL: [Component; 4] =
             [Component::Principal, Component::Interest, Component::Fee, Component::Penalty];
-        let is_open = |row: &ModelRow| ALL.iter().any(|component| row.open(*component) > 0);
+        let is_open = |row: &ModelRow| ALL.iter().any(|component| row.outstanding(*component) > 0);
         let oldest = rows.iter().find(|row| row.due_on < today && is_open(row));
         let is_suspended = oldest.is_some_and(|row| row.due_on.days_until(today) >= 90);
         let planned: Vec<&ModelRow> = rows.iter().filter(|row| !row.is_extra).collect();
-        let Some(place) = planned.iter().position(|row| row.due_on > today) else { return 0 };
+        let Some(index) = planned.iter().position(|row| row.due_on > today) else { return 0 };
         if is_suspended || !rows.iter().any(is_open) {
             return 0;
         }
-        let from = place.checked_sub(1).map_or(self.drawn_on, |before| planned[before].due_on);
-        let days = whole(i128::from(from.days_until(today)));
-        let later = &planned[place..];
+        let from = index.checked_sub(1).map_or(self.drawn_on, |before| planned[before].due_on);
+        let days = integer(i128::from(from.days_until(today)));
+        let later = &planned[index..];
         let owed: i128 = later.iter().map(|row| row.due.principal.get()).sum();
         let earned = if self.shape == Shape::Bullet {
-            let all = whole(i128::from(from.days_until(planned[place].due_on)));
-            whole(planned[place].due.interest.get()) * days / all
+            let all = integer(i128::from(from.days_until(planned[index].due_on)));
+            integer(planned[index].due.interest.get()) * days / all
         } else {
-            whole(owed) * self.rate() * days
+            integer(owed) * self.rate() * days
         };
         let ahead: i128 = later.iter().map(|row| (row.paid.interest + row.waived.interest).get()).sum();
-        let exact = earned - whole(ahead);
+        let exact = earned - integer(ahead);
         // Half to even, below nothing as above.
         let (size, sign) = if exact < BigRational::zero() { (-exact, -1) } else { (exact, 1) };
         sign * Self { half_even: true, ..self.clone() }.round(&size)
     }
 
     /// One day's interest for lateness, on the principal that was unpaid when the day began.
-    fn grow_late(&self, rows: &mut [ModelRow], day: Day) {
+    fn accrue_late_interest(&self, rows: &mut [ModelRow], day: Day) {
         for row in rows.iter_mut().filter(|row| row.due_on < day) {
-            let overdue = row.open(Component::Principal);
+            let overdue = row.outstanding(Component::Principal);
             if overdue > 0 {
-                let multiple = whole(i128::from(self.late_tenths)) / whole(10);
-                row.lateness += whole(overdue) * self.rate() * multiple;
-                let billed = self.round(&row.lateness);
-                row.due.penalties += Money::new(billed - row.lateness_billed);
-                row.lateness_billed = billed;
+                let multiple = integer(i128::from(self.late_tenths)) / integer(10);
+                row.late_interest += integer(overdue) * self.rate() * multiple;
+                let billed = self.round(&row.late_interest);
+                row.due.penalties += Money::new(billed - row.late_interest_billed);
+                row.late_interest_billed = billed;
             }
         }
     }
@@ -233,16 +233,16 @@ impl Agreed {
             std::cmp::Ordering::Equal => 1,
             std::cmp::Ordering::Greater => 2,
         };
-        let places = |rows: &[ModelRow], wanted: u8| -> Vec<usize> {
-            let mut places: Vec<usize> =
-                (0..rows.len()).filter(|place| age(&rows[*place]) == wanted).collect();
-            if wanted == 2 && self.last_first {
-                places.reverse();
+        let indexes = |rows: &[ModelRow], target_age: u8| -> Vec<usize> {
+            let mut indexes: Vec<usize> =
+                (0..rows.len()).filter(|index| age(&rows[*index]) == target_age).collect();
+            if target_age == 2 && self.last_first {
+                indexes.reverse();
             }
-            places
+            indexes
         };
-        let mut give = |row: &mut ModelRow, component: Component| {
-            let part = row.open(component).min(rest);
+        let mut allocate = |row: &mut ModelRow, component: Component| {
+            let part = row.outstanding(component).min(rest);
             rest -= part;
             row.paid[component] += Money::new(part);
             match age(row) {
@@ -252,22 +252,22 @@ impl Agreed {
             }
         };
         if self.vertical {
-            for (wanted, component) in &self.order {
-                for place in places(rows, *wanted) {
-                    give(&mut rows[place], *component);
+            for (target_age, component) in &self.order {
+                for index in indexes(rows, *target_age) {
+                    allocate(&mut rows[index], *component);
                 }
             }
         } else {
             let mut ages: Vec<u8> = Vec::new();
-            for (wanted, _) in &self.order {
-                if !ages.contains(wanted) {
-                    ages.push(*wanted);
+            for (target_age, _) in &self.order {
+                if !ages.contains(target_age) {
+                    ages.push(*target_age);
                 }
             }
-            for wanted in ages {
-                for place in places(rows, wanted) {
-                    for (_, component) in self.order.iter().filter(|(age, _)| *age == wanted) {
-                        give(&mut rows[place], *component);
+            for target_age in ages {
+                for index in indexes(rows, target_age) {
+                    for (_, component) in self.order.iter().filter(|(age, _)| *age == target_age) {
+                        allocate(&mut rows[index], *component);
                     }
                 }
             }
@@ -277,28 +277,28 @@ impl Agreed {
 }
 
 /// A charge whose due day was past when it was made counts from its due day.
-fn counts_from(event: &Happened) -> Day {
-    match event.what {
-        What::Charge { due_on, .. } => event.on.min(due_on),
-        What::Repay { .. } | What::Waive { .. } => event.on,
+fn effective_date(event: &ModelEvent) -> Day {
+    match event.kind {
+        ModelEventKind::Charge { due_on, .. } => event.on.min(due_on),
+        ModelEventKind::Repay { .. } | ModelEventKind::Waive { .. } => event.on,
     }
 }
 
 /// Bills a charge with the first instalment due on or after its day; after the last in a row of its own.
 fn charge(rows: &mut Vec<ModelRow>, charge: (u128, Component, i128), due_on: Day) {
-    let place = rows.iter().position(|row| row.due_on >= due_on).or_else(|| {
+    let index = rows.iter().position(|row| row.due_on >= due_on).or_else(|| {
         let last = rows.iter().rposition(|row| row.is_extra)?;
         rows[last].due_on = due_on;
         Some(last)
     });
-    let place = place.unwrap_or_else(|| {
+    let index = index.unwrap_or_else(|| {
         let mut row = ModelRow::new(due_on, 0, 0);
         row.is_extra = true;
         rows.push(row);
         rows.len() - 1
     });
-    rows[place].due[charge.1] += Money::new(charge.2);
-    rows[place].charges.push(charge);
+    rows[index].due[charge.1] += Money::new(charge.2);
+    rows[index].charges.push(charge);
 }
 
 fn waive(rows: &mut [ModelRow], id: u128) -> Option<()> {

@@ -8,8 +8,8 @@ use fen_book::loan::event::ChargeKind;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::holidays::{Holidays, Roll};
 use fen_book::loan::money::{Component, Money};
-use fen_book::loan::order::{DUE, Facts, LoanAct, LoanOrder, Opening, Reschedule};
-use fen_book::loan::product::{Funder, Limits, LineKind, Product, StatedTerms};
+use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::product::{Funder, Limits, LineKind, Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::{Compensation, Subsidy};
 use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, Reply};
@@ -27,84 +27,84 @@ fn percent(text: &str) -> Percent {
 
 impl Bank {
     fn maybe<T>(&mut self, odds: u64, make: impl FnOnce(&mut Self) -> T) -> Option<T> {
-        if self.dice.once_in(odds) { Some(make(self)) } else { None }
+        if self.rng.once_in(odds) { Some(make(self)) } else { None }
     }
 
     fn percent(&mut self, choices: &[&str]) -> Percent {
-        percent(self.dice.of(choices))
+        percent(self.rng.choose(choices))
     }
 
     fn period(&mut self) -> Period {
-        let unit = self.dice.of(&[PeriodUnit::Month, PeriodUnit::Month, PeriodUnit::Week, PeriodUnit::Day]);
-        Period { unit, every: self.dice.of(&[1, 1, 2, 10]) }
+        let unit = self.rng.choose(&[PeriodUnit::Month, PeriodUnit::Month, PeriodUnit::Week, PeriodUnit::Day]);
+        Period { unit, every: self.rng.choose(&[1, 1, 2, 10]) }
     }
 
-    fn terms(&mut self) -> StatedTerms {
+    fn terms(&mut self) -> SpecifiedTerms {
         let rate = self.percent(&["0", "0.05", "7", "12", "36", "300"]);
-        let periods = self.dice.of(&[1, 2, 3, 5, 12]);
-        let mode = self.dice.of(&[RoundingMode::HalfUp, RoundingMode::HalfEven]);
-        StatedTerms {
-            rate: Some(if self.dice.once_in(4) { Rate::daily(percent("0.05")) } else { Rate::annual(rate) }),
+        let periods = self.rng.choose(&[1, 2, 3, 5, 12]);
+        let mode = self.rng.choose(&[RoundingMode::HalfUp, RoundingMode::HalfEven]);
+        SpecifiedTerms {
+            rate: Some(if self.rng.once_in(4) { Rate::daily(percent("0.05")) } else { Rate::annual(rate) }),
             periods: Some(periods),
             period: Some(self.period()),
             first_due_on: self.maybe(10, Self::day),
             due_dates: None,
-            amortisation: self.maybe(2, |bank| bank.dice.of(Amortisation::ALL)),
-            interest: self.maybe(3, |bank| bank.dice.of(InterestMethod::ALL)),
-            accrual: self.maybe(3, |bank| bank.dice.of(Accrual::ALL)),
-            day_count: self.maybe(2, |bank| bank.dice.of(DayCount::ALL)),
+            amortisation: self.maybe(2, |bank| bank.rng.choose(Amortisation::ALL)),
+            interest: self.maybe(3, |bank| bank.rng.choose(InterestMethod::ALL)),
+            accrual: self.maybe(3, |bank| bank.rng.choose(Accrual::ALL)),
+            day_count: self.maybe(2, |bank| bank.rng.choose(DayCount::ALL)),
             rounding: self.maybe(3, |bank| {
                 let instalment_to = bank.maybe(3, |_| fen_terms::Money::new(100));
-                Rounding { mode, to: fen_terms::Money::new(bank.dice.of(&[1, 1, 10])), instalment_to }
+                Rounding { mode, to: fen_terms::Money::new(bank.rng.choose(&[1, 1, 10])), instalment_to }
             }),
             down_payment: self.maybe(8, |bank| bank.percent(&["10", "33.3", "99"])),
-            flat_base: self.maybe(5, |bank| bank.dice.of(FlatBase::ALL)),
+            flat_base: self.maybe(5, |bank| bank.rng.choose(FlatBase::ALL)),
             grace: self.maybe(6, |bank| Grace {
-                principal: bank.dice.of(&[0, 1, 2]),
-                interest: bank.dice.of(&[0, 0, 1]),
-                interest_free: bank.dice.of(&[0, 0, 1]),
+                principal: bank.rng.choose(&[0, 1, 2]),
+                interest: bank.rng.choose(&[0, 0, 1]),
+                interest_free: bank.rng.choose(&[0, 0, 1]),
             }),
-            later_draws: self.maybe(4, |bank| bank.dice.of(LaterDraws::ALL)),
+            later_draws: self.maybe(4, |bank| bank.rng.choose(LaterDraws::ALL)),
         }
     }
 
     fn fees(&mut self) -> Fees {
         let rule = |bank: &mut Self| FeeRule {
-            amount: Money::new(bank.dice.of(&[0, 300, 5_000])),
+            amount: Money::new(bank.rng.choose(&[0, 300, 5_000])),
             percent: bank.percent(&["0", "1", "50"]),
         };
         Fees {
             disbursement: self.maybe(4, rule),
             instalment: self.maybe(4, rule),
-            late: self.maybe(4, |bank| LateFee { rule: rule(bank), after_days: bank.dice.of(&[0, 3, 40]) }),
+            late: self.maybe(4, |bank| LateFee { rule: rule(bank), after_days: bank.rng.choose(&[0, 3, 40]) }),
         }
     }
 
     pub(super) fn put_product(&mut self) {
         let mut order: Vec<Target> = Target::all().collect();
-        if self.dice.once_in(3) {
+        if self.rng.once_in(3) {
             order.sort_by_key(|target| (target.age, target.component != Component::Principal));
         }
-        let direction = self.dice.of(&Direction::ALL);
+        let direction = self.rng.choose(&Direction::ALL);
         let product = Product {
-            id: self.dice.of(&PRODUCTS),
+            id: self.rng.choose(&PRODUCTS),
             ledger: LedgerCode::new(156),
             terms: self.terms(),
             allocation: Allocation::new(&order, direction).unwrap(),
-            in_advance: self.dice.of(&InAdvance::ALL),
-            prepayment: self.dice.of(&Prepayment::ALL),
-            interest_on: self.dice.of(&InterestOn::ALL),
-            settlement_day: self.dice.of(&SettlementDay::ALL),
-            down_payment_from: self.dice.of(&DownPaymentFrom::ALL),
+            in_advance: self.rng.choose(&InAdvance::ALL),
+            prepayment: self.rng.choose(&Prepayment::ALL),
+            interest_on: self.rng.choose(&InterestOn::ALL),
+            settlement_day: self.rng.choose(&SettlementDay::ALL),
+            down_payment_from: self.rng.choose(&DownPaymentFrom::ALL),
             penalty_multiple: self.maybe(2, |bank| bank.percent(&["1", "1.5", "0"])),
-            collects: self.dice.once_in(2),
-            collects_in_full: self.dice.once_in(4),
+            collects: self.rng.once_in(2),
+            collects_in_full: self.rng.once_in(4),
             limits: Limits { borrowers: self.maybe(9, |_| 1), ..Limits::default() },
-            funders: if self.dice.once_in(3) { self.funders() } else { Vec::new() },
-            is_stopped: self.dice.once_in(30),
+            funders: if self.rng.once_in(3) { self.funders() } else { Vec::new() },
+            is_stopped: self.rng.once_in(30),
             fees: self.fees(),
             holidays: self.maybe(5, |bank| {
-                let roll = bank.dice.of(&Roll::ALL);
+                let roll = bank.rng.choose(&Roll::ALL);
                 Arc::new(Holidays {
                     roll,
                     weekend: vec![Weekday::Saturday, Weekday::Sunday],
@@ -112,8 +112,8 @@ impl Bank {
                 })
             }),
             draws_max: self.maybe(9, |_| 2),
-            line: self.dice.of(&LineKind::ALL),
-            write_off_days: self.maybe(4, |bank| bank.dice.of(&[1, 30, 90])),
+            line: self.rng.choose(&LineKind::ALL),
+            write_off_days: self.maybe(4, |bank| bank.rng.choose(&[1, 30, 90])),
             subsidy: self.maybe(5, |bank| Subsidy {
                 party: 5,
                 points: bank.percent(&["1", "4"]),
@@ -128,7 +128,7 @@ impl Bank {
             ..Product::default()
         };
         let command = LoanCommand::PutProduct(Box::new(product));
-        self.tell(&command);
+        self.trace(&command);
         self.apply(&Command::Loans(&command.encode()));
     }
 
@@ -139,102 +139,102 @@ impl Bank {
     }
 
     pub(super) fn opening(&mut self) -> Opening {
-        let borrower = if self.dice.once_in(3) { self.account() } else { AccountId::new(2) };
+        let borrower = if self.rng.once_in(3) { self.account() } else { AccountId::new(2) };
         Opening {
             product_id: self.product(),
             account_id: borrower,
             amount: self.amount(),
-            terms: if self.dice.once_in(20) { self.terms() } else { StatedTerms::default() },
+            terms: if self.rng.once_in(20) { self.terms() } else { SpecifiedTerms::default() },
             facts: Facts::default(),
         }
     }
 
     fn reschedule(&mut self) -> Reschedule {
         let date = |bank: &mut Self| {
-            BusinessDate::new(bank.day().number() + i32::try_from(bank.dice.below(90)).unwrap())
+            BusinessDate::new(bank.day().number() + i32::try_from(bank.rng.below(90)).unwrap())
         };
-        let periods = self.dice.of(&[1, 2, 3, 9, 24]);
+        let periods = self.rng.choose(&[1, 2, 3, 9, 24]);
         let rate = self.percent(&["0", "4", "120"]);
-        let none = Reschedule::default();
-        match self.dice.below(6) {
-            0 => Reschedule { shift: Some((self.due_date(), date(self))), ..none },
-            1 => Reschedule { rate: Some(rate), ..none },
-            2 => Reschedule { periods: Some(periods), ..none },
-            3 => Reschedule { is_reamortisation: true, ..none },
+        let unchanged = Reschedule::default();
+        match self.rng.below(6) {
+            0 => Reschedule { shift: Some((self.due_date(), date(self))), ..unchanged },
+            1 => Reschedule { rate: Some(rate), ..unchanged },
+            2 => Reschedule { periods: Some(periods), ..unchanged },
+            3 => Reschedule { is_reamortisation: true, ..unchanged },
             _ => Reschedule {
                 first_due_on: Some(date(self)),
                 periods: Some(periods),
                 rate: self.maybe(3, |_| rate),
                 period: self.maybe(3, Self::period),
-                ..none
+                ..unchanged
             },
         }
     }
 
     /// A day on which an instalment of some loan is due, as only those can be moved.
     fn due_date(&mut self) -> BusinessDate {
-        let loan = self.dice.of(&LOANS);
+        let loan = self.rng.choose(&LOANS);
         let view = self.book.loans().view(loan, self.book.accounts());
         let due: Vec<i32> =
             view.iter().flat_map(|view| view.rows.iter().map(|row| row.due_on.number())).collect();
-        if due.is_empty() { self.date() } else { BusinessDate::new(self.dice.of(&due)) }
+        if due.is_empty() { self.date() } else { BusinessDate::new(self.rng.choose(&due)) }
     }
 
-    fn act(&mut self) -> LoanAct {
-        let account_id = if self.dice.once_in(3) { self.account() } else { AccountId::ZERO };
+    fn loan_action(&mut self) -> LoanAction {
+        let account_id = if self.rng.once_in(3) { self.account() } else { AccountId::ZERO };
         let amount = self.amount();
-        let kind = self.dice.of(&ChargeKind::ALL);
-        match self.dice.below(30) {
-            0 => LoanAct::OpenLine(Box::new(self.opening())),
-            1..=6 => LoanAct::Disburse(Box::new(self.opening())),
+        let kind = self.rng.choose(&ChargeKind::ALL);
+        match self.rng.below(30) {
+            0 => LoanAction::OpenLine(Box::new(self.opening())),
+            1..=6 => LoanAction::Disburse(Box::new(self.opening())),
             7..=10 => {
-                let amount = if self.dice.once_in(3) { DUE } else { amount };
-                LoanAct::Repay {
+                let amount = if self.rng.once_in(3) { DUE } else { amount };
+                LoanAction::Repay {
                     account_id,
                     amount,
-                    in_advance: self.maybe(4, |bank| bank.dice.of(&InAdvance::ALL)),
+                    in_advance: self.maybe(4, |bank| bank.rng.choose(&InAdvance::ALL)),
                 }
             }
-            11..=12 => LoanAct::Prepay { account_id, amount },
-            13..=14 => LoanAct::Charge { kind, amount, due_on: self.date() },
-            15 => LoanAct::Waive { event_id: self.event(), forgive: None },
-            16 => LoanAct::Waive { event_id: 0, forgive: Some((kind, amount)) },
-            17..=19 => LoanAct::Reverse { event_id: self.event() },
-            20 => LoanAct::Chargeback { account_id, amount },
-            21 => LoanAct::Refund { account_id, amount },
-            22..=24 => LoanAct::Reschedule(self.reschedule()),
-            25 => LoanAct::ChargeOff,
-            26..=27 => LoanAct::WriteOff,
-            28 => LoanAct::Recover { account_id, amount },
-            _ => LoanAct::Sell { owner: 9 },
+            11..=12 => LoanAction::Prepay { account_id, amount },
+            13..=14 => LoanAction::Charge { kind, amount, due_on: self.date() },
+            15 => LoanAction::Waive { event_id: self.event(), forgive: None },
+            16 => LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) },
+            17..=19 => LoanAction::Reverse { event_id: self.event() },
+            20 => LoanAction::Chargeback { account_id, amount },
+            21 => LoanAction::Refund { account_id, amount },
+            22..=24 => LoanAction::Reschedule(self.reschedule()),
+            25 => LoanAction::ChargeOff,
+            26..=27 => LoanAction::WriteOff,
+            28 => LoanAction::Recover { account_id, amount },
+            _ => LoanAction::Sell { owner: 9 },
         }
     }
 
-    pub(super) fn loan_order(&mut self, act: LoanAct) -> LoanOrder {
-        let names_none = matches!(act, LoanAct::Reverse { .. } | LoanAct::Waive { forgive: None, .. });
-        let loan_id = if names_none && !self.dice.once_in(9) { 0 } else { self.dice.of(&LOANS) };
-        LoanOrder { id: self.id(), loan_id, effective_on: self.date(), act }
+    pub(super) fn loan_order(&mut self, loan_action: LoanAction) -> LoanOrder {
+        let omits_loan_id = matches!(loan_action, LoanAction::Reverse { .. } | LoanAction::Waive { forgive: None, .. });
+        let loan_id = if omits_loan_id && !self.rng.once_in(9) { 0 } else { self.rng.choose(&LOANS) };
+        LoanOrder { id: self.id(), loan_id, effective_on: self.date(), act: loan_action }
     }
 
-    pub(super) fn order_loans(&mut self) {
-        let count = self.dice.of(&[1, 1, 1, 3]);
+    pub(super) fn send_loan_commands(&mut self) {
+        let count = self.rng.choose(&[1, 1, 1, 3]);
         let mut orders = Vec::new();
         for _ in 0..count {
-            let act = self.act();
-            let order = self.loan_order(act);
+            let loan_action = self.loan_action();
+            let order = self.loan_order(loan_action);
             orders.push(order);
         }
         let ids: Vec<u128> = orders.iter().map(|order| order.id).collect();
         let command = LoanCommand::Orders(orders);
-        self.tell(&command);
+        self.trace(&command);
         let reply = self.apply(&Command::Loans(&command.encode()));
         let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("orders are answered") };
-        let taken = ids.iter().zip(outcomes).filter(|(_, outcome)| outcome.status == LoanStatus::Created);
-        self.events.extend(taken.map(|(id, _)| *id));
+        let accepted = ids.iter().zip(outcomes).filter(|(_, outcome)| outcome.status == LoanStatus::Created);
+        self.events.extend(accepted.map(|(id, _)| *id));
     }
 
     /// An amount of one loan that limits may meet.
-    pub(super) fn some_amount(&mut self) -> Option<Amount> {
+    pub(super) fn optional_amount(&mut self) -> Option<Amount> {
         self.maybe(3, Self::amount)
     }
 }

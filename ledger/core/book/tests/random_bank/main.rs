@@ -11,18 +11,18 @@
 mod agreements;
 mod lending;
 
-use crate::against_model::Dice;
+use crate::against_model::Rng;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    LimitChange, Prefetch, Reply, Stamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    LimitChange, Prefetch, Reply, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Day;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// How many stories a run has, unless `STORIES` says otherwise.
-const STORIES: u64 = 60;
-const COMMANDS_PER_STORY: usize = 120;
+const DEFAULT_SCENARIOS: u64 = 60;
+const COMMANDS_PER_SCENARIO: usize = 120;
 
 /// Customers, with one account in another currency, and one of the bank's.
 const ACCOUNTS: [u128; 7] = [1, 2, 7 << 64 | 1, 7 << 64 | 2, 8 << 64 | 1, 9 << 64 | 1, 9 << 64 | 2];
@@ -31,26 +31,26 @@ const PRODUCTS: [u128; 3] = [101, 102, 103];
 /// A bank in the making.
 struct Bank {
     book: Book,
-    dice: Dice,
+    rng: Rng,
     /// Ids that were sent, for whatever: others name them, or take them again.
     ids: Vec<u128>,
     /// Those of loan events that were taken.
     events: Vec<u128>,
     /// Whether each command is told as it is sent.
-    is_told: bool,
+    is_verbose: bool,
 }
 
 impl Bank {
-    fn new(seed: u64, is_told: bool) -> Self {
-        let mut dice = Dice::new(seed);
+    fn new(seed: u64, is_verbose: bool) -> Self {
+        let mut rng = Rng::new(seed);
         let mut book = Book::new();
         let newest = u64::from(Behaviour::NEWEST.get());
-        let version = if dice.once_in(3) { 1 + dice.below(newest) } else { newest };
+        let version = if rng.once_in(3) { 1 + rng.below(newest) } else { newest };
         book.behave(Behaviour::new(u16::try_from(version).unwrap()));
-        let mut bank = Self { book, dice, ids: vec![1], events: vec![1], is_told };
+        let mut bank = Self { book, rng, ids: vec![1], events: vec![1], is_verbose };
         bank.open_accounts();
         bank.fund_accounts();
-        bank.begin();
+        bank.initialize();
         bank
     }
 
@@ -58,10 +58,10 @@ impl Bank {
         let (kind, body) = command.encode();
         // As the log would: what does not decode never gets there.
         assert!(Command::decode(kind, body).is_ok(), "a generated command is well-formed: {command:?}");
-        let passed = if self.dice.once_in(5) { self.dice.below(5_000_000_000) } else { 0 };
-        let stamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + passed;
-        let reply = self.book.apply(command, Stamp::new(stamp), &Prefetch::nothing());
-        self.tell(&reply);
+        let elapsed_ns = if self.rng.once_in(5) { self.rng.below(5_000_000_000) } else { 0 };
+        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + elapsed_ns;
+        let reply = self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing());
+        self.trace(&reply);
         reply
     }
 
@@ -77,7 +77,7 @@ impl Bank {
             id: AccountId::new(id),
             ledger: LedgerCode::new(if id == ACCOUNTS[6] { 840 } else { 156 }),
             code: Code::new(1),
-            flags: if id == 1 { AccountFlags::NONE } else { self.dice.of(&flags) },
+            flags: if id == 1 { AccountFlags::NONE } else { self.rng.choose(&flags) },
             ..Account::default()
         };
         let accounts: Vec<Account> = ACCOUNTS.into_iter().map(&mut account).collect();
@@ -86,7 +86,7 @@ impl Bank {
 
     /// Everybody has something to pay with.
     fn fund_accounts(&mut self) {
-        let gift = |(id, account): (u128, u128)| Transfer {
+        let funding_transfer = |(id, account): (u128, u128)| Transfer {
             id: TransferId::new(id),
             debit_account_id: AccountId::new(1),
             credit_account_id: AccountId::new(account),
@@ -95,12 +95,12 @@ impl Bank {
             code: Code::new(1),
             ..Transfer::default()
         };
-        let gifts: Vec<Transfer> = (901..).zip(ACCOUNTS[1..6].iter().copied()).map(gift).collect();
-        self.apply(&Command::CreateTransfers(&gifts));
+        let transfers: Vec<Transfer> = (901..).zip(ACCOUNTS[1..6].iter().copied()).map(funding_transfer).collect();
+        self.apply(&Command::CreateTransfers(&transfers));
     }
 
     /// The bank has a day, and something to lend by.
-    fn begin(&mut self) {
+    fn initialize(&mut self) {
         let through = BusinessDate::new(Day::parse("2025-12-31").unwrap().number());
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
         for _ in 0..3 {
@@ -110,19 +110,19 @@ impl Bank {
     }
 
     fn account(&mut self) -> AccountId {
-        if self.dice.once_in(50) {
-            return AccountId::new(self.dice.of(&[0, 99, u128::MAX]));
+        if self.rng.once_in(50) {
+            return AccountId::new(self.rng.choose(&[0, 99, u128::MAX]));
         }
-        AccountId::new(self.dice.of(&ACCOUNTS))
+        AccountId::new(self.rng.choose(&ACCOUNTS))
     }
 
     fn product(&mut self) -> u128 {
-        if self.dice.once_in(50) { 999 } else { self.dice.of(&PRODUCTS) }
+        if self.rng.once_in(50) { 999 } else { self.rng.choose(&PRODUCTS) }
     }
 
     /// Mostly a new id; now and then one that something else has.
     fn id(&mut self) -> u128 {
-        if self.dice.once_in(12) {
+        if self.rng.once_in(12) {
             return self.known_id();
         }
         let id = u128::try_from(self.ids.len()).unwrap() + 1_000;
@@ -132,18 +132,18 @@ impl Bank {
 
     fn known_id(&mut self) -> u128 {
         let recent = self.ids.len().saturating_sub(12);
-        self.dice.of(&self.ids[recent..])
+        self.rng.choose(&self.ids[recent..])
     }
 
     /// An event of a loan, as what waives and reverses names one.
     fn event(&mut self) -> u128 {
-        if self.dice.once_in(12) { self.known_id() } else { self.dice.of(&self.events) }
+        if self.rng.once_in(12) { self.known_id() } else { self.rng.choose(&self.events) }
     }
 
     fn amount(&mut self) -> Amount {
-        let any = u128::from(1 + self.dice.below(200_000));
+        let random = u128::from(1 + self.rng.below(200_000));
         let large = 1_000_000_000_000_000_000;
-        Amount::new(self.dice.of(&[any, any, any, any, any, any, 1, 7, 100, 5_000, 100_000, 0, large]))
+        Amount::new(self.rng.choose(&[random, random, random, random, random, random, 1, 7, 100, 5_000, 100_000, 0, large]))
     }
 
     /// The bank's day, or one before it; seldom another.
@@ -151,21 +151,21 @@ impl Bank {
         let first = Day::parse("2026-01-01").unwrap();
         let today =
             self.book.loans().business_date().and_then(|day| Day::from_number(day.get())).unwrap_or(first);
-        let days = i64::try_from(self.dice.below(200)).unwrap();
-        let near = i64::try_from(self.dice.below(12)).unwrap();
-        let away = self.dice.of(&[0, 0, -near, -near, -days, -days, 1, days]);
-        today.plus_days(away).unwrap_or(today)
+        let days = i64::try_from(self.rng.below(200)).unwrap();
+        let few_days = i64::try_from(self.rng.below(12)).unwrap();
+        let offset = self.rng.choose(&[0, 0, -few_days, -few_days, -days, -days, 1, days]);
+        today.plus_days(offset).unwrap_or(today)
     }
 
     fn date(&mut self) -> BusinessDate {
-        if self.dice.once_in(3) { BusinessDate::default() } else { BusinessDate::new(self.day().number()) }
+        if self.rng.once_in(3) { BusinessDate::default() } else { BusinessDate::new(self.day().number()) }
     }
 
     /// One random command.
     fn step(&mut self) {
-        match self.dice.below(20) {
+        match self.rng.below(20) {
             0 => self.put_product(),
-            1..=8 => self.order_loans(),
+            1..=8 => self.send_loan_commands(),
             9..=10 => self.close_days(),
             11..=14 => self.pay(),
             15 => self.set_limit(),
@@ -175,17 +175,17 @@ impl Bank {
     }
 
     fn close_days(&mut self) {
-        let days = self.dice.of(&[1, 1, 2, 7, 31, 45, 100]);
+        let days = self.rng.choose(&[1, 1, 2, 7, 31, 45, 100]);
         let today = self.book.loans().business_date().and_then(|day| Day::from_number(day.get()));
         let Some(through) = today.and_then(|day| day.plus_days(days - 1)) else { return };
-        let loans_max = self.dice.of(&[0, 0, 1, 2]);
+        let loans_max = self.rng.choose(&[0, 0, 1, 2]);
         let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max };
-        self.tell(&command);
+        self.trace(&command);
         let body = command.encode();
         // What is left over is closed by the next one, with other commands between its chunks.
-        let chunks = self.dice.of(&[1, 3, 200]);
+        let chunks = self.rng.choose(&[1, 3, 200]);
         let is_done = |reply| matches!(reply, Reply::Loans(LoanReply::DayEnd(reply)) if reply.is_done);
-        let _whether_all_are_closed = (0..chunks).any(|_| is_done(self.apply(&Command::Loans(&body))));
+        let _is_complete = (0..chunks).any(|_| is_done(self.apply(&Command::Loans(&body))));
     }
 
     fn pay(&mut self) {
@@ -199,60 +199,60 @@ impl Bank {
             TransferFlags::VOID_PENDING_TRANSFER,
             TransferFlags::BALANCING_DEBIT,
         ];
-        let flags = self.dice.of(&kinds);
-        let ends = flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+        let flags = self.rng.choose(&kinds);
+        let resolves_pending = flags.contains(TransferFlags::POST_PENDING_TRANSFER)
             || flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let transfer = Transfer {
             id: TransferId::new(self.id()),
-            debit_account_id: if ends { AccountId::ZERO } else { self.account() },
-            credit_account_id: if ends { AccountId::ZERO } else { self.account() },
-            amount: if ends { Amount::ZERO } else { self.amount() },
-            pending_id: TransferId::new(if ends { self.known_id() } else { 0 }),
+            debit_account_id: if resolves_pending { AccountId::ZERO } else { self.account() },
+            credit_account_id: if resolves_pending { AccountId::ZERO } else { self.account() },
+            amount: if resolves_pending { Amount::ZERO } else { self.amount() },
+            pending_id: TransferId::new(if resolves_pending { self.known_id() } else { 0 }),
             timeout: TimeoutSeconds::new(if flags == TransferFlags::PENDING {
-                self.dice.of(&[0, 1, 3])
+                self.rng.choose(&[0, 1, 3])
             } else {
                 0
             }),
-            ledger: LedgerCode::new(if ends { 0 } else { 156 }),
-            code: Code::new(u16::from(!ends)),
+            ledger: LedgerCode::new(if resolves_pending { 0 } else { 156 }),
+            code: Code::new(u16::from(!resolves_pending)),
             flags,
             ..Transfer::default()
         };
-        self.tell(&transfer);
+        self.trace(&transfer);
         self.apply(&Command::CreateTransfers(&[transfer]));
     }
 
     fn set_limit(&mut self) {
         let change = LimitChange { account_id: self.account(), limit: self.amount() };
-        self.tell(&change);
+        self.trace(&change);
         self.apply(&Command::SetLimits(&[change]));
     }
 
-    fn tell(&self, what: &impl std::fmt::Debug) {
-        if self.is_told {
-            println!("{what:?}");
+    fn trace(&self, value: &impl std::fmt::Debug) {
+        if self.is_verbose {
+            println!("{value:?}");
         }
     }
 }
 
-fn story(seed: u64, is_told: bool) {
-    let mut bank = Bank::new(seed, is_told);
-    for _ in 0..COMMANDS_PER_STORY {
+fn run_scenario(seed: u64, is_verbose: bool) {
+    let mut bank = Bank::new(seed, is_verbose);
+    for _ in 0..COMMANDS_PER_SCENARIO {
         bank.step();
     }
 }
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().unwrap())
 }
 
 #[test]
-fn nothing_that_can_be_sent_fails_an_assertion() {
-    if let Some(seed) = number("SEED") {
-        return story(seed, true);
+fn no_client_command_fails_an_assertion() {
+    if let Some(seed) = env_number("SEED") {
+        return run_scenario(seed, true);
     }
-    let stories = number("STORIES").unwrap_or(STORIES);
-    let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| story(*seed, false))).is_err();
-    let failed: Vec<u64> = (0..stories).filter(fails).collect();
+    let scenarios = env_number("STORIES").unwrap_or(DEFAULT_SCENARIOS);
+    let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| run_scenario(*seed, false))).is_err();
+    let failed: Vec<u64> = (0..scenarios).filter(fails).collect();
     assert_eq!(failed, [0; 0], "run each alone with SEED=...");
 }

@@ -5,19 +5,19 @@
 
 use crate::common;
 
-use common::{Pages, loans_of};
-use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
+use common::{Pages, loan_state_bytes};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
-use fen_book::loan::product::{Band, Product, StatedTerms};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Band, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply,
-    Stamp, Transfer, TransferId,
+    Timestamp, Transfer, TransferId,
 };
 use fen_terms::{Amortisation, Day, Percent, Period, PeriodUnit, Rate, RoundingMode};
 
@@ -39,7 +39,7 @@ pub(crate) fn microloan() -> Product {
     Product {
         id: MICROLOAN,
         ledger: CNY,
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualPrincipal),
             rounding: Some(fen_terms::Rounding {
@@ -47,7 +47,7 @@ pub(crate) fn microloan() -> Product {
                 to: fen_terms::Money::new(1),
                 instalment_to: None,
             }),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         amount: Band { min: Some(Money::new(50_000)), max: Some(Money::new(30_000_000)) },
         penalty_multiple: Some(percent("1.5")),
@@ -78,7 +78,7 @@ impl World {
         let cash = Account { id: CASH, ledger: CNY, code: Code::new(1), ..Account::default() };
         let accounts: Vec<Account> = accounts.into_iter().chain([cash]).collect();
         world.clock += 3;
-        world.book.apply(&Command::CreateAccounts(&accounts), Stamp::new(world.clock), &Prefetch::nothing());
+        world.book.apply(&Command::CreateAccounts(&accounts), Timestamp::new(world.clock), &Prefetch::nothing());
         assert_eq!(world.put(product), ProductStatus::Created);
         world
     }
@@ -88,26 +88,26 @@ impl World {
         assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands go there and back");
         let command = Command::Loans(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
-        let Reply::Loans(reply) = self.book.apply(&command, Stamp::new(self.clock), &Prefetch::nothing())
+        let Reply::Loans(reply) = self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
         else {
             panic!("a loan command has a loan reply")
         };
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loans_of(&restored), loans_of(&self.book), "a checkpoint holds all there is");
+        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint holds all there is");
         assert_eq!(restored.loans().audit(restored.accounts()), Vec::<String>::new());
         reply
     }
 
     /// Agrees on something with Anna.
-    pub(crate) fn agree(&mut self, act: AgreementAct) {
-        let order = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act };
-        let body = AgreementCommand::Orders(vec![order]).encode();
+    pub(crate) fn apply_agreement(&mut self, apply_action: AgreementAction) {
+        let submit = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
+        let body = AgreementCommand::Orders(vec![submit]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
         let Reply::Agreements(outcomes) =
-            self.book.apply(&command, Stamp::new(self.clock), &Prefetch::nothing())
+            self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
         else {
             panic!("agreements are answered as such")
         };
@@ -120,24 +120,24 @@ impl World {
         outcome.status
     }
 
-    pub(crate) fn order(&mut self, order: LoanOrder) -> LoanStatus {
-        let reply = self.run(&LoanCommand::Orders(vec![order]));
+    pub(crate) fn submit(&mut self, submit: LoanOrder) -> LoanStatus {
+        let reply = self.run(&LoanCommand::Orders(vec![submit]));
         let LoanReply::Orders(outcomes) = reply else { panic!("orders are answered: {reply:?}") };
         outcomes[0].status
     }
 
-    pub(crate) fn act(&mut self, on: &str, act: LoanAct) -> LoanStatus {
+    pub(crate) fn apply_action(&mut self, on: &str, apply_action: LoanAction) -> LoanStatus {
         self.next_id += 1;
-        self.order(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act })
+        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: apply_action })
     }
 
     pub(crate) fn lend(&mut self, on: &str, amount: u128) -> LoanStatus {
-        self.act(on, LoanAct::Disburse(Box::new(opening(amount))))
+        self.apply_action(on, LoanAction::Disburse(Box::new(opening(amount))))
     }
 
     pub(crate) fn repay(&mut self, on: &str, amount: u128) -> LoanStatus {
         let amount = Amount::new(amount);
-        self.act(on, LoanAct::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
+        self.apply_action(on, LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
     }
 
     pub(crate) fn day_end(&mut self, through: &str) -> LoanStatus {
@@ -151,7 +151,7 @@ impl World {
     }
 
     /// Gives Anna money that the loan did not bring, from the bank's cash.
-    pub(crate) fn book_money(&mut self, amount: u128) {
+    pub(crate) fn fund_anna(&mut self, amount: u128) {
         self.next_id += 1;
         let transfer = Transfer {
             id: TransferId::new(self.next_id),
@@ -164,7 +164,7 @@ impl World {
         };
         self.clock += 1;
         let command = [transfer];
-        self.book.apply(&Command::CreateTransfers(&command), Stamp::new(self.clock), &Prefetch::nothing());
+        self.book.apply(&Command::CreateTransfers(&command), Timestamp::new(self.clock), &Prefetch::nothing());
     }
 
     /// The loan as a look-up shows it.
@@ -172,14 +172,14 @@ impl World {
         self.book.loans().view(1, self.book.accounts()).unwrap()
     }
 
-    pub(crate) fn held(&self, id: AccountId) -> i128 {
+    pub(crate) fn debit_balance(&self, id: AccountId) -> i128 {
         let account = self.book.account(id).unwrap();
         i128::try_from(account.debits_posted.get()).unwrap()
             - i128::try_from(account.credits_posted.get()).unwrap()
     }
 
-    pub(crate) fn control(&self, role: Role) -> i128 {
-        self.held(control_account(MICROLOAN, role))
+    pub(crate) fn control_balance(&self, role: Role) -> i128 {
+        self.debit_balance(control_account(MICROLOAN, role))
     }
 }
 
@@ -188,10 +188,10 @@ pub(crate) fn opening(amount: u128) -> Opening {
         product_id: MICROLOAN,
         account_id: ANNA,
         amount: Amount::new(amount),
-        terms: StatedTerms {
+        terms: SpecifiedTerms {
             rate: Some(Rate::daily(percent("0.05"))),
             periods: Some(5),
-            ..StatedTerms::default()
+            ..SpecifiedTerms::default()
         },
         ..Opening::default()
     }

@@ -1,7 +1,7 @@
 //! The first lines: what the trees ask for, and what their sum means.
 
 use super::lines::{NamedFields, NumberedLines};
-use crate::fault::FileFault;
+use crate::error::FileError;
 use crate::forest::Output;
 use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
 use crate::value::{FeatureValue, Points, double};
@@ -18,31 +18,31 @@ pub(super) struct LightGbmHeader<'t> {
 }
 
 impl<'t> LightGbmHeader<'t> {
-    pub(super) fn read(lines: &mut NumberedLines<'t>) -> Result<Self, FileFault> {
+    pub(super) fn read(lines: &mut NumberedLines<'t>) -> Result<Self, FileError> {
         let fields = lines.fields();
         lines.skip_empty();
         let version = fields.get("version").map_or("", |line| line.text);
         if !matches!(version, "v2" | "v3" | "v4") {
-            let what = if version.is_empty() {
+            let message = if version.is_empty() {
                 "is missing: the model was saved by a LightGBM before 2.0.12; train it with a newer one"
                     .to_owned()
             } else {
-                format!("'{}' is not known; v2, v3 and v4 are read", super::short(version))
+                format!("'{}' is not known; v2, v3 and v4 are read", super::excerpt(version))
             };
-            return Err(FileFault::field("version", what));
+            return Err(FileError::field("version", message));
         }
         for name in ["num_class", "num_tree_per_iteration"] {
             if fields.get(name).is_some_and(|line| line.text != "1") {
-                let line = fields.must(name)?;
-                let what = "only models with one score are read, not those of several classes";
-                return Err(FileFault::at(line.number, name, what));
+                let line = fields.required(name)?;
+                let message = "only models with one score are read, not those of several classes";
+                return Err(FileError::at(line.number, name, message));
             }
         }
         let is_mean = fields.get("average_output").is_some();
         if is_mean && version == "v2" {
-            let what = "random forests of format v2 mean two different things, by the release that saved them; \
+            let message = "random forests of format v2 mean two different things, by the release that saved them; \
                         train it with LightGBM 2.3 or newer";
-            return Err(FileFault::field("average_output", what));
+            return Err(FileError::field("average_output", message));
         }
         let output = output(&fields)?;
         let trees = fields.get("tree_sizes").map(|line| line.text.split_whitespace().count());
@@ -50,19 +50,19 @@ impl<'t> LightGbmHeader<'t> {
     }
 
     /// The features in their order, with what was seen of each in training.
-    pub(super) fn features(&self) -> Result<Vec<Feature>, FileFault> {
-        let names = self.fields.must("feature_names")?;
-        let infos = self.fields.must("feature_infos")?;
-        let count = self.fields.whole("max_feature_idx")?.saturating_add(1);
+    pub(super) fn features(&self) -> Result<Vec<Feature>, FileError> {
+        let names = self.fields.required("feature_names")?;
+        let infos = self.fields.required("feature_infos")?;
+        let count = self.fields.integer("max_feature_idx")?.saturating_add(1);
         if count > FEATURES_MAX {
-            let what = format!("the model has {count} features; at most {FEATURES_MAX} are read");
-            return Err(FileFault::at(names.number, "feature_names", what));
+            let message = format!("the model has {count} features; at most {FEATURES_MAX} are read");
+            return Err(FileError::at(names.number, "feature_names", message));
         }
         for (field, line) in [("feature_names", names), ("feature_infos", infos)] {
             let found = line.text.split(' ').filter(|text| !text.is_empty()).count();
             if found != count {
-                let what = format!("has {found} entries, not {count}; the file is cut off or changed");
-                return Err(FileFault::at(line.number, field, what));
+                let message = format!("has {found} entries, not {count}; the file is cut off or changed");
+                return Err(FileError::at(line.number, field, message));
             }
         }
         let mut seen = HashSet::new();
@@ -70,7 +70,7 @@ impl<'t> LightGbmHeader<'t> {
         let mut features = Vec::with_capacity(count);
         for (name, info) in entries(names.text).zip(entries(infos.text)) {
             if !seen.insert(name) {
-                return Err(FileFault::at(
+                return Err(FileError::at(
                     names.number,
                     "feature_names",
                     format!("'{name}' stands there twice"),
@@ -79,7 +79,7 @@ impl<'t> LightGbmHeader<'t> {
             let range = range(info);
             let is_code = !info.starts_with('[') && info != "none";
             let kind = if is_code { FeatureKind::Code } else { FeatureKind::Number };
-            features.push(Feature { name: name.to_owned(), kind, seen: range, may_be_missing: true });
+            features.push(Feature { name: name.to_owned(), kind, training_range: range, may_be_missing: true });
         }
         Ok(features)
     }
@@ -91,26 +91,26 @@ fn range(info: &str) -> Option<(FeatureValue, FeatureValue)> {
     Some((FeatureValue::parse(low).ok()?, FeatureValue::parse(high).ok()?))
 }
 
-fn output(fields: &NamedFields) -> Result<Output, FileFault> {
+fn output(fields: &NamedFields) -> Result<Output, FileError> {
     let Some(line) = fields.get("objective") else { return Ok(Output::Sum) };
-    let mut words = line.text.split(' ').filter(|word| !word.is_empty());
-    let name = words.next().unwrap_or_default();
-    let refused = |what: String| Err(FileFault::at(line.number, "objective", what));
+    let mut tokens = line.text.split(' ').filter(|token| !token.is_empty());
+    let name = tokens.next().unwrap_or_default();
+    let reject = |message: String| Err(FileError::at(line.number, "objective", message));
     match name {
         "binary" => {
-            let steepness = words.find_map(|word| word.strip_prefix("sigmoid:")).unwrap_or("1");
-            match double(steepness).ok().and_then(Points::of) {
+            let steepness = tokens.find_map(|token| token.strip_prefix("sigmoid:")).unwrap_or("1");
+            match double(steepness).ok().and_then(Points::from_f64) {
                 Some(steepness) if steepness > Points::ZERO => Ok(Output::Probability(steepness)),
-                Some(_) | None => refused(format!("sigmoid '{steepness}' is out of range")),
+                Some(_) | None => reject(format!("sigmoid '{steepness}' is out of range")),
             }
         }
         "cross_entropy" | "xentropy" => Ok(Output::Probability(Points::ONE)),
         "" | "custom" | "none" => Ok(Output::Sum),
         // With "sqrt" behind it, the sum is squared.
-        "regression" | "regression_l1" if words.next().is_none() => Ok(Output::Sum),
-        _ => refused(format!(
+        "regression" | "regression_l1" if tokens.next().is_none() => Ok(Output::Sum),
+        _ => reject(format!(
             "'{}' is not read; binary, cross_entropy and regression are, or an objective of one's own",
-            super::short(line.text)
+            super::excerpt(line.text)
         )),
     }
 }

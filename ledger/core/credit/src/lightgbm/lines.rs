@@ -1,6 +1,6 @@
 //! The lines of a file, with their numbers.
 
-use crate::fault::FileFault;
+use crate::error::FileError;
 use std::collections::HashMap;
 use std::str::Lines as Texts;
 
@@ -76,9 +76,9 @@ impl<'t> NamedFields<'t> {
     }
 
     /// A field that must be there.
-    pub(super) fn must(&self, name: &str) -> Result<NumberedLine<'t>, FileFault> {
+    pub(super) fn required(&self, name: &str) -> Result<NumberedLine<'t>, FileError> {
         self.get(name).ok_or_else(|| {
-            FileFault::at(
+            FileError::at(
                 self.first,
                 name,
                 "is missing; the file is cut off, or no model that LightGBM saved",
@@ -87,9 +87,9 @@ impl<'t> NamedFields<'t> {
     }
 
     /// A whole number.
-    pub(super) fn whole(&self, name: &str) -> Result<usize, FileFault> {
-        let line = self.must(name)?;
-        line.text.parse().map_err(|_| wrong(line, name, line.text))
+    pub(super) fn integer(&self, name: &str) -> Result<usize, FileError> {
+        let line = self.required(name)?;
+        line.text.parse().map_err(|_| invalid_number(line, name, line.text))
     }
 
     /// So many numbers, each read by `read`; a list of another length is one that was cut off.
@@ -98,22 +98,22 @@ impl<'t> NamedFields<'t> {
         name: &str,
         count: usize,
         read: impl Fn(&str) -> Option<T>,
-    ) -> Result<Vec<T>, FileFault> {
-        let line = self.must(name)?;
-        let items: Result<Vec<T>, FileFault> = line
+    ) -> Result<Vec<T>, FileError> {
+        let line = self.required(name)?;
+        let items: Result<Vec<T>, FileError> = line
             .text
             .split_whitespace()
-            .map(|item| read(item).ok_or_else(|| wrong(line, name, item)))
+            .map(|item| read(item).ok_or_else(|| invalid_number(line, name, item)))
             .collect();
         let items = items?;
         if items.len() != count {
-            let what = format!("has {} values, not {count}; the file is cut off or changed", items.len());
-            return Err(FileFault::at(line.number, name, what));
+            let message = format!("has {} values, not {count}; the file is cut off or changed", items.len());
+            return Err(FileError::at(line.number, name, message));
         }
         Ok(items)
     }
 }
 
-fn wrong(line: NumberedLine, name: &str, text: &str) -> FileFault {
-    FileFault::at(line.number, name, format!("'{}' is not a number that may stand here", super::short(text)))
+fn invalid_number(line: NumberedLine, name: &str, text: &str) -> FileError {
+    FileError::at(line.number, name, format!("'{}' is not a number that may stand here", super::excerpt(text)))
 }

@@ -1,8 +1,8 @@
 //! One tree: its lists of splits and leaves become nodes with steps.
 
 use super::lines::{NamedFields, NumberedLines};
-use crate::fault::FileFault;
-use crate::forest::{Child, Forest, NODES_MAX, SplitQuestion};
+use crate::error::FileError;
+use crate::forest::{Child, Forest, NODES_MAX, SplitCondition};
 use crate::value::{FeatureValue, Points, double};
 
 const IS_CATEGORICAL: u8 = 1;
@@ -12,11 +12,11 @@ const DEFAULT_LEFT: u8 = 2;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum MissingRule {
     /// It is taken for zero.
-    IsZero,
+    AsZero,
     /// It goes the default way, and so does zero.
-    AndZero,
+    DefaultWithZero,
     /// It goes the default way.
-    Alone,
+    DefaultOnly,
 }
 
 /// The splits of a tree, as the file lists them.
@@ -33,21 +33,21 @@ struct Splits {
 pub(super) fn read(
     lines: &mut NumberedLines,
     forest: &mut Forest,
-    uses: &mut [Option<bool>],
-) -> Result<(), FileFault> {
+    categorical_use: &mut [Option<bool>],
+) -> Result<(), FileError> {
     let Some(title) = lines.next() else { return Ok(()) };
     let fields = lines.fields();
-    let leaves = fields.whole("num_leaves")?;
+    let leaves = fields.integer("num_leaves")?;
     if fields.get("is_linear").is_some_and(|line| line.text != "0") {
-        return Err(FileFault::at(title.number, "is_linear", "trees with linear leaves are not read"));
+        return Err(FileError::at(title.number, "is_linear", "trees with linear leaves are not read"));
     }
     if leaves == 0 || forest.size().saturating_add(leaves) > NODES_MAX {
-        let what = format!("the trees have no leaves, or more than {NODES_MAX} in all");
-        return Err(FileFault::at(title.number, "num_leaves", what));
+        let message = format!("the trees have no leaves, or more than {NODES_MAX} in all");
+        return Err(FileError::at(title.number, "num_leaves", message));
     }
-    let values = fields.list("leaf_value", leaves, |text| double(text).ok().and_then(Points::of))?;
+    let values = fields.list("leaf_value", leaves, |text| double(text).ok().and_then(Points::from_f64))?;
     if leaves == 1 {
-        forest.raise(values[0]);
+        forest.add_to_base(values[0]);
         return Ok(());
     }
     let weights = match fields.get("leaf_count") {
@@ -55,33 +55,33 @@ pub(super) fn read(
         None => vec![1; leaves],
     };
     let splits = Splits::read(&fields, leaves)?;
-    let places = splits.places(title.number)?;
+    let resolved = splits.resolve_children(title.number)?;
     let means = splits.means(&values, &weights);
-    forest.raise(means[0]);
+    forest.add_to_base(means[0]);
     let root = forest.size();
     forest.begin_tree();
-    for (at, mean) in means.iter().enumerate() {
-        let feature = splits.features[at];
-        let is_category = splits.decisions[at] & IS_CATEGORICAL != 0;
-        let used = uses.get_mut(usize::from(feature)).ok_or_else(|| {
-            FileFault::at(title.number, "split_feature", format!("there is no feature {feature}"))
+    for (split, mean) in means.iter().enumerate() {
+        let feature = splits.features[split];
+        let is_category = splits.decisions[split] & IS_CATEGORICAL != 0;
+        let used = categorical_use.get_mut(usize::from(feature)).ok_or_else(|| {
+            FileError::at(title.number, "split_feature", format!("there is no feature {feature}"))
         })?;
         if used.is_some_and(|used| used != is_category) {
-            let what = format!("feature {feature} is a category in one split and a number in another");
-            return Err(FileFault::at(title.number, "decision_type", what));
+            let message = format!("feature {feature} is a category in one split and a number in another");
+            return Err(FileError::at(title.number, "decision_type", message));
         }
         *used = Some(is_category);
-        let question = splits.question(at, forest, title.number)?;
+        let condition = splits.condition(split, forest, title.number)?;
         let children = [0, 1].map(|side: usize| {
-            let (child, value) = match places[side][at] {
-                SplitChild::Split(place) => {
-                    (Child::Node(u32::try_from(root + place).unwrap_or(u32::MAX)), means[place])
+            let (child, value) = match resolved[side][split] {
+                SplitChild::Split(index) => {
+                    (Child::Node(u32::try_from(root + index).unwrap_or(u32::MAX)), means[index])
                 }
-                SplitChild::Leaf(place) => (Child::Leaf, values[place]),
+                SplitChild::Leaf(index) => (Child::Leaf, values[index]),
             };
             (child, Points::new(value.get() - mean.get()))
         });
-        forest.push(feature, question, children);
+        forest.push(feature, condition, children);
     }
     Ok(())
 }
@@ -96,14 +96,14 @@ enum SplitChild {
 impl SplitChild {
     fn of(child: i32) -> Option<Self> {
         match usize::try_from(child) {
-            Ok(place) => Some(Self::Split(place)),
+            Ok(index) => Some(Self::Split(index)),
             Err(_) => usize::try_from(-1 - i64::from(child)).ok().map(Self::Leaf),
         }
     }
 }
 
 impl Splits {
-    fn read(fields: &NamedFields, leaves: usize) -> Result<Self, FileFault> {
+    fn read(fields: &NamedFields, leaves: usize) -> Result<Self, FileError> {
         let splits = leaves - 1;
         let children = |name| fields.list(name, splits, |text| text.parse().ok());
         Ok(Self {
@@ -117,33 +117,33 @@ impl Splits {
 
     /// Where every child stands. Each split but the first and each leaf is the child of one split before it, so that what is read
     /// is a tree.
-    fn places(&self, line: usize) -> Result<[Vec<SplitChild>; 2], FileFault> {
+    fn resolve_children(&self, line: usize) -> Result<[Vec<SplitChild>; 2], FileError> {
         let splits = self.features.len();
         let (mut split_taken, mut leaf_taken) = (vec![false; splits], vec![false; splits + 1]);
-        let mut places = [Vec::with_capacity(splits), Vec::with_capacity(splits)];
-        for at in 0..splits {
+        let mut resolve_children = [Vec::with_capacity(splits), Vec::with_capacity(splits)];
+        for split in 0..splits {
             for (side, name) in ["left_child", "right_child"].into_iter().enumerate() {
-                let child = self.children[side][at];
-                let place = SplitChild::of(child);
-                let taken = match place {
-                    Some(SplitChild::Split(place)) if place > at => split_taken.get_mut(place),
-                    Some(SplitChild::Leaf(place)) => leaf_taken.get_mut(place),
+                let child = self.children[side][split];
+                let index = SplitChild::of(child);
+                let taken = match index {
+                    Some(SplitChild::Split(index)) if index > split => split_taken.get_mut(index),
+                    Some(SplitChild::Leaf(index)) => leaf_taken.get_mut(index),
                     Some(SplitChild::Split(_)) | None => None,
                 };
-                match (place, taken) {
-                    (Some(place), Some(taken)) if !*taken => {
+                match (index, taken) {
+                    (Some(index), Some(taken)) if !*taken => {
                         *taken = true;
-                        places[side].push(place);
+                        resolve_children[side].push(index);
                     }
                     (_, _) => {
-                        let what =
-                            format!("'{child}' at split {at} does not make a tree; the file was changed");
-                        return Err(FileFault::at(line, name, what));
+                        let message =
+                            format!("'{child}' at split {split} does not make a tree; the file was changed");
+                        return Err(FileError::at(line, name, message));
                     }
                 }
             }
         }
-        Ok(places)
+        Ok(resolve_children)
     }
 
     /// What an average case of the training gets at each split: the mean of the leaves below it, by the cases in each.
@@ -151,47 +151,47 @@ impl Splits {
         let is_weighted = weights.iter().any(|weight| *weight > 0);
         let weight = |leaf: usize| if is_weighted { i128::from(weights[leaf]) } else { 1 };
         let mut sums = vec![(0_i128, 0_i128); self.features.len()];
-        for at in (0..sums.len()).rev() {
-            let parts = [0, 1].map(|side: usize| match SplitChild::of(self.children[side][at]) {
-                Some(SplitChild::Split(place)) => sums[place],
-                Some(SplitChild::Leaf(place)) => {
-                    (i128::from(values[place].get()) * weight(place), weight(place))
+        for split in (0..sums.len()).rev() {
+            let parts = [0, 1].map(|side: usize| match SplitChild::of(self.children[side][split]) {
+                Some(SplitChild::Split(index)) => sums[index],
+                Some(SplitChild::Leaf(index)) => {
+                    (i128::from(values[index].get()) * weight(index), weight(index))
                 }
                 None => (0, 0),
             });
-            sums[at] = (parts[0].0 + parts[1].0, parts[0].1 + parts[1].1);
+            sums[split] = (parts[0].0 + parts[1].0, parts[0].1 + parts[1].1);
         }
         let mean = |(sum, weight): &(i128, i128)| i64::try_from(sum / (*weight).max(1)).unwrap_or_default();
         sums.iter().map(|sum| Points::new(mean(sum))).collect()
     }
 
-    fn question(&self, at: usize, forest: &mut Forest, line: usize) -> Result<SplitQuestion, FileFault> {
-        let (decision, threshold) = (self.decisions[at], FeatureValue::ordered(self.thresholds[at]));
+    fn condition(&self, split: usize, forest: &mut Forest, line: usize) -> Result<SplitCondition, FileError> {
+        let (decision, threshold) = (self.decisions[split], FeatureValue::ordered(self.thresholds[split]));
         if decision & IS_CATEGORICAL != 0 {
             let set = threshold.code().and_then(|code| self.categories.get(usize::try_from(code).ok()?));
             let Some(set) = set else {
-                let what = format!("split {at} asks for categories that are not there");
-                return Err(FileFault::at(line, "cat_boundaries", what));
+                let message = format!("split {split} asks for categories that are not there");
+                return Err(FileError::at(line, "cat_boundaries", message));
             };
-            return Ok(forest.keep_categories(set));
+            return Ok(forest.store_categories(set));
         }
         let rule = match decision >> 2 & 3 {
-            0 => MissingRule::IsZero,
-            1 => MissingRule::AndZero,
-            2 => MissingRule::Alone,
+            0 => MissingRule::AsZero,
+            1 => MissingRule::DefaultWithZero,
+            2 => MissingRule::DefaultOnly,
             _ => {
-                let what = format!("'{decision}' is not known");
-                return Err(FileFault::at(line, "decision_type", what));
+                let message = format!("'{decision}' is not known");
+                return Err(FileError::at(line, "decision_type", message));
             }
         };
         let default_left = decision & DEFAULT_LEFT != 0;
-        let zero_by_size = FeatureValue::ZERO <= threshold;
+        let zero_is_left = FeatureValue::ZERO <= threshold;
         let (missing_left, zero_left) = match rule {
-            MissingRule::IsZero => (zero_by_size, zero_by_size),
-            MissingRule::AndZero => (default_left, default_left),
-            MissingRule::Alone => (default_left, zero_by_size),
+            MissingRule::AsZero => (zero_is_left, zero_is_left),
+            MissingRule::DefaultWithZero => (default_left, default_left),
+            MissingRule::DefaultOnly => (default_left, zero_is_left),
         };
-        Ok(SplitQuestion::AtMost { threshold: threshold.key(), missing_left, zero_left })
+        Ok(SplitCondition::AtMost { threshold: threshold.key(), missing_left, zero_left })
     }
 }
 
@@ -205,8 +205,8 @@ fn threshold(text: &str) -> Option<f64> {
 }
 
 /// The sets of categories, each as words of 32 bits.
-fn categories(fields: &NamedFields) -> Result<Vec<Vec<u32>>, FileFault> {
-    let count = fields.whole("num_cat")?;
+fn categories(fields: &NamedFields) -> Result<Vec<Vec<u32>>, FileError> {
+    let count = fields.integer("num_cat")?;
     if count == 0 {
         return Ok(Vec::new());
     }
@@ -216,6 +216,6 @@ fn categories(fields: &NamedFields) -> Result<Vec<Vec<u32>>, FileFault> {
     let sets = boundaries.windows(2).map(|ends| words.get(ends[0]..ends[1]).map(<[u32]>::to_vec));
     sets.collect::<Option<_>>().ok_or_else(|| {
         let line = fields.get("cat_boundaries").map_or(0, |line| line.number);
-        FileFault::at(line, "cat_boundaries", "do not rise")
+        FileError::at(line, "cat_boundaries", "do not rise")
     })
 }

@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses its part")]
 
-use fen_credit::{FeatureReader, Given, Model, Schema, Scorer, Scratch};
+use fen_credit::{FeatureReader, FeatureInput, Model, Schema, Scorer, Scratch};
 use std::path::PathBuf;
 
 /// The features of the models with named categories.
@@ -10,7 +10,7 @@ pub(crate) const NAMED: [&str; 7] =
     ["income", "months_employed", "debt", "region", "age", "branch", "is_known"];
 
 /// A folder of this crate.
-pub(crate) fn folder(name: &str) -> PathBuf {
+pub(crate) fn crate_dir(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn cells(line: &str) -> Vec<String> {
 }
 
 /// Each row's score as it is, and as the last column says it should be.
-pub(crate) fn scored(model: &Model, table: &str) -> Vec<(f64, f64)> {
+pub(crate) fn score_rows(model: &Model, table: &str) -> Vec<(f64, f64)> {
     let schema = Schema::of([model.features()]).unwrap();
     let scorer = Scorer::new(model.clone(), &schema).unwrap();
     let (mut reader, mut scratch) = (FeatureReader::new(&schema), Scratch::default());
@@ -37,14 +37,14 @@ pub(crate) fn scored(model: &Model, table: &str) -> Vec<(f64, f64)> {
     let row = |line: &str| {
         let cells = cells(line);
         for (name, cell) in names.iter().zip(&cells).filter(|(name, _)| *name != "score") {
-            let given = match cell.as_str() {
-                "" => Given::Missing,
-                "True" | "False" => Given::Boolean(cell == "True"),
-                text => Given::Text(text),
+            let input = match cell.as_str() {
+                "" => FeatureInput::Missing,
+                "True" | "False" => FeatureInput::Boolean(cell == "True"),
+                text => FeatureInput::Text(text),
             };
-            reader.put(name, given);
+            reader.put(name, input);
         }
-        let features = reader.finish().unwrap_or_else(|faults| panic!("{line}: {}", faults[0]));
+        let features = reader.finish().unwrap_or_else(|errors| panic!("{line}: {}", errors[0]));
         let score = scorer.score(&features, &mut scratch);
         (score.to_string().parse().unwrap(), cells.last().unwrap().parse().unwrap())
     };

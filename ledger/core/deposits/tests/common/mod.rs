@@ -55,21 +55,21 @@ pub fn deposit(movements: &[(&str, &str)], opened_on: &str, through: &str, terms
 }
 
 /// What a deposit earned that was opened with its first movement.
-pub fn reckon(movements: &[(&str, &str)], through: &str, terms: &DepositTerms) -> Interest {
+pub fn calculate(movements: &[(&str, &str)], through: &str, terms: &DepositTerms) -> Interest {
     interest(&deposit(movements, movements[0].0, through, terms)).unwrap()
 }
 
 /// The same, closed on its last day.
-pub fn closed(movements: &[(&str, &str)], closed_on: &str, terms: &DepositTerms) -> Interest {
+pub fn calculate_closed(movements: &[(&str, &str)], closed_on: &str, terms: &DepositTerms) -> Interest {
     let deposit = deposit(movements, movements[0].0, closed_on, terms);
     interest(&Deposit { closed_on: Some(day(closed_on)), ..deposit }).unwrap()
 }
 
 pub fn total(movements: &[(&str, &str)], through: &str, terms: &DepositTerms) -> String {
-    money(reckon(movements, through, terms).total_interest)
+    money(calculate(movements, through, terms).total_interest)
 }
 
-pub fn shown(earned: &Interest) -> String {
+pub fn formatted_yield(earned: &Interest) -> String {
     earned.annual_yield.unwrap().to_string()
 }
 

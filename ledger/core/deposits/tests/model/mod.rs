@@ -9,7 +9,7 @@ use num_rational::BigRational;
 
 type Fraction = BigRational;
 
-fn whole(amount: i128) -> Fraction {
+fn integer(amount: i128) -> Fraction {
     Fraction::from_integer(amount.into())
 }
 
@@ -17,15 +17,15 @@ fn units(money: Money) -> Fraction {
     Fraction::from_integer(money.get().into())
 }
 
-fn nothing() -> Fraction {
-    whole(0)
+fn zero() -> Fraction {
+    integer(0)
 }
 
 /// A period of a year's months ends on this day.
 fn ends_month_period(day: Day, months: u32, terms: &DepositTerms) -> bool {
-    let (year, month, of_month) = day.ymd();
+    let (year, month, day_of_month) = day.ymd();
     let last = terms.posting.last_day.map_or(31, u32::from).min(days_in_month(year, month));
-    month % months == u32::from(terms.year_ends_in.unwrap_or(12)) % months && of_month == last
+    month % months == u32::from(terms.year_ends_in.unwrap_or(12)) % months && day_of_month == last
 }
 
 fn ends_period(day: Day, terms: &DepositTerms) -> bool {
@@ -53,9 +53,9 @@ fn months_of(every: PostingEvery) -> Option<u32> {
 
 /// The rate's share that a day bears.
 fn share(count: Counting, day: Day) -> Fraction {
-    let figures = |day: Day| {
-        let (year, month, of_month) = day.ymd();
-        i128::from(year) * 360 + i128::from(month) * 30 + i128::from(of_month.min(30))
+    let day_ordinal = |day: Day| {
+        let (year, month, day_of_month) = day.ymd();
+        i128::from(year) * 360 + i128::from(month) * 30 + i128::from(day_of_month.min(30))
     };
     let next = day.plus_days(1).unwrap();
     let (days, year) = match count {
@@ -63,38 +63,38 @@ fn share(count: Counting, day: Day) -> Fraction {
         Counting::Days(DayCount::Actual360) => (1, 360),
         Counting::Days(DayCount::Actual364) => (1, 364),
         Counting::Days(DayCount::ActualActual) => (1, if is_leap_year(day.ymd().0) { 366 } else { 365 }),
-        Counting::Days(DayCount::Thirty360) => (figures(next) - figures(day), 360),
-        Counting::Days(DayCount::Thirty365) => (figures(next) - figures(day), 365),
+        Counting::Days(DayCount::Thirty360) => (day_ordinal(next) - day_ordinal(day), 360),
+        Counting::Days(DayCount::Thirty365) => (day_ordinal(next) - day_ordinal(day), 365),
         Counting::Days(DayCount::BondBasis | DayCount::EurobondBasis) | Counting::Months => unreachable!(),
     };
-    whole(days) / whole(year)
+    integer(days) / integer(year)
 }
 
 fn rate(annual_rate: AnnualRate) -> Fraction {
     let text = annual_rate.to_string();
     let (digits, sign) = text.strip_prefix('-').map_or((text.as_str(), 1), |digits| (digits, -1));
-    let (above, below) = digits.split_once('.').unwrap_or((digits, ""));
-    let figure: BigInt = format!("{above}{below}").parse().unwrap();
-    Fraction::new(figure * sign, BigInt::from(10).pow(u32::try_from(below.len()).unwrap() + 2))
+    let (integer_part, fraction_part) = digits.split_once('.').unwrap_or((digits, ""));
+    let mantissa: BigInt = format!("{integer_part}{fraction_part}").parse().unwrap();
+    Fraction::new(mantissa * sign, BigInt::from(10).pow(u32::try_from(fraction_part.len()).unwrap() + 2))
 }
 
 /// The exact figure in whole units.
 fn rounded(exact: &Fraction, mode: RoundingMode, unit: &Fraction) -> Fraction {
     let parts = exact / unit;
-    let size = if parts < nothing() { -parts.clone() } else { parts.clone() };
-    let down = size.floor();
-    let rest = &size - &down;
-    let half = whole(1) / whole(2);
+    let magnitude = if parts < zero() { -parts.clone() } else { parts.clone() };
+    let down = magnitude.floor();
+    let remainder = &magnitude - &down;
+    let half = integer(1) / integer(2);
     let is_odd = down.to_integer().bit(0);
     let up = match mode {
-        RoundingMode::Up => rest > nothing(),
+        RoundingMode::Up => remainder > zero(),
         RoundingMode::Down => false,
-        RoundingMode::HalfUp => rest >= half,
-        RoundingMode::HalfDown => rest > half,
-        RoundingMode::HalfEven => rest > half || (rest == half && is_odd),
+        RoundingMode::HalfUp => remainder >= half,
+        RoundingMode::HalfDown => remainder > half,
+        RoundingMode::HalfEven => remainder > half || (remainder == half && is_odd),
     };
-    let size = if up { down + whole(1) } else { down };
-    (if parts < nothing() { -size } else { size }) * unit
+    let magnitude = if up { down + integer(1) } else { down };
+    (if parts < zero() { -magnitude } else { magnitude }) * unit
 }
 
 struct Model<'d> {
@@ -104,19 +104,19 @@ struct Model<'d> {
     /// All that was posted.
     posted: Fraction,
     /// Posted interest that is still there and does not earn, by the day that it was booked on.
-    idle: Vec<(Day, Fraction)>,
+    non_compounding: Vec<(Day, Fraction)>,
     /// What was withdrawn of it, where it does not earn.
-    drawn: Vec<(Day, Fraction)>,
+    withdrawn_interest: Vec<(Day, Fraction)>,
 }
 
 /// Every posting that is not nothing.
-pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, What, i128)> {
+pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
     let terms = &deposit.terms;
-    let (idle, drawn) = (Vec::new(), Vec::new());
-    let mut model = Model { deposit, earning: nothing(), posted: nothing(), idle, drawn };
-    let looks_at_months = matches!(terms.balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
+    let (non_compounding, withdrawn_interest) = (Vec::new(), Vec::new());
+    let mut model = Model { deposit, earning: zero(), posted: zero(), non_compounding, withdrawn_interest };
+    let is_month_based = matches!(terms.balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
     let (year, month, _) = deposit.opened_on.ymd();
-    let mut day = if looks_at_months { Day::from_ymd(year, month, 1).unwrap() } else { deposit.opened_on };
+    let mut day = if is_month_based { Day::from_ymd(year, month, 1).unwrap() } else { deposit.opened_on };
     let mut lines = Vec::new();
     let mut period = Vec::new();
     while day < deposit.through {
@@ -129,18 +129,18 @@ pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, What, i128)> {
                 Some(Booked::NextDay) => next,
                 Some(Booked::LastDay) | None => day,
             };
-            let mut net = nothing();
-            for (what, amount) in model.post(&period, if is_regular { day } else { next }) {
-                net += &amount * whole(if what == What::Tax { -1 } else { 1 });
-                if amount != nothing() {
-                    lines.push((on, what, i128::try_from(amount.to_integer()).unwrap()));
+            let mut net = zero();
+            for (kind, amount) in model.post(&period, if is_regular { day } else { next }) {
+                net += &amount * integer(if kind == PostingKind::Tax { -1 } else { 1 });
+                if amount != zero() {
+                    lines.push((on, kind, i128::try_from(amount.to_integer()).unwrap()));
                 }
             }
-            model.idle.push((on, net.clone()));
+            model.non_compounding.push((on, net.clone()));
             // What moves on the day on which interest is booked comes before it.
             let last = if on == next && next < deposit.through { next } else { day };
-            model.draw(last);
-            model.bound_idle(last, on, &net);
+            model.apply_withdrawal(last);
+            model.cap_non_compounding(last, on, &net);
             period.clear();
         }
         day = next;
@@ -151,45 +151,45 @@ pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, What, i128)> {
 impl Model<'_> {
     fn on_deposit(&self, day: Day) -> Fraction {
         let movements = self.deposit.movements.iter().filter(|movement| movement.on <= day);
-        let drawn = self.drawn.iter().filter(|(on, _)| *on <= day).map(|(_, amount)| amount);
-        whole(movements.map(|movement| movement.amount).sum()) + drawn.sum::<Fraction>()
+        let withdrawn_interest = self.withdrawn_interest.iter().filter(|(on, _)| *on <= day).map(|(_, amount)| amount);
+        integer(movements.map(|movement| movement.amount).sum()) + withdrawn_interest.sum::<Fraction>()
     }
 
     /// A day that leaves less on the account takes interest first that was booked before and does not earn.
-    fn draw(&mut self, day: Day) {
-        let is_done = self.drawn.last().is_some_and(|(last, _)| *last >= day);
+    fn apply_withdrawal(&mut self, day: Day) {
+        let is_done = self.withdrawn_interest.last().is_some_and(|(last, _)| *last >= day);
         if is_done || self.deposit.terms.compounding != Compounding::None {
             return;
         }
-        let of_day = self.deposit.movements.iter().filter(|movement| movement.on == day);
-        let moved: i128 = of_day.map(|movement| movement.amount).sum();
-        let withdrawn = whole(moved.min(0).abs());
-        let there: Fraction = self.idle.iter().filter(|(on, _)| *on < day).map(|(_, amount)| amount).sum();
-        let drawn = there.max(nothing()).min(withdrawn);
-        self.idle.push((day, -drawn.clone()));
-        self.drawn.push((day, drawn));
+        let day_movements = self.deposit.movements.iter().filter(|movement| movement.on == day);
+        let moved: i128 = day_movements.map(|movement| movement.amount).sum();
+        let withdrawn = integer(moved.min(0).abs());
+        let available: Fraction = self.non_compounding.iter().filter(|(on, _)| *on < day).map(|(_, amount)| amount).sum();
+        let withdrawn_interest = available.max(zero()).min(withdrawn);
+        self.non_compounding.push((day, -withdrawn_interest.clone()));
+        self.withdrawn_interest.push((day, withdrawn_interest));
     }
 
     /// There is no more such interest than the balance. Where an overdraft is agreed, what was charged is none: it lowers what earns.
-    fn bound_idle(&mut self, today: Day, booked_on: Day, newest: &Fraction) {
-        let drawn: Fraction = self.drawn.iter().map(|(_, amount)| amount).sum();
-        let balance = self.on_deposit(today) - &drawn + &self.posted;
-        let idle = &self.posted - &drawn - &self.earning;
-        if self.deposit.terms.overdraft.is_none() && idle <= balance.clone().max(nothing()) {
+    fn cap_non_compounding(&mut self, today: Day, booked_on: Day, newest: &Fraction) {
+        let withdrawn_interest: Fraction = self.withdrawn_interest.iter().map(|(_, amount)| amount).sum();
+        let balance = self.on_deposit(today) - &withdrawn_interest + &self.posted;
+        let non_compounding = &self.posted - &withdrawn_interest - &self.earning;
+        if self.deposit.terms.overdraft.is_none() && non_compounding <= balance.clone().max(zero()) {
             return;
         }
-        let there = idle.min(balance).max(nothing());
-        self.earning = &self.posted - drawn - &there;
-        let newest = newest.clone().max(nothing()).min(there.clone());
-        self.idle = vec![(self.deposit.opened_on, there - &newest), (booked_on, newest)];
+        let available = non_compounding.min(balance).max(zero());
+        self.earning = &self.posted - withdrawn_interest - &available;
+        let newest = newest.clone().max(zero()).min(available.clone());
+        self.non_compounding = vec![(self.deposit.opened_on, available - &newest), (booked_on, newest)];
     }
 
     /// Whether a day belongs to a part of a month that is looked at as a whole and does not end before the deposit does.
     fn is_unfinished(&self, day: Day) -> bool {
-        let (year, month, of_month) = day.ymd();
+        let (year, month, day_of_month) = day.ymd();
         let last = match self.deposit.terms.balance {
             BalanceRule::EndOfDay | BalanceRule::Average => return false,
-            BalanceRule::HalfMonths if of_month <= 15 => 15,
+            BalanceRule::HalfMonths if day_of_month <= 15 => 15,
             BalanceRule::HalfMonths | BalanceRule::LowestFrom10th => days_in_month(year, month),
         };
         Day::from_ymd(year, month, last).unwrap() >= self.deposit.through
@@ -206,8 +206,8 @@ impl Model<'_> {
             Compounding::HalfYearly => 6,
             Compounding::Yearly => 12,
         };
-        let looks_at_months = matches!(terms.balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
-        if terms.posting.every == PostingEvery::End && terms.posting.last_day.is_none() && !looks_at_months {
+        let is_month_based = matches!(terms.balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
+        if terms.posting.every == PostingEvery::End && terms.posting.last_day.is_none() && !is_month_based {
             let next = day.plus_days(1).unwrap();
             return (1..400).any(|count| self.deposit.opened_on.plus_months(count * months) == Some(next));
         }
@@ -215,13 +215,13 @@ impl Model<'_> {
     }
 
     /// What of a day's deposits counts.
-    fn counted(&self, day: Day, period: &[Day]) -> Fraction {
-        let (year, month, of_month) = day.ymd();
+    fn counted_balance(&self, day: Day, period: &[Day]) -> Fraction {
+        let (year, month, day_of_month) = day.ymd();
         let last = Day::from_ymd(year, month, days_in_month(year, month)).unwrap();
-        let date = |of_month| Day::from_ymd(year, month, of_month).unwrap();
+        let date = |day_of_month| Day::from_ymd(year, month, day_of_month).unwrap();
         let lowest = |from: Day, to: Day| {
             if to >= self.deposit.through {
-                return nothing();
+                return zero();
             }
             let days = (from.number()..=to.number()).map(|number| Day::from_number(number).unwrap());
             days.map(|day| self.on_deposit(day)).min().unwrap()
@@ -230,73 +230,73 @@ impl Model<'_> {
             BalanceRule::EndOfDay => self.on_deposit(day),
             BalanceRule::Average => self.average(period) - &self.earning,
             BalanceRule::LowestFrom10th => lowest(date(10), last),
-            BalanceRule::HalfMonths if of_month <= 15 => {
-                self.lasting(date(1).plus_days(-1).unwrap(), date(15))
+            BalanceRule::HalfMonths if day_of_month <= 15 => {
+                self.half_month_balance(date(1).plus_days(-1).unwrap(), date(15))
             }
-            BalanceRule::HalfMonths => self.lasting(date(15), last),
+            BalanceRule::HalfMonths => self.half_month_balance(date(15), last),
         }
     }
 
     /// What was there on the eve of a half month, less what each of its days took; nothing where it does not end.
-    fn lasting(&self, eve: Day, last: Day) -> Fraction {
+    fn half_month_balance(&self, day_before: Day, last: Day) -> Fraction {
         if last >= self.deposit.through {
-            return nothing();
+            return zero();
         }
-        let days = (eve.number()..last.number()).map(|number| Day::from_number(number).unwrap());
-        let went = days
-            .map(|day| (self.on_deposit(day) - self.on_deposit(day.plus_days(1).unwrap())).max(nothing()));
-        self.on_deposit(eve) - went.sum::<Fraction>()
+        let days = (day_before.number()..last.number()).map(|number| Day::from_number(number).unwrap());
+        let withdrawals = days
+            .map(|day| (self.on_deposit(day) - self.on_deposit(day.plus_days(1).unwrap())).max(zero()));
+        self.on_deposit(day_before) - withdrawals.sum::<Fraction>()
     }
 
     /// The average of the days since the opening, what is overdrawn as nothing.
     fn average(&self, period: &[Day]) -> Fraction {
         let days: Vec<&Day> = period.iter().filter(|day| **day >= self.deposit.opened_on).collect();
-        let balances = days.iter().map(|day| (self.on_deposit(**day) + &self.earning).max(nothing()));
-        balances.sum::<Fraction>() / whole(i128::try_from(days.len()).unwrap())
+        let balances = days.iter().map(|day| (self.on_deposit(**day) + &self.earning).max(zero()));
+        balances.sum::<Fraction>() / integer(i128::try_from(days.len()).unwrap())
     }
 
-    fn post(&mut self, period: &[Day], rate_of: Day) -> [(What, Fraction); 3] {
+    fn post(&mut self, period: &[Day], rate_date: Day) -> [(PostingKind, Fraction); 3] {
         for day in period {
-            self.draw(*day);
+            self.apply_withdrawal(*day);
         }
         let terms = &self.deposit.terms;
         let unit = rounding_unit(terms.rounding.to);
         let round = |exact: &Fraction| rounded(exact, terms.rounding.mode, &unit);
         let by_average = terms.minimum.filter(|minimum| minimum.by == MinimumBy::Average);
         let earns = by_average.is_none_or(|minimum| self.average(period) >= units(minimum.amount));
-        let mut tiers = vec![nothing(); 8];
-        let mut overdrawn = nothing();
-        let (mut compounded, mut compounded_overdraft) = (tiers.clone(), nothing());
+        let mut tiers = vec![zero(); 8];
+        let mut overdrawn = zero();
+        let (mut compounded, mut compounded_overdraft) = (tiers.clone(), zero());
         let mut compounds = false;
         for (index, day) in period.iter().enumerate() {
             let share = share(terms.day_count, *day);
-            let balance = self.counted(*day, period) + &self.earning;
-            let bore = if earns && !self.is_unfinished(*day) {
-                self.bears(&balance, &compounded, *day, rate_of)
+            let balance = self.counted_balance(*day, period) + &self.earning;
+            let accrued = if earns && !self.is_unfinished(*day) {
+                self.annual_interest(&balance, &compounded, *day, rate_date)
             } else {
                 Vec::new()
             };
-            let bore: Vec<(usize, Fraction)> =
-                bore.into_iter().map(|(tier, a_year)| (tier, a_year * &share)).collect();
+            let accrued: Vec<(usize, Fraction)> =
+                accrued.into_iter().map(|(tier, annual)| (tier, annual * &share)).collect();
             if terms.rounding.each == RoundedEach::Day {
-                let exact: Fraction = bore.iter().map(|(_, interest)| interest).sum();
+                let exact: Fraction = accrued.iter().map(|(_, interest)| interest).sum();
                 let reached = self
-                    .rates(*day, rate_of)
+                    .rates(*day, rate_date)
                     .iter()
-                    .filter(|tier| balance_earns(terms, &balance) > units(tier.above));
+                    .filter(|tier| earning_balance(terms, &balance) > units(tier.above));
                 tiers[reached.count().saturating_sub(1)] += round(&exact) - exact;
             }
-            for (tier, interest) in bore {
+            for (tier, interest) in accrued {
                 tiers[tier] += interest;
             }
             if let Some(overdraft) = terms.overdraft {
                 let beyond =
                     self.on_deposit(*day) + &self.earning + &compounded_overdraft + units(overdraft.free);
                 let charged = match terms.charged_overdraft {
-                    ChargedOverdraft::AllBeyondFree if beyond < nothing() => beyond - units(overdraft.free),
+                    ChargedOverdraft::AllBeyondFree if beyond < zero() => beyond - units(overdraft.free),
                     ChargedOverdraft::AllBeyondFree | ChargedOverdraft::BeyondFree => beyond,
                 };
-                let cost = charged.min(nothing()) * rate(overdraft.annual_rate) * &share;
+                let cost = charged.min(zero()) * rate(overdraft.annual_rate) * &share;
                 overdrawn += if terms.rounding.each == RoundedEach::Day { round(&cost) } else { cost };
             }
             if self.compounds_after(*day) {
@@ -306,7 +306,7 @@ impl Model<'_> {
                 }
             }
         }
-        let post = |exact: &Fraction| rounded(&round(exact), terms.rounding.mode, &whole(1));
+        let post = |exact: &Fraction| rounded(&round(exact), terms.rounding.mode, &integer(1));
         let interest = match terms.rounding.each {
             RoundedEach::Posting | RoundedEach::Day => post(&tiers.iter().sum()),
             RoundedEach::Tier => tiers.iter().map(post).sum(),
@@ -315,38 +315,38 @@ impl Model<'_> {
         let taxes = terms.withholding.iter().chain(&terms.further_taxes).map(|withholding| {
             let percent = withholding.percent;
             let share = Fraction::new(percent.numerator().into(), BigInt::from(percent.denominator()) * 100);
-            rounded(&(interest.clone().max(nothing()) * share), withholding.mode, &whole(1))
+            rounded(&(interest.clone().max(zero()) * share), withholding.mode, &integer(1))
         });
         let tax: Fraction = taxes.sum();
         self.posted += &interest + &overdrawn - &tax;
         if compounds || terms.compounding == Compounding::WhenPosted {
             self.earning = self.posted.clone();
         }
-        [(What::Interest, interest), (What::Interest, overdrawn), (What::Tax, tax)]
+        [(PostingKind::Interest, interest), (PostingKind::Interest, overdrawn), (PostingKind::Tax, tax)]
     }
 
-    fn rates(&self, day: Day, rate_of: Day) -> &[Tier] {
+    fn rates(&self, day: Day, rate_date: Day) -> &[Tier] {
         let terms = &self.deposit.terms;
-        let day = if terms.change_rule == ChangeRule::ByDays { day } else { rate_of };
+        let day = if terms.change_rule == ChangeRule::ByDays { day } else { rate_date };
         let changed = terms.changes.iter().rfind(|change| change.on <= day);
         changed.map_or(&terms.tiers, |change| &change.tiers)
     }
 
     /// What a balance, and unposted interest by the tier that bore it, bear in a year.
-    fn bears(
+    fn annual_interest(
         &self,
         balance: &Fraction,
         unposted: &[Fraction],
         day: Day,
-        rate_of: Day,
+        rate_date: Day,
     ) -> Vec<(usize, Fraction)> {
         let terms = &self.deposit.terms;
         let by_day = terms.minimum.filter(|minimum| minimum.by == MinimumBy::Day);
-        if *balance <= nothing() || by_day.is_some_and(|minimum| *balance < units(minimum.amount)) {
+        if *balance <= zero() || by_day.is_some_and(|minimum| *balance < units(minimum.amount)) {
             return Vec::new();
         }
-        let balance = balance_earns(terms, balance);
-        let rates = self.rates(day, rate_of);
+        let balance = earning_balance(terms, balance);
+        let rates = self.rates(day, rate_date);
         let Some(reached) = rates.iter().filter(|tier| balance > units(tier.above)).count().checked_sub(1)
         else {
             return Vec::new();
@@ -355,22 +355,22 @@ impl Model<'_> {
             let all = balance + unposted.iter().sum::<Fraction>();
             return vec![(reached, all * rate(rates[reached].annual_rate))];
         }
-        let mut bore = Vec::new();
+        let mut accrued = Vec::new();
         for (index, unposted) in unposted.iter().enumerate() {
             let part = match rates.get(index) {
                 Some(tier) if index < reached => units(rates[index + 1].above) - units(tier.above),
                 Some(tier) if index == reached => &balance - units(tier.above),
-                Some(_) | None => nothing(),
+                Some(_) | None => zero(),
             };
             let tier = rates.get(index).unwrap_or(&rates[rates.len() - 1]);
-            bore.push((index, (part + unposted) * rate(tier.annual_rate)));
+            accrued.push((index, (part + unposted) * rate(tier.annual_rate)));
         }
-        bore
+        accrued
     }
 }
 
 /// A balance in whole units, where only these earn.
-fn balance_earns(terms: &DepositTerms, balance: &Fraction) -> Fraction {
+fn earning_balance(terms: &DepositTerms, balance: &Fraction) -> Fraction {
     terms.whole_units.map_or_else(|| balance.clone(), |unit| (balance / units(unit)).floor() * units(unit))
 }
 
@@ -378,6 +378,6 @@ fn balance_earns(terms: &DepositTerms, balance: &Fraction) -> Fraction {
 fn rounding_unit(unit: RoundingUnit) -> Fraction {
     let known = [("0.01", 1, 1), ("0.00001", 1, 1_000), ("0.05", 5, 1), ("1", 100, 1)];
     let found = known.into_iter().find(|(text, ..)| RoundingUnit::parse(text, 2) == Some(unit));
-    let (_, above, below) = found.unwrap();
-    whole(above) / whole(below)
+    let (_, numerator, denominator) = found.unwrap();
+    integer(numerator) / integer(denominator)
 }

@@ -2,7 +2,7 @@
 //!
 //! **Invariant.** The rows are those of [`Plain::rows`], which is this walk to its end.
 
-use super::{Counted, DAYS_OF_YEARS, FIGURE_MAX, Plain, row_of};
+use super::{AccrualUnit, DAYS_OF_YEARS, OPERAND_MAX, Plain, row_of};
 use crate::day::{Day, DueDays, PeriodUnit};
 use crate::instalment::Instalment;
 use crate::money::Money;
@@ -22,7 +22,7 @@ pub struct Walk<'a> {
     owed: Money,
     due_days: DueDays,
     /// How many rows were told.
-    told: u16,
+    rows_returned: u16,
 }
 
 impl Plain {
@@ -46,7 +46,7 @@ impl Plain {
             from: disbursed_on,
             owed: principal,
             due_days,
-            told: 0,
+            rows_returned: 0,
         })
     }
 
@@ -59,12 +59,12 @@ impl Plain {
             PeriodUnit::Week => 7,
             PeriodUnit::Month => 31,
         };
-        let counted = match self.counted {
-            Counted::Alike | Counted::Days => 1_u128,
-            Counted::DaysOfYears => DAYS_OF_YEARS,
+        let units_per_day = match self.accrual_unit {
+            AccrualUnit::PerPeriod | AccrualUnit::Days => 1_u128,
+            AccrualUnit::DaysOfYears => DAYS_OF_YEARS,
         };
-        let most = u128::from(self.period.every) * days * counted;
-        let fits = self.numerator.checked_mul(most).is_some_and(|bears| bears < FIGURE_MAX);
+        let units_max = u128::from(self.period.every) * days * units_per_day;
+        let fits = self.numerator.checked_mul(units_max).is_some_and(|factor| factor < OPERAND_MAX);
         let last = disbursed_on.plus_periods(self.period, u32::from(self.periods));
         !is_level
             && self.amortisation != Amortisation::Bullet
@@ -78,16 +78,16 @@ impl Walk<'_> {
     /// The next row; `None` behind the last, and where a figure does not fit.
     pub fn step(&mut self) -> Option<Instalment> {
         let plain = self.plain;
-        if usize::from(self.told) >= plain.row_count() {
+        if usize::from(self.rows_returned) >= plain.row_count() {
             return None;
         }
-        self.told = self.told.checked_add(1)?;
+        self.rows_returned = self.rows_returned.checked_add(1)?;
         if plain.amortisation == Amortisation::Bullet {
             return plain.bullet(self.owed, self.disbursed_on);
         }
         let due = self.due_days.next()?;
-        let interest = plain.interest(self.owed, plain.bears(self.from, due)?)?;
-        let part = if self.told == plain.periods {
+        let interest = plain.interest(self.owed, plain.period_factor(self.from, due)?)?;
+        let principal_part = if self.rows_returned == plain.periods {
             self.owed
         } else if plain.amortisation == Amortisation::EqualInstalment {
             // Where a period bears more than the level there is more to it than is done here.
@@ -95,8 +95,8 @@ impl Walk<'_> {
         } else {
             self.regular.min(self.owed)
         };
-        self.owed = self.owed.checked_sub(part)?;
-        let row = row_of(u32::from(self.told), (self.from, due), part, interest, self.owed)?;
+        self.owed = self.owed.checked_sub(principal_part)?;
+        let row = row_of(u32::from(self.rows_returned), (self.from, due), principal_part, interest, self.owed)?;
         self.from = due;
         Some(row)
     }

@@ -89,7 +89,7 @@ pub fn parts(terms: &Terms) -> Vec<(String, String, String)> {
 
 /// Expects (principal, interest, outstanding) of every row.
 pub fn expect(terms: &Terms, expected: &[(&str, &str, &str)]) {
-    let got = parts(terms);
-    let got: Vec<(&str, &str, &str)> = got.iter().map(|(a, b, c)| (&**a, &**b, &**c)).collect();
-    assert_eq!(got, expected);
+    let actual = parts(terms);
+    let actual: Vec<(&str, &str, &str)> = actual.iter().map(|(a, b, c)| (&**a, &**b, &**c)).collect();
+    assert_eq!(actual, expected);
 }

@@ -14,8 +14,8 @@ fn amount() -> impl Strategy<Value = Money> {
 pub fn rate() -> impl Strategy<Value = Rate> {
     let annual = prop_oneof![Just((0, 1)), (0_u64..360_000, Just(10_000)), (0_u64..100_000, 1_u64..10_000)];
     let annual =
-        annual.prop_map(|(above, below)| Rate::annual(Percent::new(above, below).unwrap_or(Percent::ZERO)));
-    let daily = (0_u64..2_000).prop_map(|above| Rate::daily(Percent::new(above, 10_000).unwrap()));
+        annual.prop_map(|(numerator, denominator)| Rate::annual(Percent::new(numerator, denominator).unwrap_or(Percent::ZERO)));
+    let daily = (0_u64..2_000).prop_map(|numerator| Rate::daily(Percent::new(numerator, 10_000).unwrap()));
     prop_oneof![annual, daily]
 }
 
@@ -83,17 +83,17 @@ pub fn any_terms() -> impl Strategy<Value = Terms> {
     let down = prop::option::weighted(0.2, 1_u64..9_999);
     (plain_terms(), choices, grace, draws, fees, down).prop_map(
         |(terms, choices, grace, draws, fees, down)| {
-            let (interest, flat_base, later_draws, first_due, listed) = choices;
+            let (interest, flat_base, later_draws, first_due, use_explicit_dates) = choices;
             let mut terms = Terms { interest, flat_base, later_draws, ..terms };
-            terms.down_payment = down.map(|above| Percent::new(above, 100).unwrap());
-            delay(&mut terms, first_due);
-            if listed {
+            terms.down_payment = down.map(|numerator| Percent::new(numerator, 100).unwrap());
+            delay_first_due(&mut terms, first_due);
+            if use_explicit_dates {
                 list_due_days(&mut terms);
             }
             let due_days: Vec<Day> = terms.check().unwrap().iter().map(|span| span.due).collect();
             if let (principal, interest, interest_free, true) = grace {
-                let most = u16::try_from(due_days.len()).unwrap() - 1;
-                let grace = [principal, interest, interest_free].map(|periods| periods.min(most));
+                let periods_max = u16::try_from(due_days.len()).unwrap() - 1;
+                let grace = [principal, interest, interest_free].map(|periods| periods.min(periods_max));
                 terms.grace = Grace { principal: grace[0], interest: grace[1], interest_free: grace[2] };
             }
             let last_due = *due_days.last().unwrap();
@@ -108,7 +108,7 @@ pub fn any_terms() -> impl Strategy<Value = Terms> {
     )
 }
 
-fn delay(terms: &mut Terms, days: Option<i64>) {
+fn delay_first_due(terms: &mut Terms, days: Option<i64>) {
     if let Timing::Regular { first_due_on, .. } = &mut terms.timing {
         *first_due_on = days.and_then(|days| terms.disbursed_on.plus_days(days));
     }

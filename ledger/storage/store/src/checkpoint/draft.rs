@@ -3,12 +3,12 @@
 //! A full disk is no end: the call that met it may be made again when there is room, and the draft is still whole. That
 //! matters to a caller that tracks which pages have changed: pages handed to a draft need not be asked for twice.
 
-use super::manifest::{Manifest, SLOTS_OF_OLD_SLOT, name_of, number_of};
+use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, name_of, number_of};
 use super::{
-    CheckpointFault, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageStore, Placed,
+    CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageStore, PageLocation,
     SLOT_BYTES,
 };
-use crate::background::PIECE_BYTES;
+use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Blocks;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -40,10 +40,10 @@ struct Run {
 }
 
 impl<'s> Draft<'s> {
-    pub(super) fn begin(store: &'s mut PageStore) -> Result<Self, CheckpointFault> {
-        let size = store.current.file().size().map_err(CheckpointFault::disk(PAGES_NAME, "reading"))?;
+    pub(super) fn begin(store: &'s mut PageStore) -> Result<Self, CheckpointError> {
+        let size = store.current.file().size().map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
         let (used, manifest) = (store.slots_in_use(), store.current.manifest().clone());
-        let run = Run { blocks: Blocks::zeroed(PIECE_BYTES), first: 0, slots: 0 };
+        let run = Run { blocks: Blocks::zeroed(WRITE_CHUNK_BYTES), first: 0, slots: 0 };
         Ok(Self {
             store,
             manifest,
@@ -65,40 +65,40 @@ impl<'s> Draft<'s> {
     ///
     /// # Panics
     /// If `page` has not [`PAGE_BYTES`] bytes, or the draft is finished.
-    pub fn put(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointFault> {
+    pub fn put(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
         assert!(!self.finished, "a finished draft takes no more pages");
-        let mut placed = self.pack(page);
-        placed.slot = self.take_slots(placed.slots())?;
-        let follows = wide(self.run.first) + self.run.slots == wide(placed.slot);
+        let mut location = self.pack(page);
+        location.slot = self.allocate_slots(location.slots())?;
+        let is_contiguous = to_usize(self.run.first) + self.run.slots == to_usize(location.slot);
         let start = self.run.slots * SLOT_BYTES;
-        let has_room = start + placed.slots() * SLOT_BYTES <= PIECE_BYTES;
-        if !follows || !has_room {
-            if let Err(fault) = self.write_run() {
-                self.give_back(&placed);
-                return Err(fault);
+        let fits = start + location.slots() * SLOT_BYTES <= WRITE_CHUNK_BYTES;
+        if !is_contiguous || !fits {
+            if let Err(error) = self.write_run() {
+                self.release_slots(&location);
+                return Err(error);
             }
-            self.run.first = placed.slot;
+            self.run.first = location.slot;
         }
-        self.run.add(if placed.bytes == PAGE_BYTES { page } else { &self.compressed[..placed.bytes] });
+        self.run.add(if location.bytes == PAGE_BYTES { page } else { &self.compressed[..location.bytes] });
         self.written += 1;
-        self.manifest.pages.insert(id, placed);
+        self.manifest.pages.insert(id, location);
         Ok(())
     }
 
-    pub(super) fn write_whole_pages(&mut self) {
+    pub(super) fn disable_compression(&mut self) {
         self.compressed = Vec::new();
     }
 
     /// Compresses a page, where that saves a slot, and says what it will be known by.
-    fn pack(&mut self, page: &[u8]) -> Placed {
+    fn pack(&mut self, page: &[u8]) -> PageLocation {
         // Into no room nothing is compressed.
         let compressed = lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES);
-        let saves = compressed <= PAGE_BYTES - SLOT_BYTES;
-        let stored = if saves { &self.compressed[..compressed] } else { page };
+        let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
+        let stored = if saves_a_slot { &self.compressed[..compressed] } else { page };
         let mut hash = [0; 16];
         hash.copy_from_slice(&Sha256::digest(page)[..16]);
-        Placed { slot: 0, bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
+        PageLocation { slot: 0, bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
     }
 
     /// Leaves a page out from now on.
@@ -119,9 +119,9 @@ impl<'s> Draft<'s> {
     ///
     /// # Panics
     /// If the draft is finished.
-    pub fn finish(&mut self, header: &[u8]) -> Result<u64, CheckpointFault> {
+    pub fn finish(&mut self, header: &[u8]) -> Result<u64, CheckpointError> {
         if header.len() > HEADER_BYTES_MAX {
-            return Err(CheckpointFault::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
+            return Err(CheckpointError::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
         }
         assert!(!self.finished, "a draft is finished once");
         self.write_run()?;
@@ -131,24 +131,24 @@ impl<'s> Draft<'s> {
         header.clone_into(&mut self.manifest.header);
 
         let store = &mut *self.store;
-        let synced = pages.sync().map_err(CheckpointFault::uncertain(PAGES_NAME, "syncing"));
-        store.guard(synced)?;
+        let synced = pages.sync().map_err(CheckpointError::uncertain(PAGES_NAME, "syncing"));
+        store.poison_on_error(synced)?;
         let written = self.manifest.write(store.disk.as_ref(), &store.directory);
-        store.guard(written)?;
+        store.poison_on_error(written)?;
         self.finished = true;
         let manifest = core::mem::take(&mut self.manifest);
-        let before = core::mem::replace(&mut store.current, Arc::new(Generation::new(manifest, pages)));
-        store.previous = (before.number() > 0).then_some(before);
+        let previous = core::mem::replace(&mut store.current, Arc::new(Generation::new(manifest, pages)));
+        store.previous = (previous.number() > 0).then_some(previous);
         store.last_number = number;
         let removed = store.remove_old_manifests();
-        store.guard(removed)?;
+        store.poison_on_error(removed)?;
         Ok(number)
     }
 
     /// The first of so many slots side by side that nothing kept lies in, the lowest behind those taken before.
-    fn take_slots(&mut self, count: usize) -> Result<u32, CheckpointFault> {
+    fn allocate_slots(&mut self, count: usize) -> Result<u32, CheckpointError> {
         // Whole pages begin where release 0.1.0 looks for them.
-        let step = if self.compressed.is_empty() { SLOTS_OF_OLD_SLOT } else { 1 };
+        let step = if self.compressed.is_empty() { SLOTS_PER_LEGACY_SLOT } else { 1 };
         let mut first = self.lowest.next_multiple_of(step);
         while let Some(used) = self.used.iter().skip(first).take(count).rposition(|used| *used) {
             first = (first + used + 1).next_multiple_of(step);
@@ -157,8 +157,8 @@ impl<'s> Draft<'s> {
         if end as u64 > self.slots {
             let slots = (end as u64).next_multiple_of(GROWTH_SLOTS);
             let grown = self.store.current.file().allocate(slots * SLOT_BYTES as u64);
-            let grown = grown.map_err(CheckpointFault::disk(PAGES_NAME, "growing"));
-            self.store.guard(grown)?;
+            let grown = grown.map_err(CheckpointError::disk(PAGES_NAME, "growing"));
+            self.store.poison_on_error(grown)?;
             self.slots = slots;
         }
         if self.used.len() < end {
@@ -167,29 +167,29 @@ impl<'s> Draft<'s> {
         self.used[first..end].fill(true);
         self.lowest = end;
         let source = std::io::ErrorKind::FileTooLarge;
-        u32::try_from(first).map_err(|_| CheckpointFault::disk(PAGES_NAME, "growing")(source.into()))
+        u32::try_from(first).map_err(|_| CheckpointError::disk(PAGES_NAME, "growing")(source.into()))
     }
 
     /// Takes back what [`Self::take_slots`] gave last.
-    fn give_back(&mut self, placed: &Placed) {
-        self.lowest = wide(placed.slot);
-        self.used[self.lowest..][..placed.slots()].fill(false);
+    fn release_slots(&mut self, location: &PageLocation) {
+        self.lowest = to_usize(location.slot);
+        self.used[self.lowest..][..location.slots()].fill(false);
     }
 
-    fn write_run(&mut self) -> Result<(), CheckpointFault> {
+    fn write_run(&mut self) -> Result<(), CheckpointError> {
         if self.run.slots == 0 {
             return Ok(());
         }
         let bytes = &self.run.blocks.as_slice()[..self.run.slots * SLOT_BYTES];
         let offset = u64::from(self.run.first) * SLOT_BYTES as u64;
         let written = self.store.current.file().write_durable_at(bytes, offset);
-        self.store.guard(written.map_err(CheckpointFault::disk(PAGES_NAME, "writing")))?;
+        self.store.poison_on_error(written.map_err(CheckpointError::disk(PAGES_NAME, "writing")))?;
         self.run.slots = 0;
         Ok(())
     }
 }
 
-fn wide(slot: u32) -> usize {
+fn to_usize(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
@@ -197,8 +197,8 @@ impl Run {
     /// Adds a page as it is stored, zeros behind it.
     fn add(&mut self, stored: &[u8]) {
         let slots = stored.len().div_ceil(SLOT_BYTES);
-        let room = &mut self.blocks.as_mut_slice()[self.slots * SLOT_BYTES..][..slots * SLOT_BYTES];
-        let (page, rest) = room.split_at_mut(stored.len());
+        let buffer = &mut self.blocks.as_mut_slice()[self.slots * SLOT_BYTES..][..slots * SLOT_BYTES];
+        let (page, rest) = buffer.split_at_mut(stored.len());
         page.copy_from_slice(stored);
         rest.fill(0);
         self.slots += slots;
@@ -208,15 +208,15 @@ impl Run {
 impl PageStore {
     /// Removes the manifests of all but the two kept generations. It need not be durable: what comes back after a
     /// power cut is older than both and removed again.
-    fn remove_old_manifests(&self) -> Result<(), CheckpointFault> {
-        let place = self.directory.display().to_string();
-        let names = self.disk.list(&self.directory).map_err(CheckpointFault::disk(&place, "listing"))?;
-        let kept = [Some(self.current.number()), self.previous_generation()];
+    fn remove_old_manifests(&self) -> Result<(), CheckpointError> {
+        let directory_name = self.directory.display().to_string();
+        let names = self.disk.list(&self.directory).map_err(CheckpointError::disk(&directory_name, "listing"))?;
+        let retained = [Some(self.current.number()), self.previous_generation()];
         for number in names.iter().filter_map(|name| number_of(name)) {
-            if !kept.contains(&Some(number)) {
+            if !retained.contains(&Some(number)) {
                 let name = name_of(number);
                 let removed = self.disk.remove(&self.directory.join(&name));
-                removed.map_err(CheckpointFault::disk(&name, "removing"))?;
+                removed.map_err(CheckpointError::disk(&name, "removing"))?;
             }
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! One checkpoint, to be read.
 
 use super::manifest::Manifest;
-use super::{CheckpointFault, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
+use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
 use crate::disk::{Blocks, File};
 use crossbeam_channel::bounded;
 use std::sync::Arc;
@@ -17,14 +17,14 @@ const READ_AHEAD_PAGES_MIN: usize = 1024;
 const READ_AHEAD_RUNS: usize = 4;
 
 /// Pages that lie side by side.
-type Run<'g> = Vec<(PageId, &'g Placed)>;
+type Run<'g> = Vec<(PageId, &'g PageLocation)>;
 
 /// A callback that sees the pages; a refusal ends the reading.
 pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
 
 /// Where a page lies, and what it must be.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Placed {
+pub struct PageLocation {
     /// The first of its slots of [`SLOT_BYTES`], which lie side by side.
     pub slot: u32,
     /// How many bytes it takes there; fewer than [`PAGE_BYTES`] are an LZ4 block.
@@ -35,7 +35,7 @@ pub struct Placed {
     pub hash: [u8; 16],
 }
 
-impl Placed {
+impl PageLocation {
     /// Where it begins in the file.
     pub fn offset(&self) -> u64 {
         u64::from(self.slot) * SLOT_BYTES as u64
@@ -80,11 +80,11 @@ impl Generation {
     }
 
     /// Checks that every slot lies in the file.
-    pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointFault> {
-        let size = pages.size().map_err(CheckpointFault::disk(PAGES_NAME, "reading"))?;
-        for (id, placed) in &manifest.pages {
-            if placed.offset() + (placed.slots() * SLOT_BYTES) as u64 > size {
-                return Err(damaged(*id, placed));
+    pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointError> {
+        let size = pages.size().map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
+        for (id, location) in &manifest.pages {
+            if location.offset() + (location.slots() * SLOT_BYTES) as u64 > size {
+                return Err(corrupt(*id, location));
             }
         }
         Ok(Self { manifest, pages })
@@ -101,8 +101,8 @@ impl Generation {
     }
 
     /// All pages, in the order of their ids.
-    pub fn pages(&self) -> impl ExactSizeIterator<Item = (PageId, &Placed)> {
-        self.manifest.pages.iter().map(|(id, placed)| (*id, placed))
+    pub fn pages(&self) -> impl ExactSizeIterator<Item = (PageId, &PageLocation)> {
+        self.manifest.pages.iter().map(|(id, location)| (*id, location))
     }
 
     /// The manifest's pages, to begin the next one from.
@@ -121,14 +121,14 @@ impl Generation {
     ///
     /// # Panics
     /// If `page` has not [`PAGE_BYTES`] bytes.
-    pub fn read(&self, id: PageId, page: &mut [u8]) -> Result<bool, CheckpointFault> {
+    pub fn read(&self, id: PageId, page: &mut [u8]) -> Result<bool, CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
-        let Some(placed) = self.manifest.pages.get(&id) else { return Ok(false) };
-        let mut stored = vec![0; placed.bytes];
-        let reading = self.pages.read_at(&mut stored, placed.offset());
-        reading.map_err(CheckpointFault::disk(PAGES_NAME, "reading"))?;
-        if !placed.unpack(&stored, page) {
-            return Err(damaged(id, placed));
+        let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
+        let mut stored = vec![0; location.bytes];
+        let read_result = self.pages.read_at(&mut stored, location.offset());
+        read_result.map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
+        if !location.unpack(&stored, page) {
+            return Err(corrupt(id, location));
         }
         Ok(true)
     }
@@ -137,44 +137,44 @@ impl Generation {
     ///
     /// # Errors
     /// The first page that is damaged, or that `visit` refuses.
-    pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointFault> {
+    pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         if self.manifest.pages.len() >= READ_AHEAD_PAGES_MIN {
             return self.load_ahead(visit);
         }
-        let room = self.manifest.pages.len().min(RUN_PAGES) * PAGE_BYTES;
-        let (mut stored, mut pages) = (Blocks::zeroed(room), Blocks::zeroed(room));
+        let buffer_bytes = self.manifest.pages.len().min(RUN_PAGES) * PAGE_BYTES;
+        let (mut stored, mut pages) = (Blocks::zeroed(buffer_bytes), Blocks::zeroed(buffer_bytes));
         for run in self.runs() {
             self.read_run(&run, &mut stored, &mut pages)?;
-            show(&run, &pages, visit)?;
+            visit_run(&run, &pages, visit)?;
         }
         Ok(())
     }
 
     /// As [`Self::load`], with a thread that reads while pages are shown.
-    fn load_ahead(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointFault> {
+    fn load_ahead(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         thread::scope(|scope| {
-            let (read, to_show) = bounded(READ_AHEAD_RUNS);
-            let (shown, to_fill) = bounded(READ_AHEAD_RUNS);
+            let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
+            let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
             for _ in 0..READ_AHEAD_RUNS {
-                let _room = shown.send(Blocks::zeroed(RUN_PAGES * PAGE_BYTES));
+                let _sent = empty_tx.send(Blocks::zeroed(RUN_PAGES * PAGE_BYTES));
             }
             let read_all = move || {
                 let mut stored = Blocks::zeroed(RUN_PAGES * PAGE_BYTES);
-                for (run, mut pages) in self.runs().zip(&to_fill) {
-                    let done = self.read_run(&run, &mut stored, &mut pages);
-                    let is_last = done.is_err();
-                    if read.send(done.map(|()| (run, pages))).is_err() || is_last {
+                for (run, mut pages) in self.runs().zip(&empty_rx) {
+                    let result = self.read_run(&run, &mut stored, &mut pages);
+                    let is_last = result.is_err();
+                    if filled_tx.send(result.map(|()| (run, pages))).is_err() || is_last {
                         return;
                     }
                 }
             };
-            let begun =
+            let spawned =
                 thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
-            begun.map_err(CheckpointFault::disk(PAGES_NAME, "starting a thread for reading"))?;
-            for done in to_show {
-                let (run, pages) = done?;
-                show(&run, &pages, visit)?;
-                let _ended = shown.send(pages);
+            spawned.map_err(CheckpointError::disk(PAGES_NAME, "starting a thread for reading"))?;
+            for result in filled_rx {
+                let (run, pages) = result?;
+                visit_run(&run, &pages, visit)?;
+                let _returned = empty_tx.send(pages);
             }
             Ok(())
         })
@@ -201,32 +201,32 @@ impl Generation {
         run: &Run<'_>,
         stored: &mut Blocks,
         pages: &mut Blocks,
-    ) -> Result<(), CheckpointFault> {
-        let slots: usize = run.iter().map(|(_, placed)| placed.slots()).sum();
-        let begin = run.first().map_or(0, |(_, first)| first.offset());
+    ) -> Result<(), CheckpointError> {
+        let slots: usize = run.iter().map(|(_, location)| location.slots()).sum();
+        let offset = run.first().map_or(0, |(_, first)| first.offset());
         let stored = &mut stored.as_mut_slice()[..slots * SLOT_BYTES];
-        let reading = self.pages.read_once_at(stored, begin);
-        reading.map_err(CheckpointFault::disk(PAGES_NAME, "reading"))?;
+        let read_result = self.pages.read_once_at(stored, offset);
+        read_result.map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
         let mut rest = &*stored;
-        for ((id, placed), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
-            if !placed.unpack(&rest[..placed.bytes], page) {
-                return Err(damaged(*id, placed));
+        for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
+            if !location.unpack(&rest[..location.bytes], page) {
+                return Err(corrupt(*id, location));
             }
-            rest = &rest[placed.slots() * SLOT_BYTES..];
+            rest = &rest[location.slots() * SLOT_BYTES..];
         }
         Ok(())
     }
 }
 
-fn show(run: &Run<'_>, pages: &Blocks, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointFault> {
+fn visit_run(run: &Run<'_>, pages: &Blocks, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
     for ((id, _), bytes) in run.iter().zip(pages.as_slice().chunks_exact(PAGE_BYTES)) {
         let PageId { table, page } = *id;
-        visit(*id, bytes).map_err(|reason| CheckpointFault::Refused { table, page, reason })?;
+        visit(*id, bytes).map_err(|reason| CheckpointError::Rejected { table, page, reason })?;
     }
     Ok(())
 }
 
-fn damaged(id: PageId, placed: &Placed) -> CheckpointFault {
+fn corrupt(id: PageId, location: &PageLocation) -> CheckpointError {
     let PageId { table, page } = id;
-    CheckpointFault::DamagedPage { table, page, file: PAGES_NAME.to_owned(), offset: placed.offset() }
+    CheckpointError::CorruptPage { table, page, file: PAGES_NAME.to_owned(), offset: location.offset() }
 }

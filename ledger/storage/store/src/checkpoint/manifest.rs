@@ -3,7 +3,7 @@
 //! On disk: a fixed head of 64 bytes, the header, and one entry of 32 bytes for each page in the order of their ids,
 //! all under one checksum. A manifest is written aside, synced and renamed, so it is there whole or not at all.
 
-use super::{ASIDE_NAME, CheckpointFault, HEADER_BYTES_MAX, PAGE_BYTES, PageId, Placed, SLOT_BYTES};
+use super::{TEMP_MANIFEST_NAME, CheckpointError, HEADER_BYTES_MAX, PAGE_BYTES, PageId, PageLocation, SLOT_BYTES};
 use crate::disk::Disk;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,10 +13,10 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 pub(super) const VERSION: u32 = 2;
 
 /// The format of release 0.1.0: pages as they are, in slots of their size. It is written where all pages are so.
-const VERSION_OF_WHOLE_PAGES: u32 = 1;
+const UNCOMPRESSED_VERSION: u32 = 1;
 
 /// How many of today's slots such a slot is as large as.
-pub(super) const SLOTS_OF_OLD_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
+pub(super) const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
 
 const MAGIC: [u8; 8] = *b"FEN-PAGE";
 const PREFIX: &str = "MANIFEST-";
@@ -34,7 +34,7 @@ pub(super) fn number_of(name: &str) -> Option<u64> {
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-struct Head {
+struct ManifestPrefix {
     magic: [u8; 8],
     version: u32,
     /// Over all that follows, to the end of the file.
@@ -47,11 +47,11 @@ struct Head {
 
 const HEAD_BYTES: usize = 64;
 const CHECKSUM_FROM: usize = 16;
-const _: () = assert!(size_of::<Head>() == HEAD_BYTES);
+const _: () = assert!(size_of::<ManifestPrefix>() == HEAD_BYTES);
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-struct Item {
+struct PageEntry {
     hash: [u8; 16],
     table: u16,
     /// How many bytes a page was compressed to; 0 for one as it is.
@@ -61,29 +61,29 @@ struct Item {
     checksum: u32,
 }
 
-const ITEM_BYTES: usize = 32;
-const _: () = assert!(size_of::<Item>() == ITEM_BYTES);
+const ENTRY_BYTES: usize = 32;
+const _: () = assert!(size_of::<PageEntry>() == ENTRY_BYTES);
 
 /// What a manifest says.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Manifest {
     pub(super) generation: u64,
     pub(super) header: Vec<u8>,
-    pub(super) pages: BTreeMap<PageId, Placed>,
+    pub(super) pages: BTreeMap<PageId, PageLocation>,
 }
 
 impl Manifest {
     pub(super) fn encode(&self) -> Vec<u8> {
         assert!(self.header.len() <= HEADER_BYTES_MAX, "a header has passed its limit's check");
-        let mut bytes = Vec::with_capacity(HEAD_BYTES + self.header.len() + self.pages.len() * ITEM_BYTES);
-        let old_slot = |placed: &Placed| {
-            let slots = u32::try_from(SLOTS_OF_OLD_SLOT).ok()?;
-            (placed.bytes == PAGE_BYTES && placed.slot.is_multiple_of(slots)).then(|| placed.slot / slots)
+        let mut bytes = Vec::with_capacity(HEAD_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
+        let legacy_slot = |location: &PageLocation| {
+            let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
+            (location.bytes == PAGE_BYTES && location.slot.is_multiple_of(slots)).then(|| location.slot / slots)
         };
-        let is_old = self.pages.values().all(|placed| old_slot(placed).is_some());
-        let mut head = Head {
+        let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
+        let mut head = ManifestPrefix {
             magic: MAGIC,
-            version: if is_old { VERSION_OF_WHOLE_PAGES } else { VERSION },
+            version: if is_legacy { UNCOMPRESSED_VERSION } else { VERSION },
             checksum: 0,
             generation: self.generation,
             pages: self.pages.len() as u64,
@@ -92,12 +92,12 @@ impl Manifest {
         };
         bytes.extend_from_slice(head.as_bytes());
         bytes.extend_from_slice(&self.header);
-        for (id, placed) in &self.pages {
-            let Placed { slot, bytes: stored, checksum, hash } = *placed;
-            let slot = if is_old { old_slot(placed).unwrap_or(slot) } else { slot };
+        for (id, location) in &self.pages {
+            let PageLocation { slot, bytes: stored, checksum, hash } = *location;
+            let slot = if is_legacy { legacy_slot(location).unwrap_or(slot) } else { slot };
             // A page as it is has 2^16.
             let compressed_bytes = u16::try_from(stored).unwrap_or(0);
-            let item = Item { hash, table: id.table, compressed_bytes, page: id.page, slot, checksum };
+            let item = PageEntry { hash, table: id.table, compressed_bytes, page: id.page, slot, checksum };
             bytes.extend_from_slice(item.as_bytes());
         }
         head.checksum = crc32c::crc32c(&bytes[CHECKSUM_FROM..]);
@@ -106,83 +106,83 @@ impl Manifest {
     }
 
     /// Reads the bytes of the file that bears `generation`'s name.
-    pub(super) fn decode(bytes: &[u8], generation: u64) -> Result<Self, CheckpointFault> {
+    pub(super) fn decode(bytes: &[u8], generation: u64) -> Result<Self, CheckpointError> {
         let file = name_of(generation);
-        let damaged = |what| CheckpointFault::Damaged { file: file.clone(), what };
-        let Ok((head, rest)) = Head::read_from_prefix(bytes) else {
-            return Err(damaged("it is shorter than a manifest"));
+        let corrupt = |reason| CheckpointError::Corrupt { file: file.clone(), reason };
+        let Ok((head, rest)) = ManifestPrefix::read_from_prefix(bytes) else {
+            return Err(corrupt("it is shorter than a manifest"));
         };
         if head.magic != MAGIC {
-            return Err(damaged("it is not a manifest"));
+            return Err(corrupt("it is not a manifest"));
         }
         if head.version > VERSION {
-            return Err(CheckpointFault::Newer { file, found: head.version, known: VERSION });
+            return Err(CheckpointError::Newer { file, found: head.version, supported: VERSION });
         }
         if head.version == 0 || head.checksum != crc32c::crc32c(&bytes[CHECKSUM_FROM..]) {
-            return Err(damaged("it fails its checksum"));
+            return Err(corrupt("it fails its checksum"));
         }
         if head.generation != generation || generation == 0 {
-            return Err(damaged("it bears another number than its name"));
+            return Err(corrupt("it bears another number than its name"));
         }
         let header_bytes = usize::try_from(head.header_bytes).unwrap_or(usize::MAX);
         if header_bytes > HEADER_BYTES_MAX || header_bytes > rest.len() {
-            return Err(damaged("its header is too long"));
+            return Err(corrupt("its header is too long"));
         }
         let (header, items) = rest.split_at(header_bytes);
-        let (items, over) = items.as_chunks::<ITEM_BYTES>();
-        if items.len() as u64 != head.pages || !over.is_empty() {
-            return Err(damaged("its length does not fit its pages"));
+        let (items, remainder) = items.as_chunks::<ENTRY_BYTES>();
+        if items.len() as u64 != head.pages || !remainder.is_empty() {
+            return Err(corrupt("its length does not fit its pages"));
         }
-        let slots_of_slot = if head.version == VERSION_OF_WHOLE_PAGES {
-            u32::try_from(SLOTS_OF_OLD_SLOT).unwrap_or(0)
+        let slot_scale = if head.version == UNCOMPRESSED_VERSION {
+            u32::try_from(SLOTS_PER_LEGACY_SLOT).unwrap_or(0)
         } else {
             1
         };
         let pages =
-            decode_items(items, slots_of_slot).ok_or_else(|| damaged("its pages are out of order"))?;
+            decode_items(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
         Ok(Self { generation, header: header.to_owned(), pages })
     }
 
     /// Reads the manifest of a generation.
-    pub(super) fn read(disk: &dyn Disk, directory: &Path, generation: u64) -> Result<Self, CheckpointFault> {
+    pub(super) fn read(disk: &dyn Disk, directory: &Path, generation: u64) -> Result<Self, CheckpointError> {
         let name = name_of(generation);
-        let file = disk.open(&directory.join(&name)).map_err(CheckpointFault::disk(&name, "opening"))?;
-        let size = file.size().map_err(CheckpointFault::disk(&name, "reading"))?;
+        let file = disk.open(&directory.join(&name)).map_err(CheckpointError::disk(&name, "opening"))?;
+        let size = file.size().map_err(CheckpointError::disk(&name, "reading"))?;
         let mut bytes = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
-        file.read_at(&mut bytes, 0).map_err(CheckpointFault::disk(&name, "reading"))?;
+        file.read_at(&mut bytes, 0).map_err(CheckpointError::disk(&name, "reading"))?;
         Self::decode(&bytes, generation)
     }
 
     /// Puts the manifest in its place, durably.
-    pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), CheckpointFault> {
-        let (aside, name) = (directory.join(ASIDE_NAME), name_of(self.generation));
-        match disk.remove(&aside) {
+    pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), CheckpointError> {
+        let (temp_path, name) = (directory.join(TEMP_MANIFEST_NAME), name_of(self.generation));
+        match disk.remove(&temp_path) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(CheckpointFault::disk(ASIDE_NAME, "removing")(error));
+                return Err(CheckpointError::disk(TEMP_MANIFEST_NAME, "removing")(error));
             }
             Ok(()) | Err(_) => {}
         }
-        let file = disk.create(&aside).map_err(CheckpointFault::disk(ASIDE_NAME, "creating"))?;
-        file.write_at(&self.encode(), 0).map_err(CheckpointFault::disk(ASIDE_NAME, "writing"))?;
-        file.sync().map_err(CheckpointFault::uncertain(ASIDE_NAME, "syncing"))?;
-        let swapped = disk.rename(&aside, &directory.join(&name)).and_then(|()| disk.sync_dir(directory));
-        swapped.map_err(CheckpointFault::uncertain(&name, "naming"))
+        let file = disk.create(&temp_path).map_err(CheckpointError::disk(TEMP_MANIFEST_NAME, "creating"))?;
+        file.write_at(&self.encode(), 0).map_err(CheckpointError::disk(TEMP_MANIFEST_NAME, "writing"))?;
+        file.sync().map_err(CheckpointError::uncertain(TEMP_MANIFEST_NAME, "syncing"))?;
+        let swapped = disk.rename(&temp_path, &directory.join(&name)).and_then(|()| disk.sync_dir(directory));
+        swapped.map_err(CheckpointError::uncertain(&name, "naming"))
     }
 }
 
 /// The pages, if their ids rise; a slot is as large as so many of today's.
-fn decode_items(items: &[[u8; ITEM_BYTES]], slots_of_slot: u32) -> Option<BTreeMap<PageId, Placed>> {
+fn decode_items(items: &[[u8; ENTRY_BYTES]], slot_scale: u32) -> Option<BTreeMap<PageId, PageLocation>> {
     let mut pages = BTreeMap::new();
     for item in items {
-        let Item { hash, table, compressed_bytes, page, slot, checksum } =
-            Item::read_from_bytes(item).ok()?;
+        let PageEntry { hash, table, compressed_bytes, page, slot, checksum } =
+            PageEntry::read_from_bytes(item).ok()?;
         let id = PageId { table, page };
         if pages.last_key_value().is_some_and(|(last, _)| *last >= id) {
             return None;
         }
-        let slot = slot.checked_mul(slots_of_slot)?;
+        let slot = slot.checked_mul(slot_scale)?;
         let bytes = if compressed_bytes == 0 { PAGE_BYTES } else { compressed_bytes.into() };
-        pages.insert(id, Placed { slot, bytes, checksum, hash });
+        pages.insert(id, PageLocation { slot, bytes, checksum, hash });
     }
     Some(pages)
 }
@@ -196,8 +196,8 @@ mod tests {
         let mut pages = BTreeMap::new();
         for page in 0..5 {
             let bytes = if page == 3 { PAGE_BYTES } else { 9_000 };
-            let placed = Placed { slot: 9 - page, bytes, checksum: page * 7, hash: [3; 16] };
-            pages.insert(PageId { table: 2, page }, placed);
+            let location = PageLocation { slot: 9 - page, bytes, checksum: page * 7, hash: [3; 16] };
+            pages.insert(PageId { table: 2, page }, location);
         }
         Manifest { generation: 12, header: b"header".to_vec(), pages }
     }
@@ -209,22 +209,22 @@ mod tests {
     }
 
     #[test]
-    fn names_are_in_the_order_of_generations() {
+    fn names_sort_by_generation() {
         assert_eq!(name_of(3), "MANIFEST-00000000000000000003");
         assert_eq!(number_of(&name_of(u64::MAX)), Some(u64::MAX));
         assert_eq!(number_of("MANIFEST-3"), None);
-        assert_eq!(number_of(ASIDE_NAME), None);
+        assert_eq!(number_of(TEMP_MANIFEST_NAME), None);
     }
 
     #[test]
-    fn a_manifest_comes_back_and_no_flipped_bit_passes() {
+    fn manifest_round_trips_and_detects_bit_flips() {
         let bytes = manifest().encode();
         assert_eq!(Manifest::decode(&bytes, 12).unwrap(), manifest());
         assert!(Manifest::decode(&bytes, 13).is_err());
         for bit in 0..bytes.len() * 8 {
-            let mut wrong = bytes.clone();
-            wrong[bit / 8] ^= 1 << (bit % 8);
-            assert!(Manifest::decode(&wrong, 12).is_err(), "bit {bit}");
+            let mut corrupted = bytes.clone();
+            corrupted[bit / 8] ^= 1 << (bit % 8);
+            assert!(Manifest::decode(&corrupted, 12).is_err(), "bit {bit}");
         }
         for length in 0..bytes.len() {
             assert!(Manifest::decode(&bytes[..length], 12).is_err(), "cut at {length}");
@@ -232,19 +232,19 @@ mod tests {
     }
 
     #[test]
-    fn whole_pages_of_an_earlier_release_are_found() {
+    fn uncompressed_legacy_format_is_read() {
         let mut bytes = manifest().encode();
         bytes[8] = 1;
-        for item in bytes[HEAD_BYTES + 6..].as_chunks_mut::<ITEM_BYTES>().0 {
+        for item in bytes[HEAD_BYTES + 6..].as_chunks_mut::<ENTRY_BYTES>().0 {
             item[18..20].fill(0);
         }
         let manifest = Manifest::decode(&resealed(bytes), 12).unwrap();
-        let placed = manifest.pages.values().map(|placed| (placed.offset(), placed.bytes));
-        assert!(placed.eq((0..5).map(|page| ((9 - page) * 65_536, 65_536))));
+        let location = manifest.pages.values().map(|location| (location.offset(), location.bytes));
+        assert!(location.eq((0..5).map(|page| ((9 - page) * 65_536, 65_536))));
     }
 
     #[test]
-    fn a_newer_version_is_named() {
+    fn newer_version_is_reported() {
         let mut bytes = manifest().encode();
         bytes[8] = 4;
         let text = Manifest::decode(&bytes, 12).unwrap_err().to_string();
@@ -256,29 +256,29 @@ mod tests {
     }
 
     #[test]
-    fn pages_out_of_order_are_refused_under_a_right_checksum() {
+    fn unordered_pages_are_rejected_despite_valid_checksum() {
         let mut bytes = manifest().encode();
         let first = HEAD_BYTES + 6;
-        bytes.copy_within(first..first + ITEM_BYTES, first + ITEM_BYTES);
+        bytes.copy_within(first..first + ENTRY_BYTES, first + ENTRY_BYTES);
         let text = Manifest::decode(&resealed(bytes), 12).unwrap_err().to_string();
         assert!(text.contains("out of order"), "{text}");
     }
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_are_refused(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+        fn arbitrary_bytes_are_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
             prop_assert!(Manifest::decode(&bytes, 1).is_err());
         }
 
         /// Under a right checksum wild fields neither panic nor make it reserve more than it was given.
         #[test]
-        fn wild_fields_are_harmless(bytes in proptest::collection::vec(any::<u8>(), 48..400)) {
+        fn arbitrary_fields_are_harmless(bytes in proptest::collection::vec(any::<u8>(), 48..400)) {
             let mut bytes = [[0; 16].as_slice(), &bytes].concat();
             bytes[..8].copy_from_slice(&MAGIC);
             bytes[8] = 1;
             bytes[16..24].copy_from_slice(&5_u64.to_le_bytes());
             if let Ok(manifest) = Manifest::decode(&resealed(bytes.clone()), 5) {
-                prop_assert!(manifest.header.len() + manifest.pages.len() * ITEM_BYTES <= bytes.len());
+                prop_assert!(manifest.header.len() + manifest.pages.len() * ENTRY_BYTES <= bytes.len());
             }
         }
     }

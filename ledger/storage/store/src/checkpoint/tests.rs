@@ -1,7 +1,7 @@
 //! Tests of the page store as a whole.
 
 use super::*;
-use crate::disk::{Call, DiskFault, Effect, MemoryDisk, RealDisk};
+use crate::disk::{Call, InjectedFault, Effect, MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "checkpoint";
@@ -9,7 +9,7 @@ const DIRECTORY: &str = "checkpoint";
 /// The pages that a checkpoint should hold: which version of which page.
 type Model = BTreeMap<PageId, u64>;
 
-fn open(disk: &MemoryDisk) -> Result<PageStore, CheckpointFault> {
+fn open(disk: &MemoryDisk) -> Result<PageStore, CheckpointError> {
     PageStore::open(Arc::new(disk.clone()), Path::new(DIRECTORY))
 }
 
@@ -18,8 +18,8 @@ fn page_of(id: PageId, version: u64) -> Vec<u8> {
     let seed = u64::from(id.table) << 48 | u64::from(id.page) << 16 | version;
     let mut word = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let noise = PAGE_BYTES / 8 / 4 * usize::try_from(seed % 5).unwrap();
-    let words = (0..PAGE_BYTES / 8).flat_map(|at| {
-        if at < noise {
+    let words = (0..PAGE_BYTES / 8).flat_map(|index| {
+        if index < noise {
             word = word.wrapping_mul(0x5851_F42D_4C95_7F2D).wrapping_add(seed | 1);
         }
         (word ^ word >> 32).to_le_bytes()
@@ -50,7 +50,7 @@ fn model_of(number: u64) -> Model {
 }
 
 /// Writes the next checkpoint and says which it was.
-fn write(store: &mut PageStore) -> Result<u64, CheckpointFault> {
+fn write(store: &mut PageStore) -> Result<u64, CheckpointError> {
     // The number in the header, not the generation: a failed checkpoint may use up a generation.
     let number = next_of(store.header());
     let (changed, removed) = changes(number);
@@ -71,7 +71,7 @@ fn next_of(header: &[u8]) -> u64 {
 }
 
 /// Checks that a generation is exactly some checkpoint, and says which.
-fn check(generation: &Generation) -> Result<u64, CheckpointFault> {
+fn check(generation: &Generation) -> Result<u64, CheckpointError> {
     let number = next_of(generation.header()) - 1;
     let mut expected = model_of(number).into_iter();
     generation.load(&mut |id, page| {
@@ -86,7 +86,7 @@ fn check(generation: &Generation) -> Result<u64, CheckpointFault> {
 }
 
 #[test]
-fn checkpoints_follow_each_other() {
+fn successive_checkpoints_are_recovered() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     assert_eq!((store.generation(), store.header(), store.previous_generation()), (0, [].as_slice(), None));
@@ -114,7 +114,7 @@ fn checkpoints_follow_each_other() {
 }
 
 #[test]
-fn a_real_disk_keeps_them_too() {
+fn checkpoints_persist_on_a_real_disk() {
     let directory = tempfile::tempdir().unwrap();
     let open = || {
         PageStore::open(Arc::new(RealDisk::open(directory.path()).unwrap()), Path::new(DIRECTORY)).unwrap()
@@ -128,14 +128,14 @@ fn a_real_disk_keeps_them_too() {
 }
 
 #[test]
-fn only_changed_pages_are_written_and_space_is_used_again() {
+fn only_changed_pages_are_written_and_space_is_reused() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     let ids: Vec<_> = (0..60).map(|page| PageId { table: 0, page }).collect();
     let page = page_of(ids[0], 0);
     store.write_checkpoint(ids.iter().map(|id| (*id, page.as_slice())), b"").unwrap();
     let hashes: std::collections::BTreeSet<_> =
-        store.current().pages().map(|(_, placed)| placed.hash).collect();
+        store.current().pages().map(|(_, location)| location.hash).collect();
     assert_eq!(hashes.len(), 1, "one content, one hash");
 
     let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
@@ -153,7 +153,7 @@ fn only_changed_pages_are_written_and_space_is_used_again() {
 }
 
 #[test]
-fn a_draft_that_is_dropped_leaves_nothing() {
+fn dropped_draft_has_no_effect() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     for _ in 0..3 {
@@ -168,7 +168,7 @@ fn a_draft_that_is_dropped_leaves_nothing() {
     assert_eq!(check(&store.current()).unwrap(), 3);
     assert!(matches!(
         store.draft().unwrap().finish(&vec![0; HEADER_BYTES_MAX + 1]),
-        Err(CheckpointFault::TooLarge { .. })
+        Err(CheckpointError::TooLarge { .. })
     ));
     assert_eq!(write(&mut store).unwrap(), 4);
     disk.crash(0);
@@ -176,7 +176,7 @@ fn a_draft_that_is_dropped_leaves_nothing() {
 }
 
 #[test]
-fn a_reader_keeps_its_generation() {
+fn reader_pins_its_generation() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     let mut held = Vec::new();
@@ -190,7 +190,7 @@ fn a_reader_keeps_its_generation() {
 }
 
 /// A life: opens, checks, writes some checkpoints. Whatever stops it, what comes next must be `asked` or one before.
-fn live(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointFault> {
+fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointError> {
     let mut store = open(disk)?;
     let number = check(&store.current())?;
     assert!(number == *finished || number == *finished + 1, "{number} after {finished}");
@@ -202,94 +202,94 @@ fn live(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), C
 }
 
 #[test]
-fn power_is_cut_at_every_call() {
+fn survives_power_loss_at_every_call() {
     let disk = MemoryDisk::new();
-    live(&disk, &mut 0, 3).unwrap();
+    run_lifetime(&disk, &mut 0, 3).unwrap();
     for after in 0..disk.calls() {
         for seed in [after, after + 1000] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.fail(DiskFault { call: None, after, effect: Effect::Halt });
-            assert!(live(&disk, &mut finished, 3).is_err());
+            disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+            assert!(run_lifetime(&disk, &mut finished, 3).is_err());
             disk.crash(seed);
-            disk.fail(DiskFault { call: None, after: (after * 5 + seed) % 17, effect: Effect::Halt });
-            let _ = live(&disk, &mut finished, 1);
+            disk.fail(InjectedFault { call: None, after: (after * 5 + seed) % 17, effect: Effect::Halt });
+            let _ = run_lifetime(&disk, &mut finished, 1);
             disk.crash(seed + 7);
-            live(&disk, &mut finished, 1)
-                .unwrap_or_else(|fault| panic!("call {after}, seed {seed}: {fault}"));
+            run_lifetime(&disk, &mut finished, 1)
+                .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
         }
     }
 }
 
 /// The first checkpoints are made; another life reads them and goes on.
-fn live_twice(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointFault> {
-    live(disk, finished, 2)?;
-    live(disk, finished, 2)
+fn run_two_lifetimes(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointError> {
+    run_lifetime(disk, finished, 2)?;
+    run_lifetime(disk, finished, 2)
 }
 
 /// How many disk calls two lives make.
-fn calls_of_two_lives() -> u64 {
+fn calls_in_two_lifetimes() -> u64 {
     let disk = MemoryDisk::new();
-    live_twice(&disk, &mut 0).unwrap();
+    run_two_lifetimes(&disk, &mut 0).unwrap();
     disk.calls()
 }
 
 #[test]
-fn the_process_is_killed_at_every_call() {
-    for after in 0..calls_of_two_lives() {
+fn survives_kill_at_every_call() {
+    for after in 0..calls_in_two_lifetimes() {
         let disk = MemoryDisk::new();
         let mut finished = 0;
-        disk.fail(DiskFault { call: None, after, effect: Effect::Halt });
-        assert!(live_twice(&disk, &mut finished).is_err());
+        disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+        assert!(run_two_lifetimes(&disk, &mut finished).is_err());
         disk.kill();
-        live(&disk, &mut finished, 0).unwrap();
+        run_lifetime(&disk, &mut finished, 0).unwrap();
         // What was read once is durable from then on.
         disk.crash(after);
-        live(&disk, &mut finished, 1).unwrap();
+        run_lifetime(&disk, &mut finished, 1).unwrap();
     }
 }
 
 #[test]
-fn every_call_fails_once() {
-    for after in 0..calls_of_two_lives() {
+fn survives_failure_of_every_call() {
+    for after in 0..calls_in_two_lifetimes() {
         for effect in [Effect::Fail, Effect::Tear(after)] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.fail(DiskFault { call: None, after, effect });
-            let _ = live_twice(&disk, &mut finished);
+            disk.fail(InjectedFault { call: None, after, effect });
+            let _ = run_two_lifetimes(&disk, &mut finished);
             disk.crash(after);
-            live(&disk, &mut finished, 1).unwrap_or_else(|fault| panic!("{effect:?} at {after}: {fault}"));
+            run_lifetime(&disk, &mut finished, 1).unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
         }
     }
 }
 
 #[test]
-fn after_a_failed_sync_nothing_more_is_written() {
+fn failed_sync_stops_further_writes() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
-    disk.fail(DiskFault { call: Some(Call::Sync), after: 1, effect: Effect::Fail });
-    assert!(matches!(write(&mut store), Err(CheckpointFault::Disk { .. })));
-    let fault = write(&mut store).unwrap_err();
-    assert!(fault.to_string().starts_with("checkpoints have stopped after a fault ("), "{fault}");
+    disk.fail(InjectedFault { call: Some(Call::Sync), after: 1, effect: Effect::Fail });
+    assert!(matches!(write(&mut store), Err(CheckpointError::Disk { .. })));
+    let error = write(&mut store).unwrap_err();
+    assert!(error.to_string().starts_with("checkpoints have stopped after a fault ("), "{error}");
     assert_eq!(check(&store.current()).unwrap(), 1, "what stands can still be read");
 }
 
 #[test]
-fn a_full_disk_leaves_the_checkpoint_before() {
+fn full_disk_preserves_previous_checkpoint() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
     let pages = 64 * PAGE_BYTES as u64;
     for spare in [0, 100, 300] {
         disk.set_capacity(Some(pages + spare));
-        let fault = write(&mut store).unwrap_err();
-        assert!(matches!(fault, CheckpointFault::Full { .. }), "{fault}");
+        let error = write(&mut store).unwrap_err();
+        assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
     }
     let mut draft = store.draft().unwrap();
     let mut ids = (0..500).map(|page| PageId { table: 9, page });
-    let fault = ids.find_map(|id| draft.put(id, &page_of(id, 0)).err()).unwrap();
-    assert!(matches!(fault, CheckpointFault::Full { .. }), "{fault}");
+    let error = ids.find_map(|id| draft.put(id, &page_of(id, 0)).err()).unwrap();
+    assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
     assert_eq!(check(&store.current()).unwrap(), 1);
     disk.set_capacity(None);
     assert_eq!(write(&mut store).unwrap(), 2);
@@ -299,27 +299,27 @@ fn a_full_disk_leaves_the_checkpoint_before() {
 
 /// Every call of a draft meets a full disk at some time and is made again.
 #[test]
-fn a_draft_goes_on_when_there_is_room() {
+fn draft_resumes_when_space_is_available() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     let ids: Vec<_> = (0..200).map(|page| PageId { table: 5, page: page * 3 % 200 }).collect();
-    let again = |call: &mut dyn FnMut() -> Result<(), CheckpointFault>, room: u64| {
-        for capacity in [0, 1000, room] {
+    let with_retries = |call: &mut dyn FnMut() -> Result<(), CheckpointError>, full_capacity: u64| {
+        for capacity in [0, 1000, full_capacity] {
             disk.set_capacity(Some(capacity));
             match call() {
                 Ok(()) => return,
-                Err(CheckpointFault::Full { .. }) => {}
-                Err(fault) => panic!("{fault}"),
+                Err(CheckpointError::Full { .. }) => {}
+                Err(error) => panic!("{error}"),
             }
         }
         panic!("there is room");
     };
-    let room = 300 * PAGE_BYTES as u64;
+    let full_capacity = 300 * PAGE_BYTES as u64;
     let mut draft = store.draft().unwrap();
     for id in &ids {
-        again(&mut || draft.put(*id, &page_of(*id, 1)), room);
+        with_retries(&mut || draft.put(*id, &page_of(*id, 1)), full_capacity);
     }
-    again(&mut || draft.finish(b"full at times").map(|_| ()), room);
+    with_retries(&mut || draft.finish(b"full at times").map(|_| ()), full_capacity);
     drop(draft);
     disk.crash(0);
     let store = open(&disk).unwrap();
@@ -334,7 +334,7 @@ fn a_draft_goes_on_when_there_is_room() {
 }
 
 #[test]
-fn a_damaged_page_is_named_and_the_generation_before_is_whole() {
+fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     for _ in 0..4 {
@@ -342,13 +342,13 @@ fn a_damaged_page_is_named_and_the_generation_before_is_whole() {
     }
     let id = PageId { table: 1, page: 4 };
     let current = store.current();
-    let (_, placed) = current.pages().find(|(page, _)| *page == id).unwrap();
-    let place = placed.offset() + placed.bytes as u64 / 2;
-    assert!(disk.flip(&Path::new(DIRECTORY).join(PAGES_NAME), place, 3));
+    let (_, location) = current.pages().find(|(page, _)| *page == id).unwrap();
+    let offset = location.offset() + location.bytes as u64 / 2;
+    assert!(disk.flip(&Path::new(DIRECTORY).join(PAGES_NAME), offset, 3));
     drop(store);
     let text = check(&open(&disk).unwrap().current()).unwrap_err().to_string();
     assert!(
-        text.starts_with(&format!("page 4 of table 1 is damaged (pages at byte {})", placed.offset())),
+        text.starts_with(&format!("page 4 of table 1 is damaged (pages at byte {})", location.offset())),
         "{text}"
     );
     let mut page = vec![0; PAGE_BYTES];
@@ -361,12 +361,12 @@ fn a_damaged_page_is_named_and_the_generation_before_is_whole() {
     assert_eq!(write(&mut older).unwrap(), 4);
     assert_eq!(older.generation(), 5, "the damaged generation's number is not used again");
     assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 4);
-    let none = PageStore::open_generation(shared(), Path::new(DIRECTORY), 9).err().unwrap();
-    assert!(matches!(none, CheckpointFault::Missing { .. }), "{none}");
+    let missing = PageStore::open_generation(shared(), Path::new(DIRECTORY), 9).err().unwrap();
+    assert!(matches!(missing, CheckpointError::Missing { .. }), "{missing}");
 }
 
 #[test]
-fn a_damaged_manifest_is_named() {
+fn corrupt_manifest_is_reported() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     for _ in 0..3 {
@@ -383,31 +383,31 @@ fn a_damaged_manifest_is_named() {
 }
 
 #[test]
-fn missing_and_short_pages_are_found_at_opening() {
+fn missing_or_truncated_page_file_is_detected_on_open() {
     let disk = MemoryDisk::new();
     write(&mut open(&disk).unwrap()).unwrap();
     let path = Path::new(DIRECTORY).join(PAGES_NAME);
     disk.remove(&path).unwrap();
-    let fault = open(&disk).err().unwrap();
+    let error = open(&disk).err().unwrap();
     assert_eq!(
-        fault.to_string(),
+        error.to_string(),
         "pages is missing: put it back, or restore this node from its peers or from a backup"
     );
     disk.create(&path).unwrap().allocate(PAGE_BYTES as u64).unwrap();
-    assert!(matches!(open(&disk), Err(CheckpointFault::DamagedPage { .. })));
+    assert!(matches!(open(&disk), Err(CheckpointError::CorruptPage { .. })));
 }
 
 #[test]
-fn a_visitor_can_refuse() {
+fn visitor_error_aborts_load() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
-    let fault = store.load(&mut |_, _| Err("no such table".to_owned())).unwrap_err();
-    assert_eq!(fault.to_string(), "page 0 of table 1: no such table");
+    let error = store.load(&mut |_, _| Err("no such table".to_owned())).unwrap_err();
+    assert_eq!(error.to_string(), "page 0 of table 1: no such table");
 }
 
 #[test]
-fn whole_pages_lie_where_the_first_release_looks_for_them() {
+fn uncompressed_layout_matches_first_release() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     let ids: Vec<_> = (0..9).map(|page| PageId { table: 3, page }).collect();
@@ -419,7 +419,7 @@ fn whole_pages_lie_where_the_first_release_looks_for_them() {
         bytes
     };
     for version in 0..5 {
-        let mut draft = store.draft_of_whole_pages().unwrap();
+        let mut draft = store.uncompressed_draft().unwrap();
         for id in &ids[version..] {
             draft.put(*id, &page_of(*id, version as u64)).unwrap();
         }
@@ -427,11 +427,11 @@ fn whole_pages_lie_where_the_first_release_looks_for_them() {
         let bytes = manifest(&store);
         assert_eq!(bytes[8], 1, "the number that it knows");
         let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
-        for (at, item) in bytes[64..].as_chunks::<32>().0.iter().enumerate() {
+        for (index, item) in bytes[64..].as_chunks::<32>().0.iter().enumerate() {
             let slot = u32::from_le_bytes(*item[24..].first_chunk().unwrap());
             let mut page = vec![0; PAGE_BYTES];
             file.read_at(&mut page, u64::from(slot) * PAGE_BYTES as u64).unwrap();
-            assert_eq!(page, page_of(ids[at], at.min(version) as u64));
+            assert_eq!(page, page_of(ids[index], index.min(version) as u64));
         }
     }
     let mut draft = store.draft().unwrap();

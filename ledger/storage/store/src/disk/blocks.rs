@@ -56,7 +56,7 @@ impl core::fmt::Debug for Blocks {
 }
 
 /// Whether a disk may take these bytes as they lie, without a copy.
-pub(super) fn is_whole_blocks(buffer: &[u8], offset: u64) -> bool {
+pub(super) fn is_block_aligned(buffer: &[u8], offset: u64) -> bool {
     let block = BLOCK_BYTES as u64;
     !buffer.is_empty()
         && buffer.as_ptr().addr().is_multiple_of(BLOCK_BYTES)

@@ -11,7 +11,7 @@ fn on_every_disk(contract: impl Fn(&dyn Disk)) {
 }
 
 #[test]
-fn files_are_read_where_they_were_written() {
+fn reads_return_written_data() {
     on_every_disk(|disk| {
         let path = Path::new("file");
         assert_eq!(disk.open(path).err().unwrap().kind(), ErrorKind::NotFound);
@@ -26,16 +26,16 @@ fn files_are_read_where_they_were_written() {
         assert_eq!(&read, b"\0\0ledger", "a gap reads as zeros");
         assert_eq!(file.read_at(&mut read, 999).err().unwrap().kind(), ErrorKind::UnexpectedEof);
 
-        let again = disk.open(path).unwrap();
+        let second_handle = disk.open(path).unwrap();
         file.write_at(b"L", 1000).unwrap();
-        again.read_at(&mut read, 998).unwrap();
+        second_handle.read_at(&mut read, 998).unwrap();
         assert_eq!(&read, b"\0\0Ledger", "every handle sees every write");
         file.sync().unwrap();
     });
 }
 
 #[test]
-fn durable_writes_take_any_shape() {
+fn durable_writes_accept_any_alignment() {
     on_every_disk(|disk| {
         let file = disk.create(Path::new("log")).unwrap();
         file.allocate(4 * BLOCK_BYTES as u64).unwrap();

@@ -13,7 +13,7 @@
 mod content;
 
 use super::{Disk, File};
-use content::{Content, Seeded};
+use content::{Content, SeededRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ pub enum Effect {
 
 /// One thing that shall go wrong.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct DiskFault {
+pub struct InjectedFault {
     /// Which calls are counted; `None` for all of them.
     pub call: Option<Call>,
     /// How many of these calls still succeed before.
@@ -72,12 +72,12 @@ struct State {
     changes: Vec<Change>,
     /// Contents by number; those that no name leads to stay readable through open handles.
     contents: Vec<Content>,
-    troubles: Vec<DiskFault>,
+    pending_faults: Vec<InjectedFault>,
     capacity: Option<u64>,
     calls: u64,
     halted: bool,
     /// Counts crashes: handles opened before one are dead.
-    life: u64,
+    epoch: u64,
 }
 
 type Names = BTreeMap<PathBuf, usize>;
@@ -113,14 +113,14 @@ impl Change {
 }
 
 /// What a counted call is to do.
-enum Verdict {
+enum CallOutcome {
     Proceed,
     Tear(u64),
     /// Do it, then report the failure.
     Halt,
 }
 
-fn trouble() -> io::Error {
+fn injected_error() -> io::Error {
     io::Error::other("injected input/output error")
 }
 
@@ -130,52 +130,52 @@ fn halted() -> io::Error {
 
 impl State {
     /// Counts a call and says how it goes.
-    fn call(&mut self, call: Call) -> io::Result<Verdict> {
+    fn call(&mut self, call: Call) -> io::Result<CallOutcome> {
         if self.halted {
             return Err(halted());
         }
         self.calls += 1;
         let mut due = None;
-        for (index, trouble) in self.troubles.iter_mut().enumerate() {
-            if trouble.call.is_some_and(|kind| kind != call) {
+        for (index, injection) in self.pending_faults.iter_mut().enumerate() {
+            if injection.call.is_some_and(|kind| kind != call) {
                 continue;
             }
-            match trouble.after.checked_sub(1) {
-                Some(rest) => trouble.after = rest,
+            match injection.after.checked_sub(1) {
+                Some(rest) => injection.after = rest,
                 None => due = due.or(Some(index)),
             }
         }
-        match due.map(|index| self.troubles.remove(index).effect) {
-            None => Ok(Verdict::Proceed),
-            Some(Effect::Tear(seed)) if call == Call::Write => Ok(Verdict::Tear(seed)),
-            Some(Effect::Tear(_) | Effect::Fail) => Err(trouble()),
+        match due.map(|index| self.pending_faults.remove(index).effect) {
+            None => Ok(CallOutcome::Proceed),
+            Some(Effect::Tear(seed)) if call == Call::Write => Ok(CallOutcome::Tear(seed)),
+            Some(Effect::Tear(_) | Effect::Fail) => Err(injected_error()),
             Some(Effect::Halt) => {
                 self.halted = true;
-                Ok(Verdict::Halt)
+                Ok(CallOutcome::Halt)
             }
         }
     }
 
     fn change(&mut self, change: Change) -> io::Result<()> {
-        let verdict = self.call(Call::Name)?;
+        let outcome = self.call(Call::Name)?;
         change.apply(&mut self.names);
         self.changes.push(change);
-        finish(&verdict)
+        finish(&outcome)
     }
 
-    fn named(&self) -> BTreeSet<usize> {
+    fn linked(&self) -> BTreeSet<usize> {
         self.names.values().chain(self.names_durable.values()).copied().collect()
     }
 
     fn used_bytes(&self) -> u64 {
-        self.named().into_iter().map(|content| self.contents[content].size()).sum()
+        self.linked().into_iter().map(|content| self.contents[content].size()).sum()
     }
 
-    fn room_for(&self, content: usize, size: u64) -> io::Result<()> {
+    fn check_capacity(&self, content: usize, size: u64) -> io::Result<()> {
         let Some(capacity) = self.capacity else { return Ok(()) };
-        let named = self.named();
+        let linked = self.linked();
         let mut used: u64 =
-            named.iter().filter(|&&other| other != content).map(|&other| self.contents[other].size()).sum();
+            linked.iter().filter(|&&other| other != content).map(|&other| self.contents[other].size()).sum();
         used += size.max(self.contents[content].size());
         if used <= capacity { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
     }
@@ -190,11 +190,11 @@ impl State {
     }
 }
 
-fn finish(verdict: &Verdict) -> io::Result<()> {
-    match verdict {
-        Verdict::Proceed => Ok(()),
-        Verdict::Tear(_) => Err(trouble()),
-        Verdict::Halt => Err(halted()),
+fn finish(outcome: &CallOutcome) -> io::Result<()> {
+    match outcome {
+        CallOutcome::Proceed => Ok(()),
+        CallOutcome::Tear(_) => Err(injected_error()),
+        CallOutcome::Halt => Err(halted()),
     }
 }
 
@@ -213,26 +213,26 @@ impl MemoryDisk {
     /// dead, and troubles not yet met are forgotten.
     pub fn crash(&self, seed: u64) {
         let state = &mut *self.state();
-        let mut seeded = Seeded::new(seed);
-        let kept = seeded.below(state.changes.len() as u64 + 1);
-        for change in state.changes.drain(..).take(usize::try_from(kept).unwrap_or(usize::MAX)) {
+        let mut rng = SeededRng::new(seed);
+        let surviving = rng.below(state.changes.len() as u64 + 1);
+        for change in state.changes.drain(..).take(usize::try_from(surviving).unwrap_or(usize::MAX)) {
             change.apply(&mut state.names_durable);
         }
         state.names = state.names_durable.clone();
         for content in &mut state.contents {
-            content.crash(&mut seeded);
+            content.crash(&mut rng);
         }
-        state.troubles.clear();
+        state.pending_faults.clear();
         state.halted = false;
-        state.life += 1;
+        state.epoch += 1;
     }
 
     /// Kills the process, not the machine: everything written is still there, open handles are dead.
     pub fn kill(&self) {
         let state = &mut *self.state();
-        state.troubles.clear();
+        state.pending_faults.clear();
         state.halted = false;
-        state.life += 1;
+        state.epoch += 1;
     }
 
     /// Another disk with the same content, as an image of the machine has it.
@@ -250,13 +250,13 @@ impl MemoryDisk {
     }
 
     /// Arranges for something to go wrong.
-    pub fn fail(&self, trouble: DiskFault) {
-        self.state().troubles.push(trouble);
+    pub fn fail(&self, injection: InjectedFault) {
+        self.state().pending_faults.push(injection);
     }
 
     /// Forgets the troubles not yet met.
     pub fn heal(&self) {
-        self.state().troubles.clear();
+        self.state().pending_faults.clear();
     }
 
     /// How many calls were made so far (opening and listing are not counted).
@@ -291,7 +291,7 @@ impl Disk for MemoryDisk {
             return Err(halted());
         }
         let content = *state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Arc::new(MemoryFile { disk: self.clone(), content, life: state.life }))
+        Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -303,7 +303,7 @@ impl Disk for MemoryDisk {
         let content = state.contents.len();
         state.contents.push(Content::default());
         state.change(Change::Create(path.to_owned(), content))?;
-        Ok(Arc::new(MemoryFile { disk: self.clone(), content, life: state.life }))
+        Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
@@ -355,9 +355,9 @@ impl Disk for MemoryDisk {
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
         let state = &mut *self.state();
         finish(&state.call(Call::Sync)?)?;
-        let (done, rest): (Vec<_>, Vec<_>) =
+        let (synced, rest): (Vec<_>, Vec<_>) =
             state.changes.drain(..).partition(|change| change.directory() == Some(directory));
-        for change in done {
+        for change in synced {
             change.apply(&mut state.names_durable);
         }
         state.changes = rest;
@@ -368,13 +368,13 @@ impl Disk for MemoryDisk {
 struct MemoryFile {
     disk: MemoryDisk,
     content: usize,
-    life: u64,
+    epoch: u64,
 }
 
 impl MemoryFile {
     fn state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.disk.state();
-        if state.life == self.life && !state.halted { Ok(state) } else { Err(halted()) }
+        if state.epoch == self.epoch && !state.halted { Ok(state) } else { Err(halted()) }
     }
 }
 
@@ -387,25 +387,25 @@ impl File for MemoryFile {
 
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
-        let verdict = state.call(Call::Write)?;
+        let outcome = state.call(Call::Write)?;
         let end = offset.checked_add(buffer.len() as u64).ok_or(io::ErrorKind::FileTooLarge)?;
-        state.room_for(self.content, end)?;
+        state.check_capacity(self.content, end)?;
         let content = &mut state.contents[self.content];
-        match verdict {
-            Verdict::Tear(seed) => content.write_torn(buffer, offset, &mut Seeded::new(seed))?,
-            Verdict::Proceed | Verdict::Halt => content.write(buffer, offset)?,
+        match outcome {
+            CallOutcome::Tear(seed) => content.write_torn(buffer, offset, &mut SeededRng::new(seed))?,
+            CallOutcome::Proceed | CallOutcome::Halt => content.write(buffer, offset)?,
         }
-        finish(&verdict)
+        finish(&outcome)
     }
 
     fn sync(&self) -> io::Result<()> {
         let state = &mut *self.state()?;
         match state.call(Call::Sync) {
-            Ok(Verdict::Proceed) => {
+            Ok(CallOutcome::Proceed) => {
                 state.contents[self.content].sync();
                 Ok(())
             }
-            Ok(verdict) => finish(&verdict),
+            Ok(outcome) => finish(&outcome),
             Err(error) => {
                 state.contents[self.content].fail_sync();
                 Err(error)
@@ -419,10 +419,10 @@ impl File for MemoryFile {
 
     fn allocate(&self, size: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
-        let verdict = state.call(Call::Allocate)?;
-        state.room_for(self.content, size)?;
+        let outcome = state.call(Call::Allocate)?;
+        state.check_capacity(self.content, size)?;
         state.contents[self.content].extend(size)?;
-        finish(&verdict)
+        finish(&outcome)
     }
 }
 

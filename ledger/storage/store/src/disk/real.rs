@@ -5,7 +5,7 @@
 //! system allows it (`O_DIRECT` with `O_DSYNC`); where it refuses (tmpfs, some overlays) they are ordinary writes
 //! followed by `fdatasync`, as durable and slower.
 
-use super::blocks::is_whole_blocks;
+use super::blocks::is_block_aligned;
 use super::{Disk, File};
 use rustix::fs::{FallocateFlags, FlockOperation, Mode, OFlags};
 use std::fs;
@@ -22,7 +22,7 @@ const LOCK_NAME: &str = "LOCK";
 
 /// Why a directory could not be opened.
 #[derive(Debug, Error)]
-pub enum OpenFault {
+pub enum OpenError {
     /// Another process, or another ledger in this one, holds it.
     #[error("{directory} is in use by process {holder}: stop it, or choose another directory")]
     Locked {
@@ -57,8 +57,8 @@ pub enum OpenFault {
     },
 }
 
-impl OpenFault {
-    fn of(directory: &Path, source: io::Error) -> Self {
+impl OpenError {
+    fn from_io(directory: &Path, source: io::Error) -> Self {
         let directory = directory.to_owned();
         let kind = source.kind();
         if matches!(kind, io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem) {
@@ -84,17 +84,17 @@ impl RealDisk {
     ///
     /// # Errors
     /// See [`OpenFault`]: in use, not writable, not a directory, or what the system says.
-    pub fn open(directory: &Path) -> Result<Self, OpenFault> {
-        let fault = |source| OpenFault::of(directory, source);
+    pub fn open(directory: &Path) -> Result<Self, OpenError> {
+        let error = |source| OpenError::from_io(directory, source);
         // The books are nobody else's to read. A folder that is there keeps the rights that it was given.
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(fault)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(error)?;
         let mut lock = fs::OpenOptions::new()
             .read(true)
             .write(true)
             .create(true)
             .truncate(false)
             .open(directory.join(LOCK_NAME))
-            .map_err(fault)?;
+            .map_err(error)?;
         match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
@@ -103,12 +103,12 @@ impl RealDisk {
                     "" => "unknown".to_owned(),
                     id => id.to_owned(),
                 };
-                return Err(OpenFault::Locked { directory: directory.to_owned(), holder });
+                return Err(OpenError::Locked { directory: directory.to_owned(), holder });
             }
-            Err(errno) => return Err(fault(errno.into())),
+            Err(errno) => return Err(error(errno.into())),
         }
-        lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id())).map_err(fault)?;
-        let root = directory.canonicalize().map_err(fault)?;
+        lock.set_len(0).and_then(|()| writeln!(lock, "{}", std::process::id())).map_err(error)?;
+        let root = directory.canonicalize().map_err(error)?;
         Ok(Self { root, lock: Some(lock) })
     }
 
@@ -137,8 +137,8 @@ impl RealDisk {
 impl Disk for RealDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         // What is shared is written once and only read afterwards, perhaps by somebody who may not write.
-        let writes = self.lock.is_some();
-        let file = fs::OpenOptions::new().read(true).write(writes).open(self.resolve(path))?;
+        let is_writable = self.lock.is_some();
+        let file = fs::OpenOptions::new().read(true).write(is_writable).open(self.resolve(path))?;
         Ok(Arc::new(RealFile::new(file)))
     }
 
@@ -186,17 +186,17 @@ struct RealFile {
     /// The same file once more, past the page cache; opened at first need, `None` where refused.
     direct: OnceLock<Option<fs::File>>,
     /// Some file systems open for direct access and then refuse it.
-    direct_refused: AtomicBool,
+    direct_unsupported: AtomicBool,
 }
 
 impl RealFile {
     fn new(file: fs::File) -> Self {
-        Self { file, direct: OnceLock::new(), direct_refused: AtomicBool::new(false) }
+        Self { file, direct: OnceLock::new(), direct_unsupported: AtomicBool::new(false) }
     }
 
     /// The way past the page cache for `buffer` at `offset`, where there is one.
     fn direct(&self, buffer: &[u8], offset: u64) -> Option<&fs::File> {
-        if !is_whole_blocks(buffer, offset) || self.direct_refused.load(Ordering::Relaxed) {
+        if !is_block_aligned(buffer, offset) || self.direct_unsupported.load(Ordering::Relaxed) {
             return None;
         }
         // By descriptor, not by name: the file may have been renamed since it was opened.
@@ -212,12 +212,12 @@ impl RealFile {
 impl RealFile {
     /// What a direct call came to, or `None` where the file system refused it: then nothing was done, the ordinary way
     /// is as good, and is taken from now on.
-    fn unless_refused(&self, done: io::Result<()>) -> Option<io::Result<()>> {
-        if done.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
-            self.direct_refused.store(true, Ordering::Relaxed);
+    fn check_direct_result(&self, result: io::Result<()>) -> Option<io::Result<()>> {
+        if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
+            self.direct_unsupported.store(true, Ordering::Relaxed);
             return None;
         }
-        Some(done)
+        Some(result)
     }
 }
 
@@ -228,9 +228,9 @@ impl File for RealFile {
 
     fn read_once_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         if let Some(direct) = self.direct(buffer, offset)
-            && let Some(done) = self.unless_refused(direct.read_exact_at(buffer, offset))
+            && let Some(result) = self.check_direct_result(direct.read_exact_at(buffer, offset))
         {
-            return done;
+            return result;
         }
         self.read_at(buffer, offset)
     }
@@ -245,9 +245,9 @@ impl File for RealFile {
 
     fn write_durable_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         if let Some(direct) = self.direct(buffer, offset)
-            && let Some(done) = self.unless_refused(direct.write_all_at(buffer, offset))
+            && let Some(result) = self.check_direct_result(direct.write_all_at(buffer, offset))
         {
-            return done;
+            return result;
         }
         self.write_at(buffer, offset)?;
         self.sync()
@@ -275,21 +275,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_is_held_by_one() {
+    fn directory_lock_is_exclusive() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("new/books");
         let disk = RealDisk::open(&path).unwrap();
-        let fault = RealDisk::open(&path).unwrap_err();
+        let error = RealDisk::open(&path).unwrap_err();
         assert!(
-            matches!(&fault, OpenFault::Locked { holder, .. } if *holder == std::process::id().to_string())
+            matches!(&error, OpenError::Locked { holder, .. } if *holder == std::process::id().to_string())
         );
-        assert!(fault.to_string().contains("in use by process"));
+        assert!(error.to_string().contains("in use by process"));
         drop(disk);
         RealDisk::open(&path).unwrap();
     }
 
     #[test]
-    fn a_shared_directory_is_used_by_all_and_created_by_none() {
+    fn shared_directory_is_neither_locked_nor_created() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("mount");
         let (one, other) = (RealDisk::shared(&path), RealDisk::shared(&path));
@@ -301,19 +301,19 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_not_a_directory() {
+    fn opening_a_file_as_directory_fails() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("file");
         fs::write(&path, b"x").unwrap();
-        assert!(matches!(RealDisk::open(&path).unwrap_err(), OpenFault::NotADirectory { .. }));
-        assert!(matches!(RealDisk::open(&path.join("below")).unwrap_err(), OpenFault::NotADirectory { .. }));
+        assert!(matches!(RealDisk::open(&path).unwrap_err(), OpenError::NotADirectory { .. }));
+        assert!(matches!(RealDisk::open(&path.join("below")).unwrap_err(), OpenError::NotADirectory { .. }));
     }
 
     #[test]
-    fn what_cannot_be_written_is_named_so() {
+    fn unwritable_directory_is_reported_as_read_only() {
         for errno in [rustix::io::Errno::ROFS, rustix::io::Errno::ACCESS] {
-            let fault = OpenFault::of(Path::new("books"), errno.into());
-            assert!(matches!(fault, OpenFault::ReadOnly { .. }), "{fault}");
+            let error = OpenError::from_io(Path::new("books"), errno.into());
+            assert!(matches!(error, OpenError::ReadOnly { .. }), "{error}");
         }
     }
 }

@@ -13,7 +13,7 @@ const KEY_BITS: u64 = 12;
 pub(crate) const LINE_BYTES: usize = 64;
 
 /// How many lines are asked for together: they stay in the first cache until they are looked into.
-const GROUP: usize = 128;
+const PREFETCH_GROUP: usize = 128;
 
 /// One cache line.
 #[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -72,7 +72,7 @@ impl Filter {
     /// The line of a fingerprint. Lines rise with fingerprints: a run, which is written in their order, fills its
     /// filter from the first line to the last.
     #[inline]
-    fn place(&self, fingerprint: u64) -> usize {
+    fn line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
         let count = u64::from(narrow(self.lines.len()));
         usize::try_from(high_half(u128::from(choice) * u128::from(count))).unwrap_or(0)
@@ -80,16 +80,16 @@ impl Filter {
 
     /// Adds a fingerprint.
     pub(crate) fn insert(&mut self, fingerprint: u64) {
-        let place = self.place(fingerprint);
-        for (word, bit) in self.lines[place].words.iter_mut().zip(line_bits(fingerprint).words) {
+        let line_index = self.line_index(fingerprint);
+        for (word, bit) in self.lines[line_index].words.iter_mut().zip(line_bits(fingerprint).words) {
             *word |= bit;
         }
     }
 
     /// Whether a fingerprint may have been added; `false` is certain.
     #[inline]
-    pub(crate) fn may_hold(&self, fingerprint: u64) -> bool {
-        let line = &self.lines[self.place(fingerprint)];
+    pub(crate) fn may_contain(&self, fingerprint: u64) -> bool {
+        let line = &self.lines[self.line_index(fingerprint)];
         // All eight words, without a branch between: most probes fail, at an unforeseeable word.
         let missing = line
             .words
@@ -102,20 +102,20 @@ impl Filter {
     /// Keeps of the places those whose keys may have been added.
     ///
     /// The lines of a group are asked for before any is looked into, so that the memory's answers do not wait for each other.
-    pub(crate) fn keep(&self, keys: &[Key], places: &mut Vec<usize>) {
-        let mut kept = 0;
-        for begin in (0..places.len()).step_by(GROUP) {
-            let end = places.len().min(begin + GROUP);
-            let group = places[begin..end].iter();
-            let lines = group.map(|place| self.lines[self.place(keys[*place].fingerprint())].words[0]);
+    pub(crate) fn retain_candidates(&self, keys: &[Key], indices: &mut Vec<usize>) {
+        let mut retained = 0;
+        for begin in (0..indices.len()).step_by(PREFETCH_GROUP) {
+            let end = indices.len().min(begin + PREFETCH_GROUP);
+            let group = indices[begin..end].iter();
+            let lines = group.map(|line_index| self.lines[self.line_index(keys[*line_index].fingerprint())].words[0]);
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
-            for at in begin..end {
+            for position in begin..end {
                 // Without a branch, for whether a key passes cannot be foreseen.
-                places[kept] = places[at];
-                kept += usize::from(self.may_hold(keys[places[at]].fingerprint()));
+                indices[retained] = indices[position];
+                retained += usize::from(self.may_contain(keys[indices[position]].fingerprint()));
             }
         }
-        places.truncate(kept);
+        indices.truncate(retained);
     }
 }
 
@@ -129,14 +129,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_added_is_found_and_little_else() {
+    fn no_false_negatives_and_few_false_positives() {
         let mut filter = Filter::for_keys(100_000);
         let fingerprint = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24;
         (0..100_000).for_each(|n| filter.insert(fingerprint(n)));
-        assert!((0..100_000).all(|n| filter.may_hold(fingerprint(n))));
-        let wrong = (100_000..200_000).filter(|n| filter.may_hold(fingerprint(*n))).count();
-        assert!(wrong < 1_000, "{wrong} of 100,000 absent keys pass");
+        assert!((0..100_000).all(|n| filter.may_contain(fingerprint(n))));
+        let false_positives = (100_000..200_000).filter(|n| filter.may_contain(fingerprint(*n))).count();
+        assert!(false_positives < 1_000, "{false_positives} of 100,000 absent keys pass");
         filter.insert(u64::MAX);
-        assert!(filter.may_hold(u64::MAX), "a forged run may have fingerprints of any width");
+        assert!(filter.may_contain(u64::MAX), "a forged run may have fingerprints of any width");
     }
 }

@@ -59,11 +59,11 @@ impl Key {
 }
 
 /// The smallest and the largest of the ids; zero is no id.
-pub(crate) fn reach(ids: &[TransferId]) -> Option<(TransferId, TransferId)> {
-    let mut reach: Option<(TransferId, TransferId)> = None;
+pub(crate) fn range(ids: &[TransferId]) -> Option<(TransferId, TransferId)> {
+    let mut range: Option<(TransferId, TransferId)> = None;
     for id in ids.iter().filter(|id| !id.is_zero()) {
-        let (low, high) = reach.unwrap_or((*id, *id));
-        reach = Some((low.min(*id), high.max(*id)));
+        let (low, high) = range.unwrap_or((*id, *id));
+        range = Some((low.min(*id), high.max(*id)));
     }
-    reach
+    range
 }

@@ -2,8 +2,8 @@
 //! to wait for it share a filter meanwhile.
 
 use super::filter::Filter;
-use super::run::{Entry, Outline, Run, RunWriter};
-use crate::segment::JournalFault;
+use super::run::{Entry, RunMetadata, Run, RunWriter};
+use crate::segment::JournalError;
 use fen_book::CHUNK_RECORDS;
 use std::sync::Arc;
 
@@ -11,44 +11,44 @@ use std::sync::Arc;
 pub(crate) const FAN_IN: u32 = 8;
 
 /// The first eight neighbours that are due: all before segment `settled`.
-pub(crate) fn due(runs: &[Arc<Run>], settled: u32) -> Option<&[Arc<Run>]> {
-    eights(&runs[..runs.partition_point(|run| *run.segments().end() < settled)]).next()
+pub(crate) fn next_merge_group(runs: &[Arc<Run>], settled: u32) -> Option<&[Arc<Run>]> {
+    merge_groups(&runs[..runs.partition_point(|run| *run.segments().end() < settled)]).next()
 }
 
 /// Gives the first eight segments' runs that have none a filter for all eight: an id that none of them holds then costs one
 /// probe instead of eight. It is in memory only, and goes with the runs. Answers whether there were any. Where ids rise with time
 /// nobody would ask it, and there is none.
-pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalFault> {
-    let lacks = |eight: &&[Arc<Run>]| {
-        eight.iter().any(|run| run.length() == 1 && run.shared_filter().is_none())
-            && eight.first().zip(eight.last()).is_some_and(|(first, last)| first.overlaps(last))
+pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalError> {
+    let needs_filter = |group: &&[Arc<Run>]| {
+        group.iter().any(|run| run.length() == 1 && run.shared_filter().is_none())
+            && group.first().zip(group.last()).is_some_and(|(first, last)| first.overlaps(last))
     };
-    let Some(eight) = eights(runs).find(lacks) else { return Ok(false) };
-    let mut filter = Filter::for_keys(eight.iter().map(|run| run.entries()).sum());
-    for run in eight {
+    let Some(group) = merge_groups(runs).find(needs_filter) else { return Ok(false) };
+    let mut filter = Filter::for_keys(group.iter().map(|run| run.entries()).sum());
+    for run in group {
         for number in 0..run.block_count() {
             let block = run.block(number)?;
             (0..block.count()).for_each(|row| filter.insert(block.entry(row).0));
         }
     }
     let filter = Arc::new(filter);
-    for run in eight {
-        run.share(&filter);
+    for run in group {
+        run.set_shared_filter(&filter);
     }
     Ok(true)
 }
 
 /// Eight neighbours each, in order of their segments, that become one: of one length, beginning at a multiple of the length
 /// they will have.
-fn eights(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
+fn merge_groups(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
     runs.windows(crate::segment::wide(FAN_IN)).filter(|window| {
         let length = window[0].length();
         let first = *window[0].segments().start();
-        let neighbours = window
+        let are_adjacent = window
             .windows(2)
             .all(|pair| u64::from(*pair[0].segments().end()) + 1 == u64::from(*pair[1].segments().start()));
-        let long = u64::from(length) * u64::from(FAN_IN);
-        neighbours && window.iter().all(|run| run.length() == length) && u64::from(first) % long == 0
+        let merged_length = u64::from(length) * u64::from(FAN_IN);
+        are_adjacent && window.iter().all(|run| run.length() == length) && u64::from(first) % merged_length == 0
     })
 }
 
@@ -64,7 +64,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn open(run: &'a Run, first: u32) -> Result<Self, JournalFault> {
+    fn open(run: &'a Run, first: u32) -> Result<Self, JournalError> {
         let segments = u64::from(run.segments().start() - first);
         let base = segments * u64::from(crate::segment::narrow(CHUNK_RECORDS));
         let mut reader = Self { run, entries: Vec::new(), row: 0, next_block: 0, base };
@@ -77,23 +77,23 @@ impl<'a> Reader<'a> {
         self.entries.get(self.row).copied()
     }
 
-    fn advance(&mut self) -> Result<(), JournalFault> {
+    fn advance(&mut self) -> Result<(), JournalError> {
         self.row += 1;
         if self.row < self.entries.len() { Ok(()) } else { self.read_block() }
     }
 
     /// Reads the next block that has entries; there are none at hand behind the last.
-    fn read_block(&mut self) -> Result<(), JournalFault> {
-        let before = self.entries.last().copied();
+    fn read_block(&mut self) -> Result<(), JournalError> {
+        let previous = self.entries.last().copied();
         self.entries.clear();
         self.row = 0;
         while self.entries.is_empty() && self.next_block < self.run.block_count() {
             self.run.block(self.next_block)?.read_all(self.base, &mut self.entries);
             self.next_block += 1;
         }
-        let falls = self.entries.first().is_some_and(|first| Some(*first) < before);
-        if falls || !self.entries.is_sorted() {
-            return Err(self.run.out_of_order(self.next_block - 1));
+        let is_out_of_order = self.entries.first().is_some_and(|first| Some(*first) < previous);
+        if is_out_of_order || !self.entries.is_sorted() {
+            return Err(self.run.out_of_order_error(self.next_block - 1));
         }
         Ok(())
     }
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
 /// Which reader has the lowest entry, and the lowest that another one has.
 fn lowest(readers: &[Reader<'_>]) -> Option<(usize, Option<Entry>)> {
     let (mut first, mut second): (Option<(usize, Entry)>, Option<Entry>) = (None, None);
-    for (place, reader) in readers.iter().enumerate() {
+    for (index, reader) in readers.iter().enumerate() {
         let Some(head) = reader.head() else { continue };
         match first {
             Some((_, lowest)) if lowest <= head => {
@@ -110,26 +110,26 @@ fn lowest(readers: &[Reader<'_>]) -> Option<(usize, Option<Entry>)> {
             }
             _ => {
                 second = first.map(|(_, lowest)| lowest);
-                first = Some((place, head));
+                first = Some((index, head));
             }
         }
     }
-    first.map(|(place, _)| (place, second))
+    first.map(|(index, _)| (index, second))
 }
 
 /// Reads the runs, which are neighbours in order, and hands the bytes of the merged one to `write`.
 pub(crate) fn merge(
     runs: &[Arc<Run>],
-    write: impl FnMut(&[u8]) -> Result<(), JournalFault>,
-) -> Result<(), JournalFault> {
-    let Some(outline) = Outline::of(runs) else { return Ok(()) };
+    write: impl FnMut(&[u8]) -> Result<(), JournalError>,
+) -> Result<(), JournalError> {
+    let Some(outline) = RunMetadata::of(runs) else { return Ok(()) };
     let first = *outline.segments.start();
     let mut writer = RunWriter::new(outline, write);
     let mut readers =
-        runs.iter().map(|run| Reader::open(run, first)).collect::<Result<Vec<_>, JournalFault>>()?;
+        runs.iter().map(|run| Reader::open(run, first)).collect::<Result<Vec<_>, JournalError>>()?;
     // One reader gives all up to what another one has: whole runs where ids rise with time.
-    while let Some((place, limit)) = lowest(&readers) {
-        let reader = &mut readers[place];
+    while let Some((index, limit)) = lowest(&readers) {
+        let reader = &mut readers[index];
         while let Some(head) = reader.head().filter(|head| limit.is_none_or(|limit| *head <= limit)) {
             writer.add(head)?;
             reader.advance()?;

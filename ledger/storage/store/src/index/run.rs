@@ -14,7 +14,7 @@ use super::filter::{Filter, LINE_BYTES};
 use super::key::{Key, KeyKind};
 use crate::disk::File;
 use crate::segment::{
-    Columns, Cursor, Home, JournalFault, Malformed, Piece, Span, encode_columns, first_record, narrow,
+    Columns, Cursor, SectionFile, JournalError, Malformed, Section, Span, encode_columns, first_record, narrow,
     put_varint, seal, wide,
 };
 use fen_book::{CHUNK_RECORDS, RecordNumber, TransferId};
@@ -60,8 +60,8 @@ impl Spans {
             KeyKind::Id => &mut self.of_ids,
             KeyKind::PendingId => &mut self.of_pending_ids,
         };
-        let held = span.get_or_insert(Span { min: id, max: id });
-        *held = Span { min: held.min.min(id), max: held.max.max(id) };
+        let current = span.get_or_insert(Span { min: id, max: id });
+        *current = Span { min: current.min.min(id), max: current.max.max(id) };
     }
 
     fn join(&mut self, other: &Self) {
@@ -98,53 +98,53 @@ impl Spans {
 
 /// What is known of a run before its entries are written.
 #[derive(Clone, Debug)]
-pub(crate) struct Outline {
+pub(crate) struct RunMetadata {
     pub(crate) segments: RangeInclusive<u32>,
     pub(crate) entries: u64,
     pub(crate) spans: Spans,
 }
 
-impl Outline {
+impl RunMetadata {
     /// The outline of several neighbours merged.
     pub(crate) fn of(runs: &[Arc<Run>]) -> Option<Self> {
         let (first, last) = (runs.first()?, runs.last()?);
         let segments = *first.segments().start()..=*last.segments().end();
-        let mut outline = Self { segments, entries: 0, spans: Spans::default() };
+        let mut metadata = Self { segments, entries: 0, spans: Spans::default() };
         for run in runs {
-            outline.entries += run.outline.entries;
-            outline.spans.join(&run.outline.spans);
+            metadata.entries += run.metadata.entries;
+            metadata.spans.join(&run.metadata.spans);
         }
-        Some(outline)
+        Some(metadata)
     }
 }
 
 /// Writes a run from entries that come in order.
 pub(crate) struct RunWriter<W> {
-    outline: Outline,
+    metadata: RunMetadata,
     /// Takes the next bytes of the file.
     write: W,
     buffer: Vec<u8>,
     written: u64,
-    held: Vec<Entry>,
-    firsts: Vec<u64>,
-    ends: Vec<u64>,
+    pending_entries: Vec<Entry>,
+    first_fingerprints: Vec<u64>,
+    block_ends: Vec<u64>,
     filter: Filter,
 }
 
 impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
-    pub(crate) fn new(outline: Outline, write: W) -> Self {
-        let first = *outline.segments.start();
-        let filter = Filter::for_keys(outline.entries);
+    pub(crate) fn new(metadata: RunMetadata, write: W) -> Self {
+        let first = *metadata.segments.start();
+        let filter = Filter::for_keys(metadata.entries);
         let mut buffer = Vec::with_capacity(2 * WRITE_BYTES);
         buffer.extend_from_slice(&MAGIC);
         buffer.extend_from_slice(&FORMAT.to_le_bytes());
         buffer.extend_from_slice(&first.to_le_bytes());
-        let held = Vec::with_capacity(BLOCK_ENTRIES);
-        Self { outline, write, buffer, written: 0, held, firsts: Vec::new(), ends: Vec::new(), filter }
+        let pending_entries = Vec::with_capacity(BLOCK_ENTRIES);
+        Self { metadata, write, buffer, written: 0, pending_entries, first_fingerprints: Vec::new(), block_ends: Vec::new(), filter }
     }
 
     fn first(&self) -> u32 {
-        *self.outline.segments.start()
+        *self.metadata.segments.start()
     }
 
     fn end(&self) -> u64 {
@@ -161,21 +161,21 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     /// Adds the next entry; none is below the one before.
     pub(crate) fn add(&mut self, entry: Entry) -> Result<(), E> {
         self.filter.insert(entry.0);
-        self.held.push(entry);
-        if self.held.len() == BLOCK_ENTRIES { self.write_block() } else { Ok(()) }
+        self.pending_entries.push(entry);
+        if self.pending_entries.len() == BLOCK_ENTRIES { self.write_block() } else { Ok(()) }
     }
 
     fn write_block(&mut self) -> Result<(), E> {
-        assert!(self.held.is_sorted(), "a run's entries are in order");
-        let Some((first, _)) = self.held.first() else { return Ok(()) };
-        self.firsts.push(*first);
-        let fingerprints: Vec<u64> = self.held.iter().map(|entry| entry.0).collect();
-        let numbers: Vec<u64> = self.held.iter().map(|entry| entry.1).collect();
-        self.held.clear();
+        assert!(self.pending_entries.is_sorted(), "a run's entries are in order");
+        let Some((first, _)) = self.pending_entries.first() else { return Ok(()) };
+        self.first_fingerprints.push(*first);
+        let fingerprints: Vec<u64> = self.pending_entries.iter().map(|entry| entry.0).collect();
+        let numbers: Vec<u64> = self.pending_entries.iter().map(|entry| entry.1).collect();
+        self.pending_entries.clear();
         let start = self.buffer.len();
         encode_columns(&[&fingerprints[..], &numbers[..]], &mut self.buffer);
-        seal(Piece::Block(narrow(self.ends.len())), self.first(), start, &mut self.buffer);
-        self.ends.push(self.end());
+        seal(Section::Block(narrow(self.block_ends.len())), self.first(), start, &mut self.buffer);
+        self.block_ends.push(self.end());
         if self.buffer.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
     }
 
@@ -185,24 +185,24 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.flush()?;
         let first = self.first();
         self.buffer.extend_from_slice(self.filter.bytes());
-        seal(Piece::Filter, first, 0, &mut self.buffer);
+        seal(Section::Filter, first, 0, &mut self.buffer);
         self.flush()?;
         let start = self.written;
-        put_varint(u128::from(*self.outline.segments.end()), &mut self.buffer);
-        put_varint(u128::from(self.outline.entries), &mut self.buffer);
-        self.outline.spans.encode(&mut self.buffer);
-        for (ends, firsts) in self.ends.chunks(BLOCK_ENTRIES).zip(self.firsts.chunks(BLOCK_ENTRIES)) {
-            encode_columns(&[ends, firsts], &mut self.buffer);
+        put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
+        put_varint(u128::from(self.metadata.entries), &mut self.buffer);
+        self.metadata.spans.encode(&mut self.buffer);
+        for (block_ends, first_fingerprints) in self.block_ends.chunks(BLOCK_ENTRIES).zip(self.first_fingerprints.chunks(BLOCK_ENTRIES)) {
+            encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
-        seal(Piece::Directory, first, 0, &mut self.buffer);
+        seal(Section::Directory, first, 0, &mut self.buffer);
         let length = u64::from(narrow(self.buffer.len()));
         let begin = self.buffer.len();
         self.buffer.extend_from_slice(&start.to_le_bytes());
         self.buffer.extend_from_slice(&length.to_le_bytes());
         self.buffer.extend_from_slice(&first.to_le_bytes());
         self.buffer.extend_from_slice(&FORMAT.to_le_bytes());
-        let sum = crc32c::crc32c(&self.buffer[begin..]);
-        self.buffer.extend_from_slice(&sum.to_le_bytes());
+        let checksum = crc32c::crc32c(&self.buffer[begin..]);
+        self.buffer.extend_from_slice(&checksum.to_le_bytes());
         self.buffer.extend_from_slice(&[0; 4]);
         self.buffer.extend_from_slice(&MAGIC);
         self.flush()
@@ -235,10 +235,10 @@ impl SegmentEntries {
     pub(crate) fn encode(mut self) -> Vec<u8> {
         self.entries.sort_unstable();
         let entries = u64::from(narrow(self.entries.len()));
-        let outline = Outline { segments: self.segment..=self.segment, entries, spans: self.spans };
+        let metadata = RunMetadata { segments: self.segment..=self.segment, entries, spans: self.spans };
         let mut bytes = Vec::new();
-        let mut writer = RunWriter::new(outline, |part: &[u8]| {
-            bytes.extend_from_slice(part);
+        let mut writer = RunWriter::new(metadata, |chunk: &[u8]| {
+            bytes.extend_from_slice(chunk);
             Ok::<(), std::convert::Infallible>(())
         });
         for entry in self.entries {
@@ -258,9 +258,9 @@ const _: () = assert!(CHUNK_RECORDS == 1 << POSITION_BITS, "a position in a chun
 pub(crate) struct Run {
     file: Arc<dyn File>,
     path: PathBuf,
-    outline: Outline,
-    firsts: Vec<u64>,
-    pub(super) ends: Vec<u64>,
+    metadata: RunMetadata,
+    first_fingerprints: Vec<u64>,
+    pub(super) block_ends: Vec<u64>,
     /// Where the filter is; its length is a multiple of a line, and a checksum.
     pub(super) filter_range: Range<u64>,
     filter: OnceLock<Filter>,
@@ -277,33 +277,33 @@ impl std::fmt::Debug for Run {
 impl Run {
     /// The number of the first record that it covers.
     pub(crate) fn first(&self) -> RecordNumber {
-        RecordNumber::new(u64::from(*self.outline.segments.start()) * CHUNK_RECORDS as u64)
+        RecordNumber::new(u64::from(*self.metadata.segments.start()) * CHUNK_RECORDS as u64)
     }
 
     /// Opens a run: reads and checks trailer and directory.
-    pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalFault> {
-        let size = file.size().map_err(|source| JournalFault::disk(path, "asking for its size", source))?;
-        let home = Home { file: &*file, path, number: 0 };
-        let (range, first) = read_trailer(&home, size)?;
-        let home = Home { number: first, ..home };
-        let body = home.read(Piece::Directory, &range)?;
+    pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
+        let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
+        let source = SectionFile { file: &*file, path, number: 0 };
+        let (range, first) = read_trailer(&source, size)?;
+        let source = SectionFile { number: first, ..source };
+        let body = source.read(Section::Directory, &range)?;
         let mut cursor = Cursor::new(body.bytes(), body.end());
-        let (outline, ends, firsts) = parse_directory(&mut cursor, body.bytes(), first)
-            .map_err(|malformed| home.malformed(Piece::Directory, range.start, malformed))?;
-        let blocks_end = ends.last().copied().unwrap_or(HEADER_BYTES);
-        let in_order = ends.is_sorted_by(|a, b| a < b)
-            && ends.first().is_none_or(|end| *end > HEADER_BYTES)
-            && firsts.is_sorted()
+        let (metadata, block_ends, first_fingerprints) = parse_directory(&mut cursor, body.bytes(), first)
+            .map_err(|malformed| source.malformed(Section::Directory, range.start, malformed))?;
+        let blocks_end = block_ends.last().copied().unwrap_or(HEADER_BYTES);
+        let in_order = block_ends.is_sorted_by(|a, b| a < b)
+            && block_ends.first().is_none_or(|end| *end > HEADER_BYTES)
+            && first_fingerprints.is_sorted()
             && range.start.checked_sub(blocks_end).is_some_and(|length| length > 4 && length % 64 == 4);
         if !in_order {
-            return Err(home.damaged(Piece::Directory, range.start, "its pieces do not lie in a row"));
+            return Err(source.corrupt(Section::Directory, range.start, "its pieces do not lie in a row"));
         }
         let filter_range = blocks_end..range.start;
         Ok(Self {
             path: path.to_path_buf(),
-            outline,
-            firsts,
-            ends,
+            metadata,
+            first_fingerprints,
+            block_ends,
             filter_range,
             filter: OnceLock::new(),
             shared: OnceLock::new(),
@@ -314,12 +314,12 @@ impl Run {
 
     /// Which segments it covers.
     pub(crate) fn segments(&self) -> &RangeInclusive<u32> {
-        &self.outline.segments
+        &self.metadata.segments
     }
 
     /// How many segments it covers.
     pub(crate) fn length(&self) -> u32 {
-        self.outline.segments.end() - self.outline.segments.start() + 1
+        self.metadata.segments.end() - self.metadata.segments.start() + 1
     }
 
     /// Where its file is.
@@ -329,62 +329,62 @@ impl Run {
 
     /// How many entries it has.
     pub(crate) fn entries(&self) -> u64 {
-        self.outline.entries
+        self.metadata.entries
     }
 
     pub(crate) fn block_count(&self) -> u32 {
-        narrow(self.ends.len())
+        narrow(self.block_ends.len())
     }
 
     fn span(&self, kind: KeyKind) -> Option<&Span<TransferId>> {
         match kind {
-            KeyKind::Id => self.outline.spans.of_ids.as_ref(),
-            KeyKind::PendingId => self.outline.spans.of_pending_ids.as_ref(),
+            KeyKind::Id => self.metadata.spans.of_ids.as_ref(),
+            KeyKind::PendingId => self.metadata.spans.of_pending_ids.as_ref(),
         }
     }
 
     /// Whether some id between the two may be here in that role.
-    pub(crate) fn meets(&self, kind: KeyKind, lowest: TransferId, highest: TransferId) -> bool {
+    pub(crate) fn intersects(&self, kind: KeyKind, lowest: TransferId, highest: TransferId) -> bool {
         self.span(kind).is_some_and(|span| span.min <= highest && span.max >= lowest)
     }
 
     /// Whether some id may be here and in the other run in one role.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        let meets = |kind| self.span(kind).is_some_and(|span| other.meets(kind, span.min, span.max));
-        meets(KeyKind::Id) || meets(KeyKind::PendingId)
+        let intersects = |kind| self.span(kind).is_some_and(|span| other.intersects(kind, span.min, span.max));
+        intersects(KeyKind::Id) || intersects(KeyKind::PendingId)
     }
 
     /// Reads everything: all blocks and the filter.
-    pub(crate) fn verify(&self) -> Result<(), JournalFault> {
+    pub(crate) fn verify(&self) -> Result<(), JournalError> {
         (0..self.block_count()).try_for_each(|number| self.block(number).map(drop))?;
         self.filter().map(drop)
     }
 
     /// Whether the key lies between the smallest and the largest of its kind.
     #[inline]
-    pub(crate) fn may_hold(&self, key: Key) -> bool {
-        self.span(key.kind()).is_some_and(|span| span.holds(key.id()))
+    pub(crate) fn may_contain(&self, key: Key) -> bool {
+        self.span(key.kind()).is_some_and(|span| span.contains(key.id()))
     }
 
-    fn home(&self) -> Home<'_> {
-        Home { file: &*self.file, path: &self.path, number: *self.outline.segments.start() }
+    fn source(&self) -> SectionFile<'_> {
+        SectionFile { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
     }
 
     /// The filter, loaded now if this is the first time.
-    pub(crate) fn filter(&self) -> Result<&Filter, JournalFault> {
+    pub(crate) fn filter(&self) -> Result<&Filter, JournalError> {
         if let Some(filter) = self.filter.get() {
             return Ok(filter);
         }
-        let _only_one_loads = self.loading.lock().unwrap_or_else(PoisonError::into_inner);
+        let _load_guard = self.loading.lock().unwrap_or_else(PoisonError::into_inner);
         if self.filter.get().is_none() {
             let length = self.filter_range.end - self.filter_range.start - 4;
             let bytes = usize::try_from(length).unwrap_or(0);
-            let home = self.home();
-            let read = |out: &mut [u8]| home.read_into(Piece::Filter, self.filter_range.start, out);
+            let source = self.source();
+            let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
             let _ = self.filter.set(Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)?);
         }
-        let fault = || self.home().damaged(Piece::Filter, self.filter_range.start, "it could not be kept");
-        self.filter.get().ok_or_else(fault)
+        let error = || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be kept");
+        self.filter.get().ok_or_else(error)
     }
 
     /// The filter that it shares with its neighbours, if there is one: what that one lacks none of them holds.
@@ -393,57 +393,57 @@ impl Run {
     }
 
     /// Gives it a filter that holds its keys and its neighbours'. The first one stays.
-    pub(super) fn share(&self, filter: &Arc<Filter>) {
-        let _has_one = self.shared.set(Arc::clone(filter));
+    pub(super) fn set_shared_filter(&self, filter: &Arc<Filter>) {
+        let _already_set = self.shared.set(Arc::clone(filter));
     }
 
     /// The entries of a block.
-    pub(crate) fn block(&self, number: u32) -> Result<RunBlock, JournalFault> {
-        let piece = Piece::Block(number);
+    pub(crate) fn block(&self, number: u32) -> Result<RunBlock, JournalError> {
+        let section = Section::Block(number);
         let index = wide(number);
-        let start = index.checked_sub(1).map_or(HEADER_BYTES, |before| self.ends[before]);
-        let range = start..self.ends[index];
-        let home = self.home();
-        let body = home.read(piece, &range)?;
-        let whole = self.ends.len() * BLOCK_ENTRIES;
-        let entries = usize::try_from(self.outline.entries).unwrap_or(whole);
+        let start = index.checked_sub(1).map_or(HEADER_BYTES, |before| self.block_ends[before]);
+        let range = start..self.block_ends[index];
+        let source = self.source();
+        let body = source.read(section, &range)?;
+        let capacity = self.block_ends.len() * BLOCK_ENTRIES;
+        let entries = usize::try_from(self.metadata.entries).unwrap_or(capacity);
         let count = entries.saturating_sub(index * BLOCK_ENTRIES).min(BLOCK_ENTRIES);
         let columns = Columns::parse(&mut Cursor::new(body.bytes(), body.end()), count)
-            .map_err(|malformed| home.malformed(piece, range.start, malformed))?;
+            .map_err(|malformed| source.malformed(section, range.start, malformed))?;
         Ok(RunBlock { body, columns, count })
     }
 
     /// The fault of a file whose segments are not those in its name.
-    pub(crate) fn misnamed(&self) -> JournalFault {
-        self.home().damaged(Piece::Frame, 0, "its segments are not those in its name")
+    pub(crate) fn name_mismatch_error(&self) -> JournalError {
+        self.source().corrupt(Section::Frame, 0, "its segments are not those in its name")
     }
 
     /// The fault of a block whose entries fall.
-    pub(crate) fn out_of_order(&self, number: u32) -> JournalFault {
-        self.home().damaged(Piece::Block(number), 0, "its entries are out of order")
+    pub(crate) fn out_of_order_error(&self, number: u32) -> JournalError {
+        self.source().corrupt(Section::Block(number), 0, "its entries are out of order")
     }
 
     /// Every record number that stands under the key's fingerprint.
     pub(crate) fn candidates(
         &self,
         key: Key,
-        mut found: impl FnMut(RecordNumber),
-    ) -> Result<(), JournalFault> {
-        let wanted = key.fingerprint();
-        let base = first_record(*self.outline.segments.start()).get();
+        mut on_candidate: impl FnMut(RecordNumber),
+    ) -> Result<(), JournalError> {
+        let target = key.fingerprint();
+        let base = first_record(*self.metadata.segments.start()).get();
         // Equal fingerprints may begin at the end of the block before the first that begins with them.
-        let begin = self.firsts.partition_point(|first| *first < wanted).saturating_sub(1);
-        for index in begin..self.firsts.len() {
-            if self.firsts[index] > wanted {
+        let begin = self.first_fingerprints.partition_point(|first| *first < target).saturating_sub(1);
+        for index in begin..self.first_fingerprints.len() {
+            if self.first_fingerprints[index] > target {
                 break;
             }
             let block = self.block(narrow(index))?;
-            for row in block.lower_bound(wanted)..block.count {
+            for row in block.lower_bound(target)..block.count {
                 let (fingerprint, number) = block.entry(row);
-                if fingerprint != wanted {
+                if fingerprint != target {
                     break;
                 }
-                found(RecordNumber::new(base.saturating_add(number)));
+                on_candidate(RecordNumber::new(base.saturating_add(number)));
             }
         }
         Ok(())
@@ -452,7 +452,7 @@ impl Run {
 
 /// A block of entries read back.
 pub(crate) struct RunBlock {
-    body: crate::segment::Body,
+    body: crate::segment::SectionBody,
     columns: Columns<2>,
     count: usize,
 }
@@ -479,11 +479,11 @@ impl RunBlock {
     }
 
     /// The first row that is not below.
-    fn lower_bound(&self, wanted: u64) -> usize {
+    fn lower_bound(&self, target: u64) -> usize {
         let (mut low, mut high) = (0, self.count);
         while low < high {
             let middle = low.midpoint(high);
-            if self.columns.get(self.body.bytes(), 0, middle) < wanted {
+            if self.columns.get(self.body.bytes(), 0, middle) < target {
                 low = middle + 1;
             } else {
                 high = middle;
@@ -497,7 +497,7 @@ fn parse_directory(
     cursor: &mut Cursor<'_>,
     bytes: &[u8],
     first: u32,
-) -> Result<(Outline, Vec<u64>, Vec<u64>), Malformed> {
+) -> Result<(RunMetadata, Vec<u64>, Vec<u64>), Malformed> {
     let begin = cursor.malformed();
     let last = u32::try_from(cursor.varint()?).map_err(|_| begin)?;
     let entries = cursor.varint()?;
@@ -508,43 +508,43 @@ fn parse_directory(
         return Err(begin);
     }
     let blocks = usize::try_from(entries.div_ceil(u64::from(narrow(BLOCK_ENTRIES)))).map_err(|_| begin)?;
-    let (mut ends, mut firsts) = (Vec::new(), Vec::new());
+    let (mut block_ends, mut first_fingerprints) = (Vec::new(), Vec::new());
     for group in (0..blocks).step_by(BLOCK_ENTRIES) {
         let rows = (blocks - group).min(BLOCK_ENTRIES);
         let columns: Columns<2> = Columns::parse(cursor, rows)?;
-        ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
-        firsts.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
+        block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
+        first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
-    Ok((Outline { segments: first..=last, entries, spans }, ends, firsts))
+    Ok((RunMetadata { segments: first..=last, entries, spans }, block_ends, first_fingerprints))
 }
 
 /// Where the directory is, and the first segment.
-fn read_trailer(home: &Home<'_>, size: u64) -> Result<(Range<u64>, u32), JournalFault> {
-    let Some(at) = size.checked_sub(u64::from(narrow(TRAILER_BYTES))) else {
-        return Err(home.damaged(Piece::Frame, 0, "the file is too short for an index run"));
+fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
+    let Some(offset) = size.checked_sub(u64::from(narrow(TRAILER_BYTES))) else {
+        return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for an index run"));
     };
     let mut bytes = [0; TRAILER_BYTES];
-    home.file
-        .read_at(&mut bytes, at)
-        .map_err(|source| JournalFault::disk(home.path, "reading the trailer", source))?;
-    let number = |at: usize| bytes[at..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-    let word = |at: usize| bytes[at..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+    source_file.file
+        .read_at(&mut bytes, offset)
+        .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
+    let number = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+    let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     if bytes[32..] != MAGIC {
-        return Err(home.damaged(Piece::Frame, at, "it does not end as an index run does"));
+        return Err(source_file.corrupt(Section::Frame, offset, "it does not end as an index run does"));
     }
     if word(24) != crc32c::crc32c(&bytes[..24]) {
-        return Err(home.damaged(Piece::Frame, at, "its checksum differs"));
+        return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));
     }
     if word(20) > FORMAT {
-        return Err(JournalFault::OtherFormat {
-            file: home.path.to_path_buf(),
+        return Err(JournalError::UnsupportedFormat {
+            file: source_file.path.to_path_buf(),
             found: word(20),
-            known: FORMAT,
+            supported: FORMAT,
         });
     }
     let (start, length) = (number(0), number(8));
-    if start.checked_add(length) != Some(at) {
-        return Err(home.damaged(Piece::Frame, at, "it leads nowhere"));
+    if start.checked_add(length) != Some(offset) {
+        return Err(source_file.corrupt(Section::Frame, offset, "it leads nowhere"));
     }
-    Ok((start..at, word(16)))
+    Ok((start..offset, word(16)))
 }

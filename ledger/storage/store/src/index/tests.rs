@@ -3,7 +3,7 @@
 use super::*;
 use crate::disk::{Disk, MemoryDisk};
 use crate::segment::testing::{Bank, Ids};
-use crate::segment::{Piece, seal};
+use crate::segment::{Section, seal};
 use std::path::Path;
 
 const KEYS: u32 = 3_000;
@@ -14,7 +14,7 @@ fn id(segment: u32, position: u32) -> TransferId {
     TransferId::new((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
 }
 
-fn put(disk: &MemoryDisk, name: &str, bytes: &[u8]) -> Arc<Run> {
+fn write_run(disk: &MemoryDisk, name: &str, bytes: &[u8]) -> Arc<Run> {
     let file = disk.create(Path::new(name)).unwrap();
     file.write_at(bytes, 0).unwrap();
     Arc::new(Run::open(file, Path::new(name)).unwrap())
@@ -31,7 +31,7 @@ fn encoded(segment: u32) -> Vec<u8> {
 }
 
 fn segment_run(disk: &MemoryDisk, segment: u32) -> Arc<Run> {
-    put(disk, &run_name(&(segment..=segment)), &encoded(segment))
+    write_run(disk, &run_name(&(segment..=segment)), &encoded(segment))
 }
 
 fn merged(disk: &MemoryDisk, runs: &[Arc<Run>]) -> Arc<Run> {
@@ -41,12 +41,12 @@ fn merged(disk: &MemoryDisk, runs: &[Arc<Run>]) -> Arc<Run> {
         Ok(())
     })
     .unwrap();
-    put(disk, &format!("merged-{}", runs[0].segments().start()), &bytes)
+    write_run(disk, &format!("merged-{}", runs[0].segments().start()), &bytes)
 }
 
 fn find(runs: &[Arc<Run>], kind: KeyKind, ids: &[TransferId]) -> Vec<(usize, u64)> {
     let mut found = Vec::new();
-    candidates(runs, kind, ids, RecordNumber::MAX, |place, number| found.push((place, number.get())))
+    candidates(runs, kind, ids, RecordNumber::MAX, |index, number| found.push((index, number.get())))
         .unwrap();
     found.sort_unstable();
     found
@@ -59,28 +59,28 @@ fn check(runs: &[Arc<Run>], segments: std::ops::Range<u32>) {
         let all: Vec<(usize, u64)> =
             (0..KEYS).map(|at| (crate::segment::wide(at), first + u64::from(at))).collect();
         assert_eq!(find(runs, KeyKind::Id, &ids), all);
-        let ended: Vec<(usize, u64)> =
+        let resolved: Vec<(usize, u64)> =
             (0..KEYS).step_by(3).map(|at| (crate::segment::wide(at), first + u64::from(at) + 2)).collect();
-        assert_eq!(find(runs, KeyKind::PendingId, &ids), ended);
+        assert_eq!(find(runs, KeyKind::PendingId, &ids), resolved);
     }
     let absent: Vec<TransferId> = (0..KEYS).map(|position| id(77, position)).collect();
     assert!(find(runs, KeyKind::Id, &absent).len() < 3);
 }
 
 #[test]
-fn a_merged_run_says_what_its_parts_said() {
+fn merged_run_matches_its_inputs() {
     let disk = MemoryDisk::new();
     let mut runs: Vec<Arc<Run>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
     check(&runs, 0..17);
     for first in [0usize, 8] {
-        let due = due(&runs, u32::MAX).unwrap();
+        let due = next_merge_group(&runs, u32::MAX).unwrap();
         assert_eq!(*due[0].segments(), u32::try_from(first).unwrap()..=u32::try_from(first).unwrap());
         let merged = merged(&disk, due);
         runs.retain(|run| run.length() > 1 || !merged.segments().contains(run.segments().start()));
         runs.insert(first / 8, merged);
     }
     assert_eq!(runs.iter().map(|run| run.length()).collect::<Vec<_>>(), [8, 8, 1]);
-    assert!(due(&runs, u32::MAX).is_none());
+    assert!(next_merge_group(&runs, u32::MAX).is_none());
     check(&runs, 0..17);
     for run in &runs {
         run.verify().unwrap();
@@ -88,7 +88,7 @@ fn a_merged_run_says_what_its_parts_said() {
 }
 
 #[test]
-fn runs_that_share_a_filter_answer_as_before() {
+fn shared_filter_does_not_change_results() {
     let disk = MemoryDisk::new();
     let runs: Vec<Arc<Run>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
     for sharing in [8, 16] {
@@ -107,21 +107,21 @@ fn runs_that_share_a_filter_answer_as_before() {
 }
 
 #[test]
-fn names_say_which_segments() {
+fn run_names_encode_the_segment_range() {
     assert_eq!(parse_run_name(&run_name(&(8..=15))), Some(8..=15));
-    for wrong in ["8-15.run", "00000008-00000007.run", "00000008.run", "00000008-00000015.seg", ""] {
-        assert_eq!(parse_run_name(wrong), None);
+    for invalid in ["8-15.run", "00000008-00000007.run", "00000008.run", "00000008-00000015.seg", ""] {
+        assert_eq!(parse_run_name(invalid), None);
     }
 }
 
 #[test]
-fn a_flipped_bit_is_a_fault_and_never_an_answer() {
+fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
     let disk = MemoryDisk::new();
     let mut entries = SegmentEntries::of(4);
     (0..KEYS).for_each(|position| entries.add(position, id(4, position), TransferId::ZERO));
     let good = entries.encode();
     let ids: Vec<TransferId> = (0..KEYS).map(|position| id(4, position)).collect();
-    let mut pieces = Vec::new();
+    let mut sections = Vec::new();
     for round in 0..200usize {
         let bit = round * 7_919 * 31 % (8 * good.len());
         let mut bytes = good.clone();
@@ -131,8 +131,8 @@ fn a_flipped_bit_is_a_fault_and_never_an_answer() {
         file.write_at(&bytes, 0).unwrap();
         let run = match Run::open(file, Path::new(&name)) {
             Ok(run) => Arc::new(run),
-            Err(JournalFault::Damaged { piece, .. }) => {
-                pieces.push(piece);
+            Err(JournalError::Corrupt { section, .. }) => {
+                sections.push(section);
                 continue;
             }
             Err(other) => panic!("{other}"),
@@ -140,38 +140,38 @@ fn a_flipped_bit_is_a_fault_and_never_an_answer() {
         let mut found = 0;
         match candidates(&[run], KeyKind::Id, &ids, RecordNumber::MAX, |_, _| found += 1) {
             Ok(()) => assert_eq!(found, KEYS, "a flip in the header or in padding"),
-            Err(JournalFault::Damaged { piece, .. }) => pieces.push(piece),
+            Err(JournalError::Corrupt { section, .. }) => sections.push(section),
             Err(other) => panic!("{other}"),
         }
     }
-    assert!(pieces.contains(&Piece::Filter) && pieces.iter().any(|piece| matches!(piece, Piece::Block(_))));
+    assert!(sections.contains(&Section::Filter) && sections.iter().any(|section| matches!(section, Section::Block(_))));
 }
 
 #[test]
-fn forged_pieces_are_refused_or_answered_without_panic() {
+fn forged_sections_never_cause_a_panic() {
     let good = encoded(4);
-    let sound = put(&MemoryDisk::new(), "sound.run", &good);
-    let place = |at: u64| usize::try_from(at).unwrap();
-    let (filter, ends) = (&sound.filter_range, &sound.ends);
+    let intact = write_run(&MemoryDisk::new(), "sound.run", &good);
+    let to_usize = |at: u64| usize::try_from(at).unwrap();
+    let (filter, ends) = (&intact.filter_range, &intact.block_ends);
     let targets = [
-        (Piece::Block(0), 16..place(ends[0])),
-        (Piece::Block(3), place(ends[2])..place(ends[3])),
-        (Piece::Filter, place(filter.start)..place(filter.end)),
-        (Piece::Directory, place(filter.end)..good.len() - run::TRAILER_BYTES),
+        (Section::Block(0), 16..to_usize(ends[0])),
+        (Section::Block(3), to_usize(ends[2])..to_usize(ends[3])),
+        (Section::Filter, to_usize(filter.start)..to_usize(filter.end)),
+        (Section::Directory, to_usize(filter.end)..good.len() - run::TRAILER_BYTES),
     ];
     let ids: Vec<TransferId> = (0..KEYS).step_by(29).map(|position| id(4, position)).collect();
-    let mut bank = Bank::new(5, 2, Ids::Rising, 0);
+    let mut bank = Bank::new(5, 2, Ids::Sequential, 0);
     let mut opened = 0;
     for round in 0..2_000usize {
-        let (piece, range) = &targets[round % targets.len()];
+        let (section, range) = &targets[round % targets.len()];
         let mut body = good[range.start..range.end - 4].to_vec();
         for _ in 0..=bank.random() % 3 {
             // The first bytes of a piece say most.
-            let reach = if bank.random().is_multiple_of(2) { 16 } else { body.len() };
-            let at = place(bank.random() % u64::try_from(reach).unwrap());
+            let offset_limit = if bank.random().is_multiple_of(2) { 16 } else { body.len() };
+            let at = to_usize(bank.random() % u64::try_from(offset_limit).unwrap());
             body[at] = bank.random().to_le_bytes()[0];
         }
-        seal(*piece, 4, 0, &mut body);
+        seal(*section, 4, 0, &mut body);
         let bytes = [&good[..range.start], &body, &good[range.end..]].concat();
         let file = MemoryDisk::new().create(Path::new("forged.run")).unwrap();
         file.write_at(&bytes, 0).unwrap();

@@ -6,37 +6,37 @@
 //! **Invariants.** Nothing is rewritten: the file in the archive has the bytes and the name that it had here. A damaged
 //! segment is not moved: here it can still be compared and repaired.
 
-use super::{Journal, JournalFault, locked};
-use fen_book::Stamp;
+use super::{Journal, JournalError, locked};
+use fen_book::Timestamp;
 
 /// What became of a segment that should move.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Archived {
+pub enum ArchiveOutcome {
     /// It was moved.
-    Now,
+    Moved,
     /// It was there.
-    Already,
+    AlreadyArchived,
     /// It has records that are not old enough.
     TooNew,
 }
 
 impl Journal {
     /// Moves a segment to the archive, if all of its records bear stamps below `before`.
-    pub fn archive_segment(&self, number: u32, before: Stamp) -> Result<Archived, JournalFault> {
-        let _one_at_a_time = locked(&self.sealing);
+    pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
+        let _guard = locked(&self.sealing);
         let view = self.view();
-        let known = self.known(&view, number)?;
-        if known.zone.stamps.max >= before {
-            return Ok(Archived::TooNew);
+        let meta = self.segment_meta(&view, number)?;
+        if meta.zone.timestamps.max >= before {
+            return Ok(ArchiveOutcome::TooNew);
         }
-        let (is_here, is_there) = self.files.places_of(number, &known.hash)?;
-        if !is_here && is_there {
-            return Ok(Archived::Already);
+        let (is_local, is_archived) = self.files.locations_of(number, &meta.hash)?;
+        if !is_local && is_archived {
+            return Ok(ArchiveOutcome::AlreadyArchived);
         }
         // Where a crash left it in both places, the copy is written again: it may have rotted since.
-        let bytes = self.segment_in(&view, number)?.read_all(&known.hash)?;
-        self.files.move_to_archive(number, &known.hash, &bytes)?;
-        self.open.forget(number);
-        Ok(Archived::Now)
+        let bytes = self.segment_in(&view, number)?.read_all(&meta.hash)?;
+        self.files.move_to_archive(number, &meta.hash, &bytes)?;
+        self.open.evict(number);
+        Ok(ArchiveOutcome::Moved)
     }
 }

@@ -26,10 +26,10 @@ fn movement(block: &Block, row: usize) -> Movement {
 
 /// Moves the balances of the account on that side of a row. Forged bytes may say anything: then balances wrap.
 pub(super) fn post(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
-    let _is_sound = movement(block, row).post(balances, side);
+    let _is_consistent = movement(block, row).post(balances, side);
 }
 
 /// The reverse of [`post`]: what the balances were before that row.
-pub(super) fn take_back(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
-    let _is_sound = movement(block, row).take_back(balances, side);
+pub(super) fn undo(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
+    let _is_consistent = movement(block, row).take_back(balances, side);
 }

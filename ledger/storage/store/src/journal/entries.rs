@@ -13,13 +13,13 @@
 //! **Invariants.** A page costs what it tells, whatever stands before and behind it. A damaged piece is named and
 //! hides no more than it must: the walk goes on where the balances are known again.
 
-mod ground;
+mod context;
 mod visit;
 
-use super::{FoundRecord, Journal, JournalFault};
+use super::{FoundRecord, Journal, JournalError};
 use crate::segment::{BLOCK_RECORDS, narrow};
 use fen_book::{AccountFilter, AccountSlot, Balances, RecordNumber};
-use ground::{Ground, Keeping, Stop, TRIES_MAX};
+use context::{WalkContext, Tracking, SegmentHit, PROBES_MAX};
 use std::collections::VecDeque;
 use std::ops::Range;
 use visit::{Entry, Visit, balances_before, post_all};
@@ -30,26 +30,26 @@ pub(super) use visit::is_transfer;
 const READERS: usize = 4;
 
 /// Fewer segments than these are not worth threads.
-const SHARED_MIN: usize = 8;
+const PARALLEL_SEGMENTS_MIN: usize = 8;
 
 /// More are not read ahead of what was told.
-const SHARED_MAX: usize = 64;
+const PARALLEL_SEGMENTS_MAX: usize = 64;
 
 /// Where the walk goes next.
 enum Route {
     /// Newest first, not begun: from the newest segment asked for.
-    Land,
+    Start,
     /// Newest first: along the chain from this segment.
     Chain(Option<u32>),
     /// Oldest first: this segment, after so many in a row that do not know the account.
-    Try(u32, u32),
+    Probe(u32, u32),
     /// Oldest first: through these, the next one last.
-    Gathered(Vec<Result<u32, JournalFault>>),
+    Collected(Vec<Result<u32, JournalError>>),
 }
 
 /// What an account's entries are asked by.
 #[derive(Clone, Debug)]
-pub struct EntriesAsked {
+pub struct EntriesQuery {
     /// The account is known by its slot; the filter's `account_id` is not looked at.
     pub slot: AccountSlot,
     /// The last sealed chunk that touches the account (`None`: no sealed one does); a later one only costs time.
@@ -62,74 +62,74 @@ pub struct EntriesAsked {
     /// balances behind it are counted from there.
     pub closing: Option<Balances>,
     /// So many are likely to be taken: history is not read ahead for more.
-    pub likely: u32,
+    pub expected_count: u32,
 }
 
-impl EntriesAsked {
+impl EntriesQuery {
     /// Those of all records.
     pub(super) fn all(slot: AccountSlot, newest_chunk: Option<u32>, filter: &AccountFilter) -> Self {
         let numbers = RecordNumber::ZERO..RecordNumber::MAX;
-        Self { slot, newest_chunk, filter: *filter, numbers, closing: None, likely: filter.limit }
+        Self { slot, newest_chunk, filter: *filter, numbers, closing: None, expected_count: filter.limit }
     }
 }
 
 struct Walk<'a> {
-    ground: Ground<'a>,
-    left: u32,
-    likely: u32,
+    context: WalkContext<'a>,
+    remaining: u32,
+    expected_count: u32,
     route: Route,
     /// The segments that were come to, the next one first, or what is to be told in the place of one.
-    visits: VecDeque<Result<Visit, JournalFault>>,
+    visits: VecDeque<Result<Visit, JournalError>>,
     /// Entries that the first of them has told.
-    told: u32,
+    returned: u32,
     /// Entries that the one before it told; before there was one, more than anybody asks for.
-    pace: u32,
+    previous_yield: u32,
     /// Newest first, what the account had before the segment that was come to last.
-    standing: Option<Balances>,
+    carried_balances: Option<Balances>,
 }
 
 impl<'a> Walk<'a> {
-    fn new(journal: &'a Journal, asked: EntriesAsked, keeping: Keeping) -> Self {
-        let (left, likely) = (asked.filter.limit, asked.likely);
-        let ground = Ground::new(journal, asked, keeping);
+    fn new(journal: &'a Journal, query: EntriesQuery, tracking: Tracking) -> Self {
+        let (remaining, expected_count) = (query.filter.limit, query.expected_count);
+        let context = WalkContext::new(journal, query, tracking);
         let route =
-            if ground.asked.filter.reversed { Route::Land } else { Route::Try(ground.segments.start, 0) };
-        Self { ground, left, likely, route, visits: VecDeque::new(), told: 0, pace: u32::MAX, standing: None }
+            if context.query.filter.reversed { Route::Start } else { Route::Probe(context.segments.start, 0) };
+        Self { context, remaining, expected_count, route, visits: VecDeque::new(), returned: 0, previous_yield: u32::MAX, carried_balances: None }
     }
 
     /// The next segment to visit, or a fault in its place.
-    fn next_segment(&mut self) -> Option<Stop> {
+    fn next_segment(&mut self) -> Option<SegmentHit> {
         loop {
             match &mut self.route {
-                Route::Land => self.route = Route::Chain(self.ground.land()),
-                Route::Chain(at) => {
-                    let from = at.take();
-                    let (next, found) = self.ground.follow(from, self.ground.segments.start)?;
+                Route::Start => self.route = Route::Chain(self.context.chain_start()),
+                Route::Chain(segment) => {
+                    let from = segment.take();
+                    let (next, found) = self.context.follow(from, self.context.segments.start)?;
                     self.route = Route::Chain(next);
                     return Some(found);
                 }
-                Route::Try(at, misses) => {
-                    let (number, misses) = (*at, *misses);
-                    if number >= self.ground.segments.end {
+                Route::Probe(segment, misses) => {
+                    let (number, misses) = (*segment, *misses);
+                    if number >= self.context.segments.end {
                         return None;
                     }
-                    if misses == TRIES_MAX {
-                        self.route = Route::Gathered(self.ground.gather(number));
+                    if misses == PROBES_MAX {
+                        self.route = Route::Collected(self.context.collect_chain(number));
                         continue;
                     }
-                    let found = self.ground.touch(number).transpose();
+                    let found = self.context.probe(number).transpose();
                     let missed = if found.is_none() { misses + 1 } else { 0 };
-                    self.route = Route::Try(number + 1, missed);
+                    self.route = Route::Probe(number + 1, missed);
                     if found.is_some() {
                         return found;
                     }
                 }
-                Route::Gathered(numbers) => {
+                Route::Collected(numbers) => {
                     let number = match numbers.pop()? {
                         Ok(number) => number,
-                        Err(fault) => return Some(Err(fault)),
+                        Err(error) => return Some(Err(error)),
                     };
-                    let found = self.ground.touch(number).transpose();
+                    let found = self.context.probe(number).transpose();
                     if found.is_some() {
                         return found;
                     }
@@ -139,13 +139,13 @@ impl<'a> Walk<'a> {
     }
 
     /// Comes to the next segment; `false` where there is none.
-    fn come_on(&mut self) -> bool {
-        let Some(stop) = self.next_segment() else { return false };
-        let visit = match stop {
-            Ok((reading, account)) => Ok(Visit::begin(&self.ground, reading, account, &mut self.standing)),
-            Err(fault) => {
-                self.standing = None;
-                Err(fault)
+    fn queue_next_segment(&mut self) -> bool {
+        let Some(hit) = self.next_segment() else { return false };
+        let visit = match hit {
+            Ok((reader, account)) => Ok(Visit::begin(&self.context, reader, account, &mut self.carried_balances)),
+            Err(error) => {
+                self.carried_balances = None;
+                Err(error)
             }
         };
         self.visits.push_back(visit);
@@ -153,19 +153,19 @@ impl<'a> Walk<'a> {
     }
 
     /// Comes to the next segments: as many as the page is likely to need.
-    fn come_to_needed(&mut self) -> bool {
-        let needed = usize::try_from(self.left.min(self.likely) / self.pace.max(1))
+    fn queue_needed_segments(&mut self) -> bool {
+        let needed = usize::try_from(self.remaining.min(self.expected_count) / self.previous_yield.max(1))
             .unwrap_or(usize::MAX)
-            .min(SHARED_MAX);
-        if needed < SHARED_MIN {
-            return self.come_on();
+            .min(PARALLEL_SEGMENTS_MAX);
+        if needed < PARALLEL_SEGMENTS_MIN {
+            return self.queue_next_segment();
         }
-        while self.visits.len() < needed && self.come_on() {}
-        let (ground, visits) = (&self.ground, self.visits.make_contiguous());
-        let share = visits.len().div_ceil(READERS).max(1);
+        while self.visits.len() < needed && self.queue_next_segment() {}
+        let (context, visits) = (&self.context, self.visits.make_contiguous());
+        let per_thread = visits.len().div_ceil(READERS).max(1);
         std::thread::scope(|scope| {
-            for visits in visits.chunks_mut(share) {
-                scope.spawn(|| visits.iter_mut().flatten().for_each(|visit| visit.read_ahead(ground)));
+            for visits in visits.chunks_mut(per_thread) {
+                scope.spawn(|| visits.iter_mut().flatten().for_each(|visit| visit.read_ahead(context)));
             }
         });
         !self.visits.is_empty()
@@ -180,60 +180,60 @@ impl Journal {
         slot: AccountSlot,
         newest_chunk: Option<u32>,
         number: RecordNumber,
-    ) -> Result<Balances, JournalFault> {
+    ) -> Result<Balances, JournalError> {
         let filter = AccountFilter { reversed: true, ..AccountFilter::default() };
         let numbers = RecordNumber::ZERO..number;
-        let asked = EntriesAsked { slot, newest_chunk, filter, numbers, closing: None, likely: 0 };
-        let ground = Ground::new(self, asked, Keeping::Balances);
-        let Some((_, found)) = ground.follow(ground.land(), 0) else { return Ok(Balances::default()) };
-        let (mut reading, account) = found?;
-        let past = number.get().saturating_sub(reading.segment().first().get());
+        let query = EntriesQuery { slot, newest_chunk, filter, numbers, closing: None, expected_count: 0 };
+        let context = WalkContext::new(self, query, Tracking::Balances);
+        let Some((_, found)) = context.follow(context.chain_start(), 0) else { return Ok(Balances::default()) };
+        let (mut reader, account) = found?;
+        let offset = number.get().saturating_sub(reader.segment().first().get());
         let records = u64::from(narrow(BLOCK_RECORDS));
-        let (whole, rest) = (past / records, usize::try_from(past % records).unwrap_or(0));
-        let whole = u16::try_from(whole).unwrap_or(u16::MAX);
-        let (mut balances, broken) = balances_before(&mut reading, &account, whole);
-        if let Some((_, fault)) = broken {
-            return Err(fault);
+        let (full_blocks, rest) = (offset / records, usize::try_from(offset % records).unwrap_or(0));
+        let full_blocks = u16::try_from(full_blocks).unwrap_or(u16::MAX);
+        let (mut balances, corrupt_block) = balances_before(&mut reader, &account, full_blocks);
+        if let Some((_, error)) = corrupt_block {
+            return Err(error);
         }
-        if let Some(last) = u8::try_from(whole).ok().filter(|last| account.blocks.contains(*last)) {
-            post_all(&mut balances, &mut reading, last, account.reference, rest)?;
+        if let Some(last) = u8::try_from(full_blocks).ok().filter(|last| account.blocks.contains(*last)) {
+            post_all(&mut balances, &mut reader, last, account.reference, rest)?;
         }
         Ok(balances)
     }
 }
 
 impl Iterator for Walk<'_> {
-    type Item = Result<Entry, JournalFault>;
+    type Item = Result<Entry, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return None;
         }
         loop {
             let Some(visit) = self.visits.front_mut() else {
-                if !self.come_to_needed() {
+                if !self.queue_needed_segments() {
                     return None;
                 }
                 continue;
             };
             let ready = match visit {
                 Ok(visit) => match visit.ready.pop_front() {
-                    None if visit.read_on(&self.ground) => continue,
+                    None if visit.read_next_block(&self.context) => continue,
                     ready => ready,
                 },
                 Err(_) => None,
             };
             if let Some(ready) = ready {
                 if ready.is_ok() {
-                    self.left -= 1;
-                    self.likely = self.likely.saturating_sub(1);
-                    self.told += 1;
+                    self.remaining -= 1;
+                    self.expected_count = self.expected_count.saturating_sub(1);
+                    self.returned += 1;
                 }
                 return Some(ready);
             }
-            self.pace = std::mem::take(&mut self.told);
-            if let Some(Err(fault)) = self.visits.pop_front() {
-                return Some(Err(fault));
+            self.previous_yield = std::mem::take(&mut self.returned);
+            if let Some(Err(error)) = self.visits.pop_front() {
+                return Some(Err(error));
             }
         }
     }
@@ -245,13 +245,13 @@ pub struct AccountTransfers<'a> {
 }
 
 impl<'a> AccountTransfers<'a> {
-    pub(super) fn new(journal: &'a Journal, asked: EntriesAsked) -> Self {
-        Self { walk: Walk::new(journal, asked, Keeping::Nothing) }
+    pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
+        Self { walk: Walk::new(journal, query, Tracking::Nothing) }
     }
 }
 
 impl Iterator for AccountTransfers<'_> {
-    type Item = Result<FoundRecord, JournalFault>;
+    type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.walk.next().map(|entry| entry.map(|entry| entry.found))
@@ -264,13 +264,13 @@ pub struct AccountBalances<'a> {
 }
 
 impl<'a> AccountBalances<'a> {
-    pub(super) fn new(journal: &'a Journal, asked: EntriesAsked) -> Self {
-        Self { walk: Walk::new(journal, asked, Keeping::Balances) }
+    pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
+        Self { walk: Walk::new(journal, query, Tracking::Balances) }
     }
 }
 
 impl Iterator for AccountBalances<'_> {
-    type Item = Result<(FoundRecord, Balances), JournalFault>;
+    type Item = Result<(FoundRecord, Balances), JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.walk.next().map(|entry| entry.map(|entry| (entry.found, entry.balances)))

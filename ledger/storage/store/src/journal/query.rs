@@ -4,9 +4,9 @@
 //! the others only what the filter names, until a record passes.
 
 use super::entries::is_transfer;
-use super::{FoundRecord, Journal, JournalFault, Sealed, place_of};
+use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS, Block, Reading, field, first_record, high_half, low_half, narrow, stamps_meet,
+    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, high_half, low_half, narrow, timestamps_overlap,
     wide,
 };
 use fen_book::{QueryFilter, RecordNumber, TransferFlags};
@@ -17,13 +17,13 @@ use std::sync::Arc;
 /// See [`Journal::query_transfers`]. After a fault it goes on with what lies behind the damaged piece.
 pub struct QueryTransfers<'a> {
     journal: &'a Journal,
-    view: Arc<Sealed>,
+    view: Arc<SealedSnapshot>,
     filter: QueryFilter,
     numbers: Range<RecordNumber>,
-    left: u32,
+    remaining: u32,
     /// The blocks still to come, counted over all segments.
     blocks: Range<u64>,
-    reading: Option<Reading>,
+    reader: Option<SegmentReader>,
     ready: VecDeque<FoundRecord>,
 }
 
@@ -40,9 +40,9 @@ impl<'a> QueryTransfers<'a> {
             view,
             filter,
             numbers,
-            left: filter.limit,
+            remaining: filter.limit,
             blocks,
-            reading: None,
+            reader: None,
             ready: VecDeque::new(),
         }
     }
@@ -53,9 +53,9 @@ impl<'a> QueryTransfers<'a> {
         loop {
             let block = if self.filter.reversed { self.blocks.next_back()? } else { self.blocks.next()? };
             let segment = u32::try_from(block / segment_blocks).ok()?;
-            let known = self.view.segments.get(wide(segment)).and_then(|known| known.as_ref().ok());
-            if known.is_some_and(|known| !known.zone.may_answer(&self.filter)) {
-                self.leave(segment);
+            let meta = self.view.segments.get(wide(segment)).and_then(|meta| meta.as_ref().ok());
+            if meta.is_some_and(|meta| !meta.zone.may_match(&self.filter)) {
+                self.skip_segment(segment);
                 continue;
             }
             return Some((segment, u32::try_from(block % segment_blocks).unwrap_or(0)));
@@ -63,7 +63,7 @@ impl<'a> QueryTransfers<'a> {
     }
 
     /// On to the next segment.
-    fn leave(&mut self, segment: u32) {
+    fn skip_segment(&mut self, segment: u32) {
         let first = u64::from(segment) * u64::from(narrow(BLOCKS));
         let end = first + u64::from(narrow(BLOCKS));
         self.blocks = if self.filter.reversed {
@@ -73,40 +73,40 @@ impl<'a> QueryTransfers<'a> {
         };
     }
 
-    fn visit(&mut self, segment: u32, number: u32) -> Result<(), JournalFault> {
-        if self.reading.as_ref().is_none_or(|reading| reading.segment().number() != segment) {
-            self.reading = None;
+    fn visit(&mut self, segment: u32, number: u32) -> Result<(), JournalError> {
+        if self.reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
+            self.reader = None;
         }
-        let reading = match &mut self.reading {
-            Some(reading) => reading,
+        let reader = match &mut self.reader {
+            Some(reader) => reader,
             None => match self.journal.segment_in(&self.view, segment) {
-                Ok(opened) => self.reading.insert(Reading::new(opened)),
-                Err(fault) => {
-                    self.leave(segment);
-                    return Err(fault);
+                Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
+                Err(error) => {
+                    self.skip_segment(segment);
+                    return Err(error);
                 }
             },
         };
-        let stamps = reading.segment().block_stamps(number);
+        let timestamps = reader.segment().block_timestamps(number);
         let (min, max) = (self.filter.timestamp_min, self.filter.timestamp_max);
-        if stamps.is_some_and(|stamps| !stamps_meet(stamps, min, max)) {
+        if timestamps.is_some_and(|timestamps| !timestamps_overlap(timestamps, min, max)) {
             return Ok(());
         }
-        let block = reading.block(number)?;
-        if !may_answer(&self.filter, block) {
+        let block = reader.block(number)?;
+        if !may_match(&self.filter, block) {
             return Ok(());
         }
         let mut rows: Vec<usize> =
-            (0..BLOCK_RECORDS).filter(|row| passes(&self.filter, block, *row)).collect();
+            (0..BLOCK_RECORDS).filter(|row| matches_filter(&self.filter, block, *row)).collect();
         if self.filter.reversed {
             rows.reverse();
         }
         let first = first_record(segment).get() + u64::from(number) * u64::from(narrow(BLOCK_RECORDS));
         for row in rows {
-            let number_of_record = RecordNumber::new(first + u64::from(narrow(row)));
-            if self.numbers.contains(&number_of_record) {
-                let record = reading.record_in(number, row)?;
-                self.ready.push_back(FoundRecord { number: number_of_record, record });
+            let record_number = RecordNumber::new(first + u64::from(narrow(row)));
+            if self.numbers.contains(&record_number) {
+                let record = reader.record_in(number, row)?;
+                self.ready.push_back(FoundRecord { number: record_number, record });
             }
         }
         Ok(())
@@ -114,7 +114,7 @@ impl<'a> QueryTransfers<'a> {
 }
 
 /// The columns that a filter names, with the values it asks for.
-fn asked(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> {
+fn filtered_columns(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> {
     let wide_field = [
         (field::USER_DATA_128, low_half(filter.user_data_128)),
         (field::USER_DATA_128 + 1, high_half(filter.user_data_128)),
@@ -125,41 +125,41 @@ fn asked(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> {
         (field::LEDGER, u64::from(filter.ledger)),
         (field::CODE, u64::from(filter.code)),
     ];
-    let wide_asked = filter.user_data_128 != 0;
+    let has_wide_filter = filter.user_data_128 != 0;
     wide_field
         .into_iter()
-        .filter(move |_| wide_asked)
+        .filter(move |_| has_wide_filter)
         .chain(fields.into_iter().filter(|(_, value)| *value != 0))
 }
 
-fn may_answer(filter: &QueryFilter, block: &Block) -> bool {
-    asked(filter).all(|(column, value)| block.may_hold(column, value))
+fn may_match(filter: &QueryFilter, block: &Block) -> bool {
+    filtered_columns(filter).all(|(column, value)| block.may_contain(column, value))
 }
 
-fn passes(filter: &QueryFilter, block: &Block, row: usize) -> bool {
-    let stamp = block.stamp(row);
-    asked(filter).all(|(column, value)| block.value(column, row) == value)
-        && stamp >= filter.timestamp_min
-        && (filter.timestamp_max.is_zero() || stamp <= filter.timestamp_max)
+fn matches_filter(filter: &QueryFilter, block: &Block, row: usize) -> bool {
+    let timestamp = block.timestamp(row);
+    filtered_columns(filter).all(|(column, value)| block.value(column, row) == value)
+        && timestamp >= filter.timestamp_min
+        && (filter.timestamp_max.is_zero() || timestamp <= filter.timestamp_max)
         && is_transfer(block, row)
         && !block.flags(row).contains(TransferFlags::FROM_ELSEWHERE)
 }
 
 impl Iterator for QueryTransfers<'_> {
-    type Item = Result<FoundRecord, JournalFault>;
+    type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return None;
         }
         loop {
             if let Some(found) = self.ready.pop_front() {
-                self.left -= 1;
+                self.remaining -= 1;
                 return Some(Ok(found));
             }
             let (segment, number) = self.next_block()?;
-            if let Err(fault) = self.visit(segment, number) {
-                return Some(Err(fault));
+            if let Err(error) = self.visit(segment, number) {
+                return Some(Err(error));
             }
         }
     }
@@ -169,17 +169,17 @@ impl Iterator for QueryTransfers<'_> {
 /// next segment where the whole one is out of reach.
 pub struct Records<'a> {
     journal: &'a Journal,
-    view: Arc<Sealed>,
+    view: Arc<SealedSnapshot>,
     next: u64,
     end: u64,
-    reading: Option<Reading>,
+    reader: Option<SegmentReader>,
 }
 
 impl<'a> Records<'a> {
     pub(super) fn new(journal: &'a Journal, from: RecordNumber) -> Self {
         let view = journal.view();
         let end = first_record(narrow(view.segments.len())).get();
-        Self { journal, view, next: from.get().min(end), end, reading: None }
+        Self { journal, view, next: from.get().min(end), end, reader: None }
     }
 
     /// Those below a number only.
@@ -190,28 +190,28 @@ impl<'a> Records<'a> {
     }
 
     /// The record, or the fault with the range of numbers that it hides.
-    fn read(&mut self, number: u64) -> Result<FoundRecord, (JournalFault, Range<u64>)> {
-        let (segment, position) = place_of(RecordNumber::new(number));
+    fn read(&mut self, number: u64) -> Result<FoundRecord, (JournalError, Range<u64>)> {
+        let (segment, position) = locate_record(RecordNumber::new(number));
         let segment = u32::try_from(segment).unwrap_or(u32::MAX);
-        let around = |records: usize| {
+        let enclosing_range = |records: usize| {
             let length = u64::from(narrow(records));
             let first = number / length * length;
             first..first + length
         };
-        if self.reading.as_ref().is_none_or(|reading| reading.segment().number() != segment) {
-            self.reading = None;
+        if self.reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
+            self.reader = None;
         }
-        let reading = match &mut self.reading {
-            Some(reading) => reading,
+        let reader = match &mut self.reader {
+            Some(reader) => reader,
             None => match self.journal.segment_in(&self.view, segment) {
-                Ok(opened) => self.reading.insert(Reading::new(opened)),
-                Err(fault) => return Err((fault, around(BLOCKS * BLOCK_RECORDS))),
+                Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
+                Err(error) => return Err((error, enclosing_range(BLOCKS * BLOCK_RECORDS))),
             },
         };
         let (block, row) = crate::segment::block_of(position);
-        match reading.record_in(block, row) {
+        match reader.record_in(block, row) {
             Ok(record) => Ok(FoundRecord { number: RecordNumber::new(number), record }),
-            Err(fault) => Err((fault, around(BLOCK_RECORDS))),
+            Err(error) => Err((error, enclosing_range(BLOCK_RECORDS))),
         }
     }
 }
@@ -221,23 +221,23 @@ impl Journal {
     pub fn records_at(
         &self,
         numbers: impl IntoIterator<Item = RecordNumber>,
-    ) -> impl Iterator<Item = Result<FoundRecord, JournalFault>> {
+    ) -> impl Iterator<Item = Result<FoundRecord, JournalError>> {
         let mut records = Records::new(self, RecordNumber::ZERO);
-        numbers.into_iter().map(move |number| records.read(number.get()).map_err(|(fault, _)| fault))
+        numbers.into_iter().map(move |number| records.read(number.get()).map_err(|(error, _)| error))
     }
 
     /// The external references of a segment's transfers (`user_data_128`, where it is not zero), each with its
     /// position. Of a segment without any, nothing is read.
-    pub fn references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalFault> {
+    pub fn references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
         let view = self.view();
-        let fields = self.known(&view, number)?.zone.fields.as_ref();
+        let fields = self.segment_meta(&view, number)?.zone.fields.as_ref();
         let mut found = Vec::new();
         if fields.is_none_or(|fields| fields.user_data_128.max == 0) {
             return Ok(found);
         }
-        let mut reading = Reading::new(self.segment_in(&view, number)?);
+        let mut reader = SegmentReader::new(self.segment_in(&view, number)?);
         for block_number in 0..narrow(BLOCKS) {
-            let block = reading.block(block_number)?;
+            let block = reader.block(block_number)?;
             for row in 0..BLOCK_RECORDS {
                 let reference = block.user_data_128(row);
                 if reference != 0 && is_transfer(block, row) {
@@ -250,7 +250,7 @@ impl Journal {
 }
 
 impl Iterator for Records<'_> {
-    type Item = Result<FoundRecord, JournalFault>;
+    type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let number = self.next;
@@ -262,9 +262,9 @@ impl Iterator for Records<'_> {
                 self.next += 1;
                 Ok(found)
             }
-            Err((fault, hidden)) => {
-                self.next = hidden.end.min(self.end);
-                Err(fault)
+            Err((error, unreadable)) => {
+                self.next = unreadable.end.min(self.end);
+                Err(error)
             }
         })
     }
@@ -280,9 +280,9 @@ impl DoubleEndedIterator for Records<'_> {
                 self.end -= 1;
                 Ok(found)
             }
-            Err((fault, hidden)) => {
-                self.end = hidden.start.max(self.next);
-                Err(fault)
+            Err((error, unreadable)) => {
+                self.end = unreadable.start.max(self.next);
+                Err(error)
             }
         })
     }

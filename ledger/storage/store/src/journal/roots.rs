@@ -8,46 +8,46 @@
 //! **Invariants.** A segment's bytes are held against its name before its records are hashed. The file is never the
 //! only copy of anything: damaged, foreign or lost, it is made again. Tested in `journal/tests`, and by every proof.
 
-use super::{Journal, JournalFault, locked};
-use crate::segment::{BLOCK_RECORDS, Reading, SegmentHash, block_of, narrow};
+use super::{Journal, JournalError, locked};
+use crate::segment::{BLOCK_RECORDS, SegmentReader, SegmentHash, block_of, narrow};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
-use fen_proof::tree::WholeTree;
+use fen_proof::tree::PerfectTree;
 use std::collections::BTreeMap;
 use zerocopy::IntoBytes as _;
 
 const FILE: &str = "roots";
 const MAGIC: [u8; 8] = *b"FENROOT1";
 const ENTRY_BYTES: usize = 4 + 32 + 32;
-const SUM_BYTES: usize = 4;
+const CHECKSUM_BYTES: usize = 4;
 
 /// The roots that are known.
 #[derive(Default)]
 pub(super) struct Roots {
-    is_read: bool,
+    is_loaded: bool,
     /// Those in memory that the file does not have.
-    is_ahead: bool,
-    known: BTreeMap<u32, (SegmentHash, TreeHash)>,
+    is_dirty: bool,
+    by_segment: BTreeMap<u32, (SegmentHash, TreeHash)>,
 }
 
 impl Roots {
     fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
-        for (number, (hash, root)) in &self.known {
+        for (number, (hash, root)) in &self.by_segment {
             bytes.extend_from_slice(&number.to_le_bytes());
             bytes.extend_from_slice(hash.bytes());
             bytes.extend_from_slice(root.bytes());
         }
-        let sum = crc32c::crc32c(&bytes);
-        bytes.extend_from_slice(&sum.to_le_bytes());
+        let checksum = crc32c::crc32c(&bytes);
+        bytes.extend_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
     /// `None` where these are not the bytes that were written.
     fn from_bytes(bytes: &[u8]) -> Option<BTreeMap<u32, (SegmentHash, TreeHash)>> {
-        let (body, sum) = bytes.split_last_chunk::<SUM_BYTES>()?;
+        let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
         let entries = body.strip_prefix(&MAGIC)?;
-        if crc32c::crc32c(body).to_le_bytes() != *sum || !entries.len().is_multiple_of(ENTRY_BYTES) {
+        if crc32c::crc32c(body).to_le_bytes() != *checksum || !entries.len().is_multiple_of(ENTRY_BYTES) {
             return None;
         }
         let entry = |bytes: &[u8]| {
@@ -62,68 +62,68 @@ impl Roots {
 
 impl Journal {
     /// All hashes over one segment's records.
-    pub fn record_tree(&self, number: u32) -> Result<WholeTree, JournalFault> {
+    pub fn record_tree(&self, number: u32) -> Result<PerfectTree, JournalError> {
         let view = self.view();
-        let hash = self.known(&view, number)?.hash;
+        let hash = self.segment_meta(&view, number)?.hash;
         let segment = self.segment_in(&view, number)?;
         segment.verify(&hash)?;
-        let mut reading = Reading::new(segment);
+        let mut reader = SegmentReader::new(segment);
         let mut leaves = Vec::with_capacity(CHUNK_RECORDS);
         for position in 0..narrow(CHUNK_RECORDS) {
             let (block, row) = block_of(position);
             assert!(row < BLOCK_RECORDS, "a row is one of its block");
-            leaves.push(TreeHash::leaf(reading.record_in(block, row)?.as_bytes()));
+            leaves.push(TreeHash::leaf(reader.record_in(block, row)?.as_bytes()));
         }
-        Ok(WholeTree::new(leaves))
+        Ok(PerfectTree::new(leaves))
     }
 
     /// The hash over one segment's records; worked out once for each segment.
-    pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalFault> {
-        let hash = self.known(&self.view(), number)?.hash;
+    pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
+        let hash = self.segment_meta(&self.view(), number)?.hash;
         let mut roots = locked(&self.roots);
-        if !roots.is_read {
+        if !roots.is_loaded {
             let bytes = self.files.read(FILE)?;
-            roots.known = bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default();
-            roots.is_read = true;
+            roots.by_segment = bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default();
+            roots.is_loaded = true;
         }
-        if let Some((of, root)) = roots.known.get(&number)
-            && *of == hash
+        if let Some((segment_hash, root)) = roots.by_segment.get(&number)
+            && *segment_hash == hash
         {
             return Ok(*root);
         }
         let root = self.record_tree(number)?.root();
-        roots.known.insert(number, (hash, root));
-        roots.is_ahead = true;
+        roots.by_segment.insert(number, (hash, root));
+        roots.is_dirty = true;
         Ok(root)
     }
 
     /// Writes down the roots that were worked out, so that the next asker need not.
-    pub fn keep_record_roots(&self) -> Result<(), JournalFault> {
+    pub fn persist_record_roots(&self) -> Result<(), JournalError> {
         let mut roots = locked(&self.roots);
-        if roots.is_ahead {
+        if roots.is_dirty {
             let bytes = roots.to_bytes();
             self.files.write(FILE, |write| write(&bytes))?;
-            roots.is_ahead = false;
+            roots.is_dirty = false;
         }
         Ok(())
     }
 
     /// Works every kept root out again from its records; answers what differs or cannot be read.
-    pub fn verify_record_roots(&self) -> Vec<JournalFault> {
-        let kept = match self.files.read(FILE) {
+    pub fn verify_record_roots(&self) -> Vec<JournalError> {
+        let stored = match self.files.read(FILE) {
             Ok(bytes) => bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default(),
-            Err(fault) => return vec![fault],
+            Err(error) => return vec![error],
         };
         let check = |(number, (hash, root)): (u32, (SegmentHash, TreeHash))| {
             let view = self.view();
             // What is missing is told of by `damage`, for every segment alike.
-            let Ok(known) = self.known(&view, number) else { return None };
+            let Ok(meta) = self.segment_meta(&view, number) else { return None };
             match self.record_tree(number) {
-                Ok(tree) if known.hash == hash && tree.root() == root => None,
-                Ok(_) => Some(JournalFault::OtherHistory { number }),
-                Err(fault) => Some(fault),
+                Ok(tree) if meta.hash == hash && tree.root() == root => None,
+                Ok(_) => Some(JournalError::HistoryMismatch { number }),
+                Err(error) => Some(error),
             }
         };
-        kept.into_iter().filter_map(check).collect()
+        stored.into_iter().filter_map(check).collect()
     }
 }

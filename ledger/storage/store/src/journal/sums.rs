@@ -4,7 +4,7 @@
 //! record stands in the first opening balance of each behind it: only pages of those are read, and only until every account was met.
 
 use super::balance::post;
-use super::{Journal, JournalFault, place_of};
+use super::{Journal, JournalError, locate_record};
 use crate::segment::{BLOCK_RECORDS, BLOCKS, Block, CodeFlow, Segment, field, first_record, narrow, wide};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountSlot, Balances, RecordNumber};
@@ -14,29 +14,29 @@ use std::ops::Range;
 #[derive(Clone, Default, Debug)]
 pub struct PastBalances {
     by_slot: Vec<Option<Balances>>,
-    met: usize,
+    found_count: usize,
 }
 
 impl PastBalances {
     /// What an account had; `None` where nothing that was looked at tells.
-    pub fn of(&self, slot: AccountSlot) -> Option<&Balances> {
+    pub fn get(&self, slot: AccountSlot) -> Option<&Balances> {
         self.by_slot.get(wide(slot.get())).and_then(Option::as_ref)
     }
 
     /// How many accounts were met.
-    pub fn met(&self) -> usize {
-        self.met
+    pub fn found_count(&self) -> usize {
+        self.found_count
     }
 
     /// Notes what an account had, unless an earlier record told.
-    pub fn note(&mut self, slot: AccountSlot, balances: Balances) {
+    pub fn insert_if_absent(&mut self, slot: AccountSlot, balances: Balances) {
         let index = wide(slot.get());
         if self.by_slot.len() <= index {
             self.by_slot.resize(index + 1, None);
         }
-        if let Some(place @ None) = self.by_slot.get_mut(index) {
-            *place = Some(balances);
-            self.met += 1;
+        if let Some(entry @ None) = self.by_slot.get_mut(index) {
+            *entry = Some(balances);
+            self.found_count += 1;
         }
     }
 }
@@ -44,46 +44,46 @@ impl PastBalances {
 impl Journal {
     /// Calls `each` with the flows of the sealed transfers with these numbers, by ledger and code; one ledger and code
     /// may come often. Answers what could not be read: the rest is told all the same.
-    pub fn flows(&self, numbers: &Range<RecordNumber>, mut each: impl FnMut(&CodeFlow)) -> Vec<JournalFault> {
+    pub fn flows(&self, numbers: &Range<RecordNumber>, mut each: impl FnMut(&CodeFlow)) -> Vec<JournalError> {
         let view = self.view();
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         let end = numbers.end.get().min(first_record(narrow(view.segments.len())).get());
         let mut next = numbers.start.get();
         while next < end {
-            let (segment, _) = place_of(RecordNumber::new(next));
+            let (segment, _) = locate_record(RecordNumber::new(next));
             let segment = u32::try_from(segment).unwrap_or(u32::MAX);
-            let behind = first_record(segment.saturating_add(1)).get();
-            let is_whole = next == first_record(segment).get() && behind <= end;
+            let segment_end = first_record(segment.saturating_add(1)).get();
+            let covers_segment = next == first_record(segment).get() && segment_end <= end;
             match view.segments.get(wide(segment)) {
-                Some(Ok(known)) => match known.zone.sums.as_ref().filter(|_| is_whole) {
+                Some(Ok(meta)) => match meta.zone.sums.as_ref().filter(|_| covers_segment) {
                     Some(sums) => sums.iter().for_each(&mut each),
                     None => match self.segment_in(&view, segment) {
-                        Ok(open) => read_flows(&open, &(next..behind.min(end)), &mut each, &mut faults),
-                        Err(fault) => faults.push(fault),
+                        Ok(open) => read_flows(&open, &(next..segment_end.min(end)), &mut each, &mut errors),
+                        Err(error) => errors.push(error),
                     },
                 },
-                Some(Err(fault)) => faults.push(fault.clone()),
+                Some(Err(error)) => errors.push(error.clone()),
                 None => break,
             }
-            next = behind;
+            next = segment_end;
         }
-        faults
+        errors
     }
 
     /// Notes what accounts had before a record, by their first entry from it on in the sealed segments up to
     /// `below`; ends early when `accounts` of them were met.
-    pub fn standing_before(
+    pub fn collect_balances_before(
         &self,
         number: RecordNumber,
         below: u32,
         accounts: usize,
-        standing: &mut PastBalances,
-    ) -> Result<(), JournalFault> {
+        past_balances: &mut PastBalances,
+    ) -> Result<(), JournalError> {
         let view = self.view();
-        let (first, position) = place_of(number);
+        let (first, position) = locate_record(number);
         let first = u32::try_from(first).unwrap_or(u32::MAX);
         for segment in first..below {
-            if standing.met() >= accounts {
+            if past_balances.found_count() >= accounts {
                 return Ok(());
             }
             let open = self.segment_in(&view, segment)?;
@@ -96,7 +96,7 @@ impl Journal {
                 post_rows(&block, rows, &mut touched);
             }
             for (slot, balances) in touched {
-                standing.note(slot, balances);
+                past_balances.insert_if_absent(slot, balances);
             }
         }
         Ok(())
@@ -120,7 +120,7 @@ fn read_flows(
     segment: &Segment,
     numbers: &Range<u64>,
     each: &mut impl FnMut(&CodeFlow),
-    faults: &mut Vec<JournalFault>,
+    errors: &mut Vec<JournalError>,
 ) {
     let records = u64::from(narrow(BLOCK_RECORDS));
     for number in 0..narrow(BLOCKS) {
@@ -130,13 +130,13 @@ fn read_flows(
         }
         let block = match segment.block(number) {
             Ok(block) => block,
-            Err(fault) => {
-                faults.push(fault);
+            Err(error) => {
+                errors.push(error);
                 continue;
             }
         };
-        let asked = |row: &usize| numbers.contains(&(first + u64::from(narrow(*row))));
-        for row in (0..BLOCK_RECORDS).filter(asked) {
+        let is_in_range = |row: &usize| numbers.contains(&(first + u64::from(narrow(*row))));
+        for row in (0..BLOCK_RECORDS).filter(is_in_range) {
             let word = |column| u32::try_from(block.value(column, row)).unwrap_or(0);
             let code = u16::try_from(word(field::CODE)).unwrap_or(0);
             let flow = CodeFlow::of(word(field::LEDGER), code, block.flags(row), block.amount(row));

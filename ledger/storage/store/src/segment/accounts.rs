@@ -4,8 +4,8 @@
 
 use super::bits::{Cursor, Malformed, from_halves, high_half, low_half, narrow, wide};
 use super::columns::{Columns, encode_columns};
-use super::piece::{Body, Home, seal};
-use super::{BLOCKS, JournalFault, PAGE_ACCOUNTS, Piece};
+use super::section::{SectionBody, SectionFile, seal};
+use super::{BLOCKS, JournalError, PAGE_ACCOUNTS, Section};
 use fen_book::{AccountId, AccountSlot, Amount, Balances, OpeningBalance};
 use std::ops::Range;
 
@@ -42,10 +42,10 @@ impl BlockSet {
     /// The blocks, rising.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = u8> + use<> {
         let mut blocks = Vec::new();
-        for (begin, word) in [0u8, 64, 128, 192].into_iter().zip(self.words) {
+        for (base, word) in [0u8, 64, 128, 192].into_iter().zip(self.words) {
             let mut rest = word;
             while rest != 0 {
-                blocks.push(begin + u8::try_from(rest.trailing_zeros()).unwrap_or(0));
+                blocks.push(base + u8::try_from(rest.trailing_zeros()).unwrap_or(0));
                 rest &= rest - 1;
             }
         }
@@ -67,7 +67,7 @@ impl BlockSet {
         }
     }
 
-    fn bytes_of(count: u64) -> usize {
+    fn encoded_len(count: u64) -> usize {
         usize::try_from(count).unwrap_or(LIST_MAX).min(LIST_MAX)
     }
 
@@ -104,7 +104,7 @@ pub struct SegmentAccount {
 }
 
 /// An account on its way to disk.
-pub(crate) struct Line<'a> {
+pub(crate) struct AccountRow<'a> {
     pub(crate) id: AccountId,
     pub(crate) touch: OpeningBalance,
     /// Rising, each once.
@@ -112,24 +112,24 @@ pub(crate) struct Line<'a> {
 }
 
 const SLOT: usize = 0;
-const ID_LESS_SLOT: usize = 1;
+const ID_MINUS_SLOT: usize = 1;
 const ID_HIGH: usize = 2;
 
 /// Appends an account page. An id's lower half is kept less the slot: ids given in order cost nothing.
-pub(crate) fn encode_account_page(lines: &[Line<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
+pub(crate) fn encode_account_page(accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
     let start = out.len();
     let mut columns = [[0u64; PAGE_ACCOUNTS]; 3];
-    for (row, line) in lines.iter().enumerate() {
-        let slot = u64::from(line.touch.slot.get());
+    for (row, account) in accounts.iter().enumerate() {
+        let slot = u64::from(account.touch.slot.get());
         columns[SLOT][row] = slot;
-        columns[ID_LESS_SLOT][row] = low_half(line.id.get()).wrapping_sub(slot);
-        columns[ID_HIGH][row] = high_half(line.id.get());
+        columns[ID_MINUS_SLOT][row] = low_half(account.id.get()).wrapping_sub(slot);
+        columns[ID_HIGH][row] = high_half(account.id.get());
     }
-    encode_columns(&columns.each_ref().map(|column| &column[..lines.len()]), out);
-    seal(Piece::AccountPage(number), segment, start, out);
+    encode_columns(&columns.each_ref().map(|column| &column[..accounts.len()]), out);
+    seal(Section::AccountPage(number), segment, start, out);
 }
 
-const BACK: usize = 0;
+const PREVIOUS_DISTANCE: usize = 0;
 const BALANCES: usize = 1;
 const BLOCK_COUNT: usize = 9;
 const OPENING_COLUMNS: usize = 10;
@@ -147,11 +147,11 @@ impl Default for OpeningRows {
 
 impl OpeningRows {
     /// Appends a page of opening balances: the columns, then every account's blocks.
-    pub(crate) fn encode(&mut self, lines: &[Line<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&mut self, accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
         let start = out.len();
-        for (row, line) in lines.iter().enumerate() {
-            self.values[BACK][row] = chunks_back(segment, line.touch.previous);
-            let opening = &line.touch.opening;
+        for (row, account) in accounts.iter().enumerate() {
+            self.values[PREVIOUS_DISTANCE][row] = chunks_back(segment, account.touch.previous);
+            let opening = &account.touch.opening;
             let balances = [
                 opening.debits_pending,
                 opening.debits_posted,
@@ -162,15 +162,15 @@ impl OpeningRows {
                 self.values[BALANCES + 2 * index][row] = low_half(balance.get());
                 self.values[BALANCES + 2 * index + 1][row] = high_half(balance.get());
             }
-            self.values[BLOCK_COUNT][row] = u64::from(narrow(line.blocks.len()));
+            self.values[BLOCK_COUNT][row] = u64::from(narrow(account.blocks.len()));
         }
         let columns: [&[u64]; OPENING_COLUMNS] =
-            std::array::from_fn(|column| &self.values[column][..lines.len()]);
+            std::array::from_fn(|column| &self.values[column][..accounts.len()]);
         encode_columns(&columns, out);
-        for line in lines {
-            BlockSet::encode(line.blocks, out);
+        for account in accounts {
+            BlockSet::encode(account.blocks, out);
         }
-        seal(Piece::OpeningPage(number), segment, start, out);
+        seal(Section::OpeningPage(number), segment, start, out);
     }
 }
 
@@ -179,28 +179,28 @@ fn chunks_back(segment: u32, previous: u32) -> u64 {
     if previous == 0 {
         return 0;
     }
-    let back = (u64::from(segment) + 1).checked_sub(u64::from(previous));
-    back.filter(|back| *back > 0).expect("an opening balance's previous chunk is older than its own")
+    let distance = (u64::from(segment) + 1).checked_sub(u64::from(previous));
+    distance.filter(|distance| *distance > 0).expect("an opening balance's previous chunk is older than its own")
 }
 
 /// An account page read back.
 pub(crate) struct AccountPage {
-    body: Body,
+    body: SectionBody,
     columns: Columns<3>,
     count: usize,
 }
 
 impl AccountPage {
     pub(crate) fn read(
-        home: &Home<'_>,
+        source: &SectionFile<'_>,
         number: u32,
         count: usize,
         range: &Range<u64>,
-    ) -> Result<Self, JournalFault> {
-        let piece = Piece::AccountPage(number);
-        let body = home.read(piece, range)?;
+    ) -> Result<Self, JournalError> {
+        let part = Section::AccountPage(number);
+        let body = source.read(part, range)?;
         let columns = Columns::parse(&mut Cursor::new(body.bytes(), body.end()), count)
-            .map_err(|malformed| home.malformed(piece, range.start, malformed))?;
+            .map_err(|malformed| source.malformed(part, range.start, malformed))?;
         Ok(Self { body, columns, count })
     }
 
@@ -215,23 +215,23 @@ impl AccountPage {
     #[inline]
     pub(crate) fn id(&self, row: usize) -> AccountId {
         let bytes = self.body.bytes();
-        let low = self.columns.get(bytes, ID_LESS_SLOT, row).wrapping_add(self.slot_value(row));
+        let low = self.columns.get(bytes, ID_MINUS_SLOT, row).wrapping_add(self.slot_value(row));
         AccountId::new(from_halves(low, self.columns.get(bytes, ID_HIGH, row)))
     }
 
     /// The row of an account.
     pub(crate) fn row_of(&self, slot: AccountSlot) -> Option<usize> {
-        let wanted = u64::from(slot.get());
+        let target = u64::from(slot.get());
         let (mut low, mut high) = (0, self.count);
         while low < high {
             let middle = low.midpoint(high);
-            if self.slot_value(middle) < wanted {
+            if self.slot_value(middle) < target {
                 low = middle + 1;
             } else {
                 high = middle;
             }
         }
-        (low < self.count && self.slot_value(low) == wanted).then_some(low)
+        (low < self.count && self.slot_value(low) == target).then_some(low)
     }
 
     /// The row of the account with this id, by looking at every one.
@@ -242,31 +242,31 @@ impl AccountPage {
 
 /// A page of opening balances, read back.
 pub(crate) struct OpeningPage {
-    body: Body,
+    body: SectionBody,
     columns: Columns<OPENING_COLUMNS>,
-    blocks_at: usize,
+    blocks_offset: usize,
     count: usize,
 }
 
 impl OpeningPage {
     pub(crate) fn read(
-        home: &Home<'_>,
+        source: &SectionFile<'_>,
         number: u32,
         count: usize,
         range: &Range<u64>,
-    ) -> Result<Self, JournalFault> {
-        let piece = Piece::OpeningPage(number);
-        let body = home.read(piece, range)?;
-        Self::parse(body, count).map_err(|malformed| home.malformed(piece, range.start, malformed))
+    ) -> Result<Self, JournalError> {
+        let part = Section::OpeningPage(number);
+        let body = source.read(part, range)?;
+        Self::parse(body, count).map_err(|malformed| source.malformed(part, range.start, malformed))
     }
 
-    fn parse(body: Body, count: usize) -> Result<Self, Malformed> {
+    fn parse(body: SectionBody, count: usize) -> Result<Self, Malformed> {
         let mut cursor = Cursor::new(body.bytes(), body.end());
         let columns = Columns::parse(&mut cursor, count)?;
-        let blocks_at = cursor.at();
-        let page = Self { body, columns, blocks_at, count };
+        let blocks_offset = cursor.offset();
+        let page = Self { body, columns, blocks_offset, count };
         let end = page.blocks_start(count);
-        if end == page.body.end() { Ok(page) } else { Err(Malformed { at: blocks_at }) }
+        if end == page.body.end() { Ok(page) } else { Err(Malformed { offset: blocks_offset }) }
     }
 
     fn block_count(&self, row: usize) -> u64 {
@@ -277,15 +277,15 @@ impl OpeningPage {
         let mut counts = [0u64; PAGE_ACCOUNTS];
         let counts = &mut counts[..row.min(self.count)];
         self.columns.column(BLOCK_COUNT).fill(self.body.bytes(), counts);
-        self.blocks_at + counts.iter().map(|count| BlockSet::bytes_of(*count)).sum::<usize>()
+        self.blocks_offset + counts.iter().map(|count| BlockSet::encoded_len(*count)).sum::<usize>()
     }
 
     /// What the account had before the segment.
     pub(crate) fn opening(&self, row: usize) -> Balances {
         let bytes = self.body.bytes();
         let balance = |index: usize| {
-            let at = BALANCES + 2 * index;
-            Amount::new(from_halves(self.columns.get(bytes, at, row), self.columns.get(bytes, at + 1, row)))
+            let column = BALANCES + 2 * index;
+            Amount::new(from_halves(self.columns.get(bytes, column, row), self.columns.get(bytes, column + 1, row)))
         };
         Balances {
             debits_pending: balance(0),
@@ -300,9 +300,9 @@ impl OpeningPage {
         let bytes = self.body.bytes();
         let opening = self.opening(row);
         let start = self.blocks_start(row);
-        let end = start + BlockSet::bytes_of(self.block_count(row));
+        let end = start + BlockSet::encoded_len(self.block_count(row));
         let blocks = BlockSet::decode(bytes.get(start..end).unwrap_or_default());
-        (opening, self.columns.get(bytes, BACK, row), blocks)
+        (opening, self.columns.get(bytes, PREVIOUS_DISTANCE, row), blocks)
     }
 }
 
@@ -313,7 +313,7 @@ pub(crate) fn page_rows(total: u32, number: u32) -> usize {
 
 /// The page and the row in it of a reference.
 #[inline]
-pub(crate) fn place(reference: u32) -> (u32, usize) {
+pub(crate) fn page_and_row(reference: u32) -> (u32, usize) {
     let reference = wide(reference);
     (narrow(reference / PAGE_ACCOUNTS), reference % PAGE_ACCOUNTS)
 }

@@ -11,7 +11,7 @@ pub(crate) const SLACK: usize = 16;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Malformed {
     /// Bytes from the beginning of the piece.
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
 }
 
 /// A count or position as an index.
@@ -52,7 +52,7 @@ pub(crate) fn mask(width: u32) -> u64 {
 
 /// How many bits a value needs.
 #[inline]
-pub(crate) fn bits_of(value: u64) -> u32 {
+pub(crate) fn bit_width(value: u64) -> u32 {
     64 - value.leading_zeros()
 }
 
@@ -64,19 +64,19 @@ pub(crate) fn packed_bytes(count: usize, width: u32) -> usize {
 
 /// Appends the lowest `width` bits of each value, lowest first, without gaps.
 pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
-    let keep = mask(width);
-    let mut held: u128 = 0;
+    let value_mask = mask(width);
+    let mut buffer: u128 = 0;
     let mut bits = 0;
     for value in values {
-        held |= u128::from(value & keep) << bits;
+        buffer |= u128::from(value & value_mask) << bits;
         bits += width;
         if bits >= 64 {
-            out.extend_from_slice(&low_half(held).to_le_bytes());
-            held >>= 64;
+            out.extend_from_slice(&low_half(buffer).to_le_bytes());
+            buffer >>= 64;
             bits -= 64;
         }
     }
-    let rest = low_half(held).to_le_bytes();
+    let rest = low_half(buffer).to_le_bytes();
     out.extend_from_slice(&rest[..wide(bits.div_ceil(8))]);
 }
 
@@ -84,9 +84,9 @@ pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<
 #[inline]
 pub(crate) fn unpack(bytes: &[u8], start: usize, width: u32, index: usize) -> u64 {
     let bit = index * wide(width);
-    let at = start + bit / 8;
+    let offset = start + bit / 8;
     let shift = narrow(bit % 8);
-    let Some(rest) = bytes.get(at..) else { return 0 };
+    let Some(rest) = bytes.get(offset..) else { return 0 };
     if width <= 56 {
         let Some(window) = rest.first_chunk::<8>() else { return 0 };
         (u64::from_le_bytes(*window) >> shift) & mask(width)
@@ -124,62 +124,62 @@ pub(crate) fn unzigzag(value: u64) -> u64 {
 /// Reads a piece from its beginning to its end.
 pub(crate) struct Cursor<'a> {
     bytes: &'a [u8],
-    at: usize,
+    offset: usize,
     end: usize,
 }
 
 impl<'a> Cursor<'a> {
     /// Over the first `end` bytes; what follows is [`SLACK`].
     pub(crate) fn new(bytes: &'a [u8], end: usize) -> Self {
-        Self { bytes, at: 0, end: end.min(bytes.len()) }
+        Self { bytes, offset: 0, end: end.min(bytes.len()) }
     }
 
     /// Where it stands.
-    pub(crate) fn at(&self) -> usize {
-        self.at
+    pub(crate) fn offset(&self) -> usize {
+        self.offset
     }
 
     /// Whether nothing follows.
     pub(crate) fn is_at_end(&self) -> bool {
-        self.at == self.end
+        self.offset == self.end
     }
 
     /// That what stands here cannot be.
     pub(crate) fn malformed(&self) -> Malformed {
-        Malformed { at: self.at }
+        Malformed { offset: self.offset }
     }
 
     /// The next byte.
     pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         let start = self.skip(1)?;
-        self.bytes.get(start).copied().ok_or(Malformed { at: start })
+        self.bytes.get(start).copied().ok_or(Malformed { offset: start })
     }
 
     /// Steps over `length` bytes; answers where they begin.
     pub(crate) fn skip(&mut self, length: usize) -> Result<usize, Malformed> {
-        let start = self.at;
+        let start = self.offset;
         let end = start.checked_add(length).filter(|end| *end <= self.end);
-        self.at = end.ok_or(Malformed { at: start })?;
+        self.offset = end.ok_or(Malformed { offset: start })?;
         Ok(start)
     }
 
     /// The next four bytes as a number.
-    pub(crate) fn word(&mut self) -> Result<u32, Malformed> {
+    pub(crate) fn read_u32(&mut self) -> Result<u32, Malformed> {
         let start = self.skip(4)?;
         let window = self.bytes.get(start..).and_then(<[u8]>::first_chunk::<4>);
-        window.map(|bytes| u32::from_le_bytes(*bytes)).ok_or(Malformed { at: start })
+        window.map(|bytes| u32::from_le_bytes(*bytes)).ok_or(Malformed { offset: start })
     }
 
     /// The next varint.
     pub(crate) fn wide_varint(&mut self) -> Result<u128, Malformed> {
-        let begin = self.at;
+        let start = self.offset;
         let mut value: u128 = 0;
         let mut shift = 0;
         loop {
             let byte = self.byte()?;
             let part = u128::from(byte & 0x7f);
             if shift > 126 || (shift == 126 && part > 3) {
-                return Err(Malformed { at: begin });
+                return Err(Malformed { offset: start });
             }
             value |= part << shift;
             if byte & 0x80 == 0 {
@@ -191,15 +191,15 @@ impl<'a> Cursor<'a> {
 
     /// The next varint, which must fit 64 bits.
     pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
-        let begin = self.at;
-        u64::try_from(self.wide_varint()?).map_err(|_| Malformed { at: begin })
+        let start = self.offset;
+        u64::try_from(self.wide_varint()?).map_err(|_| Malformed { offset: start })
     }
 
     /// The next varint, which must be at most `max`.
     pub(crate) fn count(&mut self, max: usize) -> Result<usize, Malformed> {
-        let begin = self.at;
+        let start = self.offset;
         let value = usize::try_from(self.varint()?).ok().filter(|value| *value <= max);
-        value.ok_or(Malformed { at: begin })
+        value.ok_or(Malformed { offset: start })
     }
 }
 
@@ -210,7 +210,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn packed_values_come_back(values in prop::collection::vec(any::<u64>(), 1..300), width in 0u32..=64) {
+        fn packed_values_round_trip(values in prop::collection::vec(any::<u64>(), 1..300), width in 0u32..=64) {
             let mut bytes = Vec::new();
             pack(values.iter().copied(), width, &mut bytes);
             prop_assert_eq!(bytes.len(), packed_bytes(values.len(), width));
@@ -221,20 +221,20 @@ mod tests {
         }
 
         #[test]
-        fn varints_come_back(value: u128, signed: i64) {
+        fn varints_round_trip(value: u128, signed: i64) {
             let mut bytes = Vec::new();
             put_varint(value, &mut bytes);
             let mut cursor = Cursor::new(&bytes, bytes.len());
             prop_assert_eq!(cursor.wide_varint(), Ok(value));
-            prop_assert_eq!(cursor.at(), bytes.len());
+            prop_assert_eq!(cursor.offset(), bytes.len());
             prop_assert_eq!(unzigzag(zigzag(signed.cast_unsigned())), signed.cast_unsigned());
         }
 
         #[test]
-        fn any_bytes_are_read_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
+        fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
             let mut cursor = Cursor::new(&bytes, bytes.len());
             while cursor.wide_varint().is_ok() {}
-            prop_assert!(cursor.at() <= bytes.len());
+            prop_assert!(cursor.offset() <= bytes.len());
         }
     }
 }

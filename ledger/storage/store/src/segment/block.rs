@@ -15,10 +15,10 @@
 use super::bits::{SLACK, from_halves, high_half, low_half, wide};
 use super::column::{Column, GROUP_ROWS};
 use super::columns::{Columns, encode_compressible};
-use super::piece::{CRC_BYTES, Home, seal};
-use super::{BLOCK_RECORDS, Cursor, JournalFault, Piece, narrow};
+use super::section::{CRC_BYTES, SectionFile, seal};
+use super::{BLOCK_RECORDS, Cursor, JournalError, Section, narrow};
 use fen_book::{
-    AccountId, Amount, Code, LedgerCode, Stamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use std::ops::Range;
 
@@ -36,7 +36,7 @@ pub(crate) mod field {
     pub(crate) const LEDGER: usize = 13;
     pub(crate) const CODE: usize = 14;
     pub(crate) const FLAGS: usize = 15;
-    pub(crate) const STAMP: usize = 16;
+    pub(crate) const TIMESTAMP: usize = 16;
     pub(crate) const RELEASED: usize = 17;
     pub(crate) const COUNT: usize = 19;
 }
@@ -72,7 +72,7 @@ impl BlockRows {
             (field::LEDGER, u64::from(record.ledger.get())),
             (field::CODE, u64::from(record.code.get())),
             (field::FLAGS, u64::from(record.flags.bits())),
-            (field::STAMP, record.timestamp.get()),
+            (field::TIMESTAMP, record.timestamp.get()),
         ];
         for (column, value) in narrow_fields {
             self.values[column][row] = value;
@@ -83,18 +83,18 @@ impl BlockRows {
     pub(crate) fn encode(&self, number: u32, segment: u32, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
         let columns: [&[u64]; field::COUNT] = std::array::from_fn(|column| &self.values[column][..]);
-        let apart = encode_compressible(&columns, out);
-        seal(Piece::Block(number), segment, start, out);
+        let unpacked = encode_compressible(&columns, out);
+        seal(Section::Block(number), segment, start, out);
         let head = narrow(out.len() - start);
-        if !apart.is_empty() {
+        if !unpacked.is_empty() {
             for (group, first) in (first_group(number)..).zip((0..BLOCK_RECORDS).step_by(GROUP_ROWS)) {
                 let start = out.len();
                 for row in first..first + GROUP_ROWS {
-                    for column in &apart {
+                    for column in &unpacked {
                         out.extend_from_slice(&column[row].to_le_bytes());
                     }
                 }
-                seal(Piece::Rows(group), segment, start, out);
+                seal(Section::Rows(group), segment, start, out);
             }
         }
         head
@@ -149,59 +149,59 @@ fn narrow_16(value: u64) -> u16 {
 
 impl Block {
     /// Reads all of a block, into the memory of one that is not needed any more.
-    pub(crate) fn read(home: &Home<'_>, extent: &Extent, spent: Option<Self>) -> Result<Self, JournalFault> {
-        let mut block = Self::begin(home, extent, extent.length(), spent)?;
-        block.check_groups(home, extent, 0..GROUPS)?;
+    pub(crate) fn read(source: &SectionFile<'_>, extent: &Extent, recycled: Option<Self>) -> Result<Self, JournalError> {
+        let mut block = Self::read_prefix(source, extent, extent.length(), recycled)?;
+        block.check_groups(source, extent, 0..GROUPS)?;
         Ok(block)
     }
 
     /// As [`Block::read`], but only the rows of an account, which are answered: of others nothing may be asked but their
     /// accounts.
     pub(crate) fn read_rows_of(
-        home: &Home<'_>,
+        source: &SectionFile<'_>,
         extent: &Extent,
         reference: u32,
-        spent: Option<Self>,
-    ) -> Result<(Self, Vec<usize>), JournalFault> {
-        let mut block = Self::begin(home, extent, wide(extent.head), spent)?;
+        recycled: Option<Self>,
+    ) -> Result<(Self, Vec<usize>), JournalError> {
+        let mut block = Self::read_prefix(source, extent, wide(extent.head), recycled)?;
         let rows = block.rows_of(reference);
         if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
             let groups = first / GROUP_ROWS..last / GROUP_ROWS + 1;
             if block.group_bytes > 0 {
-                let begin = wide(extent.head) + groups.start * block.group_bytes;
+                let read_prefix = wide(extent.head) + groups.start * block.group_bytes;
                 let end = wide(extent.head) + groups.end * block.group_bytes;
-                home.read_at(&mut block.bytes[begin..end], extent.bytes.start + u64::from(narrow(begin)))?;
+                source.read_at(&mut block.bytes[read_prefix..end], extent.bytes.start + u64::from(narrow(read_prefix)))?;
             }
-            block.check_groups(home, extent, groups)?;
+            block.check_groups(source, extent, groups)?;
         }
         Ok((block, rows))
     }
 
     /// Reads the first bytes of a block, its head at least.
-    fn begin(
-        home: &Home<'_>,
+    fn read_prefix(
+        source: &SectionFile<'_>,
         extent: &Extent,
         length: usize,
-        spent: Option<Self>,
-    ) -> Result<Self, JournalFault> {
-        let (piece, start, head) = (Piece::Block(extent.number), extent.bytes.start, wide(extent.head));
-        let (mut bytes, mut columns) = spent.map(|spent| (spent.bytes, spent.columns)).unwrap_or_default();
+        recycled: Option<Self>,
+    ) -> Result<Self, JournalError> {
+        let (part, start, head) = (Section::Block(extent.number), extent.bytes.start, wide(extent.head));
+        let (mut bytes, mut columns) = recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
         if bytes.len() < extent.length() + SLACK {
             bytes.resize(extent.length() + SLACK, 0);
         }
-        home.read_at(&mut bytes[..length], start)?;
-        home.check(piece, start, &bytes[..head])?;
+        source.read_at(&mut bytes[..length], start)?;
+        source.check(part, start, &bytes[..head])?;
         let mut cursor = Cursor::new(&bytes, head - CRC_BYTES);
         let row_bytes = columns
             .read(&mut cursor, BLOCK_RECORDS)
-            .and_then(|()| columns.read_apart(&mut cursor, head))
-            .map_err(|malformed| home.malformed(piece, start, malformed))?;
+            .and_then(|()| columns.read_out_of_line(&mut cursor, head))
+            .map_err(|malformed| source.malformed(part, start, malformed))?;
         let group_bytes = if row_bytes == 0 { 0 } else { GROUP_ROWS * row_bytes + CRC_BYTES };
         let has_accounts = [field::DEBIT, field::CREDIT]
             .iter()
-            .all(|side| !matches!(columns.column(*side), Column::Apart(_)));
+            .all(|side| !matches!(columns.column(*side), Column::OutOfLine(_)));
         if head + GROUPS * group_bytes != extent.length() || !has_accounts {
-            return Err(home.damaged(piece, start, "it says what cannot be"));
+            return Err(source.corrupt(part, start, "it says what cannot be"));
         }
         Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS } else { 0 } })
     }
@@ -209,28 +209,28 @@ impl Block {
     /// Checks groups of rows that were read.
     fn check_groups(
         &mut self,
-        home: &Home<'_>,
+        source: &SectionFile<'_>,
         extent: &Extent,
         groups: Range<usize>,
-    ) -> Result<(), JournalFault> {
+    ) -> Result<(), JournalError> {
         for group in groups.filter(|_| self.group_bytes > 0) {
-            let begin = wide(extent.head) + group * self.group_bytes;
-            let piece = Piece::Rows(first_group(extent.number) + narrow(group));
-            let start = extent.bytes.start + u64::from(narrow(begin));
-            home.check(piece, start, &self.bytes[begin..begin + self.group_bytes])?;
+            let read_prefix = wide(extent.head) + group * self.group_bytes;
+            let part = Section::Rows(first_group(extent.number) + narrow(group));
+            let start = extent.bytes.start + u64::from(narrow(read_prefix));
+            source.check(part, start, &self.bytes[read_prefix..read_prefix + self.group_bytes])?;
             self.groups |= 1 << group;
         }
         Ok(())
     }
 
     /// Whether every row was read.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.groups == ALL_GROUPS
     }
 
     #[inline]
     fn get(&self, column: usize, row: usize) -> u64 {
-        if matches!(self.columns.column(column), Column::Apart(_)) {
+        if matches!(self.columns.column(column), Column::OutOfLine(_)) {
             assert!(self.groups >> (row / GROUP_ROWS) & 1 == 1, "only rows that were read are asked for");
         }
         self.columns.get(&self.bytes, column, row)
@@ -258,14 +258,14 @@ impl Block {
     }
 
     /// The pending transfer that a row ends; zero where it ends none.
-    pub(crate) fn ended_id(&self, row: usize) -> TransferId {
-        let names_an_account = self.flags(row).intersects(TransferFlags::ELSEWHERE);
-        if names_an_account { TransferId::ZERO } else { self.pending_id(row) }
+    pub(crate) fn resolved_pending_id(&self, row: usize) -> TransferId {
+        let is_cross_shard = self.flags(row).intersects(TransferFlags::ELSEWHERE);
+        if is_cross_shard { TransferId::ZERO } else { self.pending_id(row) }
     }
 
     #[inline]
-    pub(crate) fn stamp(&self, row: usize) -> Stamp {
-        Stamp::new(self.get(field::STAMP, row))
+    pub(crate) fn timestamp(&self, row: usize) -> Timestamp {
+        Timestamp::new(self.get(field::TIMESTAMP, row))
     }
 
     #[inline]
@@ -305,16 +305,16 @@ impl Block {
             ledger: LedgerCode::new(narrow_32(self.get(field::LEDGER, row))),
             code: Code::new(narrow_16(self.get(field::CODE, row))),
             flags: self.flags(row),
-            timestamp: self.stamp(row),
+            timestamp: self.timestamp(row),
         }
     }
 
     /// The rows whose debit or credit account is `reference`, rising.
     pub(crate) fn rows_of(&self, reference: u32) -> Vec<usize> {
-        let wanted = u64::from(reference);
+        let target = u64::from(reference);
         let mut marks = [0u64; BLOCK_RECORDS / 64];
         for column in [field::DEBIT, field::CREDIT] {
-            self.columns.column(column).mark(&self.bytes, BLOCK_RECORDS, wanted, &mut marks);
+            self.columns.column(column).mark(&self.bytes, BLOCK_RECORDS, target, &mut marks);
         }
         let mut rows = Vec::new();
         for (first, word) in (0..BLOCK_RECORDS).step_by(64).zip(marks) {
@@ -328,8 +328,8 @@ impl Block {
     }
 
     /// Whether a row may hold `value` in `column`; `false` is certain.
-    pub(crate) fn may_hold(&self, column: usize, value: u64) -> bool {
-        self.columns.column(column).may_hold(&self.bytes, value)
+    pub(crate) fn may_contain(&self, column: usize, value: u64) -> bool {
+        self.columns.column(column).may_contain(&self.bytes, value)
     }
 
     /// The value of a column in a row; 128-bit fields give their lower half.

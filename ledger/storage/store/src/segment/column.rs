@@ -10,9 +10,9 @@
 //! All arithmetic wraps at 64 bits, so any values have a linear form. The choice depends on the values only.
 
 use super::bits::{
-    Cursor, Malformed, bits_of, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide, zigzag,
+    Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide, zigzag,
 };
-use super::piece::CRC_BYTES;
+use super::section::CRC_BYTES;
 
 /// The most values in a column.
 pub(crate) const COLUMN_MAX: usize = 256;
@@ -37,12 +37,12 @@ pub(crate) enum Column {
     /// See the module's words.
     Dictionary(Dictionary),
     /// See the module's words.
-    Apart(Apart),
+    OutOfLine(OutOfLine),
 }
 
 /// See [`Column::Apart`]: values among those of other columns, row after row, in groups that each end in a checksum.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Apart {
+pub(crate) struct OutOfLine {
     /// Where the value of the first row begins.
     pub(crate) start: usize,
     /// From one row to the next in its group.
@@ -52,10 +52,10 @@ pub(crate) struct Apart {
 /// Rows of a group of values that stand apart.
 pub(crate) const GROUP_ROWS: usize = 32;
 
-impl Apart {
+impl OutOfLine {
     #[inline]
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
-        eight(bytes, self.start + index * self.row_bytes + index / GROUP_ROWS * CRC_BYTES)
+        read_u64(bytes, self.start + index * self.row_bytes + index / GROUP_ROWS * CRC_BYTES)
     }
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct Linear {
 }
 
 /// A bit for each index.
-pub(crate) type Marks = [u64; COLUMN_MAX / 64];
+pub(crate) type RowBitmap = [u64; COLUMN_MAX / 64];
 
 /// Packed values of one width.
 struct Packed {
@@ -83,28 +83,28 @@ struct Packed {
 
 /// Sets the bit of each index whose packed value is `wanted`: as many at once as one load of eight bytes holds,
 /// compared side by side. Nearly always none of them is it, and nothing else is done.
-fn mark_packed(bytes: &[u8], packed: &Packed, wanted: u64, rows: &mut Marks) {
+fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap) {
     let count = packed.count.min(COLUMN_MAX);
     if !(1..=28).contains(&packed.width) {
         for index in 0..count {
-            let holds = unpack(bytes, packed.start, packed.width, index) == wanted;
-            rows[index / 64] |= u64::from(holds) << (index % 64);
+            let is_match = unpack(bytes, packed.start, packed.width, index) == target;
+            rows[index / 64] |= u64::from(is_match) << (index % 64);
         }
         return;
     }
     // A load begins up to seven bits before its first value.
     let width = wide(packed.width);
-    let at_once = 57 / width;
-    let ones = (0..at_once).fold(0u64, |ones, place| ones | 1 << (place * width));
-    let (keep, low) = (ones * mask(packed.width), ones * mask(packed.width - 1));
-    let sought = ones * wanted;
-    for first in (0..count).step_by(at_once) {
+    let lanes = 57 / width;
+    let ones = (0..lanes).fold(0u64, |ones, lane| ones | 1 << (lane * width));
+    let (lane_mask, low) = (ones * mask(packed.width), ones * mask(packed.width - 1));
+    let pattern = ones * target;
+    for first in (0..count).step_by(lanes) {
         let bit = first * width;
         let window = bytes.get(packed.start + bit / 8..).and_then(<[u8]>::first_chunk::<8>);
         let Some(window) = window else { return };
-        let differs = ((u64::from_le_bytes(*window) >> (bit % 8)) ^ sought) & keep;
+        let differs = ((u64::from_le_bytes(*window) >> (bit % 8)) ^ pattern) & lane_mask;
         // The highest bit of a value's place is left set where no bit of it differs.
-        let mut equal = keep & !low & !(((differs & low) + low) | differs);
+        let mut equal = lane_mask & !low & !(((differs & low) + low) | differs);
         while equal != 0 {
             let index = first + wide(equal.trailing_zeros()) / width;
             if index < count {
@@ -125,8 +125,8 @@ pub(crate) struct Dictionary {
 }
 
 #[inline]
-fn eight(bytes: &[u8], at: usize) -> u64 {
-    bytes.get(at..).and_then(<[u8]>::first_chunk::<8>).map_or(0, |value| u64::from_le_bytes(*value))
+fn read_u64(bytes: &[u8], offset: usize) -> u64 {
+    bytes.get(offset..).and_then(<[u8]>::first_chunk::<8>).map_or(0, |value| u64::from_le_bytes(*value))
 }
 
 #[inline]
@@ -139,9 +139,9 @@ impl Linear {
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
         if self.exceptions > 0 {
             let indexes = bytes.get(self.exception_indexes..).unwrap_or_default();
-            let found = indexes.iter().take(self.exceptions).position(|at| usize::from(*at) == index);
-            if let Some(found) = found {
-                return eight(bytes, self.exception_values + 8 * found);
+            let exception = indexes.iter().take(self.exceptions).position(|position| usize::from(*position) == index);
+            if let Some(exception) = exception {
+                return read_u64(bytes, self.exception_values + 8 * exception);
             }
         }
         self.line(index).wrapping_add(unpack(bytes, self.packed, self.width, index))
@@ -153,24 +153,24 @@ impl Linear {
     }
 
     /// As [`Column::mark`], where the line is level.
-    fn mark(&self, bytes: &[u8], count: usize, wanted: u64, rows: &mut Marks) {
+    fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         // What stands apart has a packed value too, which means nothing: it goes from what was found here, never from what others found.
-        let mut own = Marks::default();
-        let residual = wanted.wrapping_sub(self.base);
+        let mut matches = RowBitmap::default();
+        let residual = target.wrapping_sub(self.base);
         if residual <= mask(self.width) {
-            mark_packed(bytes, &Packed { start: self.packed, width: self.width, count }, residual, &mut own);
+            mark_packed(bytes, &Packed { start: self.packed, width: self.width, count }, residual, &mut matches);
         }
         let indexes =
-            bytes.get(self.exception_indexes..).unwrap_or_default().iter().map(|at| usize::from(*at));
+            bytes.get(self.exception_indexes..).unwrap_or_default().iter().map(|position| usize::from(*position));
         for (exception, index) in
             indexes.take(self.exceptions).enumerate().filter(|(_, index)| *index < count)
         {
-            let holds = eight(bytes, self.exception_values + 8 * exception) == wanted;
-            own[index / 64] &= !(1 << (index % 64));
-            own[index / 64] |= u64::from(holds) << (index % 64);
+            let is_match = read_u64(bytes, self.exception_values + 8 * exception) == target;
+            matches[index / 64] &= !(1 << (index % 64));
+            matches[index / 64] |= u64::from(is_match) << (index % 64);
         }
-        for (rows, own) in rows.iter_mut().zip(own) {
-            *rows |= own;
+        for (rows, matches) in rows.iter_mut().zip(matches) {
+            *rows |= matches;
         }
     }
 
@@ -180,9 +180,9 @@ impl Linear {
         }
         for exception in 0..self.exceptions {
             let index =
-                bytes.get(self.exception_indexes + exception).map_or(usize::MAX, |at| usize::from(*at));
+                bytes.get(self.exception_indexes + exception).map_or(usize::MAX, |position| usize::from(*position));
             if let Some(value) = out.get_mut(index) {
-                *value = eight(bytes, self.exception_values + 8 * exception);
+                *value = read_u64(bytes, self.exception_values + 8 * exception);
             }
         }
     }
@@ -191,11 +191,11 @@ impl Linear {
 impl Column {
     /// Reads the column that begins at the cursor and holds `count` values.
     pub(crate) fn parse(cursor: &mut Cursor<'_>, count: usize) -> Result<Self, Malformed> {
-        let begin = cursor.malformed();
+        let malformed_at_start = cursor.malformed();
         match cursor.byte()? {
             CONSTANT => Ok(Self::Constant(cursor.varint()?)),
             LINEAR => {
-                let width = Some(u32::from(cursor.byte()?)).filter(|width| *width <= 64).ok_or(begin)?;
+                let width = Some(u32::from(cursor.byte()?)).filter(|width| *width <= 64).ok_or(malformed_at_start)?;
                 let exceptions = usize::from(cursor.byte()?);
                 let base = cursor.varint()?;
                 let slope = unzigzag(cursor.varint()?);
@@ -209,14 +209,14 @@ impl Column {
             DICTIONARY => {
                 let distinct = usize::from(cursor.byte()?);
                 if !(2..=DICTIONARY_MAX).contains(&distinct) {
-                    return Err(begin);
+                    return Err(malformed_at_start);
                 }
-                let width = bits_of(index_u64(distinct - 1));
+                let width = bit_width(index_u64(distinct - 1));
                 let values = cursor.skip(8 * distinct)?;
                 let packed = cursor.skip(packed_bytes(count, width))?;
                 Ok(Self::Dictionary(Dictionary { values, count: distinct, width, packed }))
             }
-            _ => Err(begin),
+            _ => Err(malformed_at_start),
         }
     }
 
@@ -227,11 +227,11 @@ impl Column {
             Self::Constant(value) => *value,
             Self::Linear(linear) => linear.get(bytes, index),
             Self::Dictionary(dictionary) => {
-                let at = unpack(bytes, dictionary.packed, dictionary.width, index);
-                let at = usize::try_from(at).unwrap_or(0).min(dictionary.count - 1);
-                eight(bytes, dictionary.values + 8 * at)
+                let position = unpack(bytes, dictionary.packed, dictionary.width, index);
+                let position = usize::try_from(position).unwrap_or(0).min(dictionary.count - 1);
+                read_u64(bytes, dictionary.values + 8 * position)
             }
-            Self::Apart(apart) => apart.get(bytes, index),
+            Self::OutOfLine(out_of_line) => out_of_line.get(bytes, index),
         }
     }
 
@@ -240,7 +240,7 @@ impl Column {
         match self {
             Self::Constant(value) => out.fill(*value),
             Self::Linear(linear) => linear.fill(bytes, out),
-            Self::Dictionary(_) | Self::Apart(_) => {
+            Self::Dictionary(_) | Self::OutOfLine(_) => {
                 for (index, value) in out.iter_mut().enumerate() {
                     *value = self.get(bytes, index);
                 }
@@ -249,30 +249,30 @@ impl Column {
     }
 
     /// Sets in `rows` the bit of each of the first `count` indexes that hold `wanted`.
-    pub(crate) fn mark(&self, bytes: &[u8], count: usize, wanted: u64, rows: &mut Marks) {
+    pub(crate) fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         match self {
-            Self::Linear(linear) if linear.slope == 0 => linear.mark(bytes, count, wanted, rows),
+            Self::Linear(linear) if linear.slope == 0 => linear.mark(bytes, count, target, rows),
             Self::Dictionary(dictionary) => {
-                let place =
-                    (0..dictionary.count).find(|place| eight(bytes, dictionary.values + 8 * place) == wanted);
-                if let Some(place) = place {
+                let code =
+                    (0..dictionary.count).find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
+                if let Some(code) = code {
                     let packed = Packed { start: dictionary.packed, width: dictionary.width, count };
-                    mark_packed(bytes, &packed, index_u64(place), rows);
+                    mark_packed(bytes, &packed, index_u64(code), rows);
                 }
             }
-            Self::Constant(_) | Self::Linear(_) | Self::Apart(_) => {
+            Self::Constant(_) | Self::Linear(_) | Self::OutOfLine(_) => {
                 let mut values = [0; COLUMN_MAX];
                 let values = &mut values[..count.min(COLUMN_MAX)];
                 self.fill(bytes, values);
                 for (index, value) in values.iter().enumerate() {
-                    rows[index / 64] |= u64::from(*value == wanted) << (index % 64);
+                    rows[index / 64] |= u64::from(*value == target) << (index % 64);
                 }
             }
         }
     }
 
     /// Whether `value` may be among the values; `false` is certain. Costs no look at the values themselves.
-    pub(crate) fn may_hold(&self, bytes: &[u8], value: u64) -> bool {
+    pub(crate) fn may_contain(&self, bytes: &[u8], value: u64) -> bool {
         match self {
             Self::Constant(constant) => *constant == value,
             Self::Linear(linear) => {
@@ -281,9 +281,9 @@ impl Column {
                     || value.wrapping_sub(linear.base) <= mask(linear.width)
             }
             Self::Dictionary(dictionary) => {
-                (0..dictionary.count).any(|index| eight(bytes, dictionary.values + 8 * index) == value)
+                (0..dictionary.count).any(|index| read_u64(bytes, dictionary.values + 8 * index) == value)
             }
-            Self::Apart(_) => true,
+            Self::OutOfLine(_) => true,
         }
     }
 }
@@ -316,38 +316,38 @@ fn spread(values: &[u64], slope: u64) -> (u64, u64) {
 }
 
 /// So many of the first values tell whether a column is noise.
-const SAMPLE: usize = 16;
+const SAMPLE_SIZE: usize = 16;
 /// A sample that spreads over so many bits may be noise, which no line, width or dictionary makes smaller.
 const NOISE_BITS: u32 = 58;
 
 /// Whether values spread over nearly all 64 bits and hardly one comes twice.
 fn is_noise(sample: &[u64]) -> bool {
     let is_new = |index: &usize| !sample[..*index].contains(&sample[*index]);
-    bits_of(spread(sample, 0).1) >= NOISE_BITS && (0..sample.len()).filter(is_new).count() > SAMPLE * 3 / 4
+    bit_width(spread(sample, 0).1) >= NOISE_BITS && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
 }
 
 /// Whether no form makes the values smaller than they are.
 pub(crate) fn is_incompressible(values: &[u64]) -> bool {
-    values.len() > SAMPLE && is_noise(&values[..SAMPLE]) && distinct(values).is_none()
+    values.len() > SAMPLE_SIZE && is_noise(&values[..SAMPLE_SIZE]) && distinct(values).is_none()
 }
 
 /// The slope that makes the residuals of all values smallest: none, or the mean rise from the first to the last.
 fn plan_linear(values: &[u64]) -> LinearPlan {
-    if is_noise(&values[..values.len().min(SAMPLE)]) {
+    if is_noise(&values[..values.len().min(SAMPLE_SIZE)]) {
         let bytes = packed_bytes(values.len(), 64);
         return LinearPlan { base: 0, slope: 0, width: 64, exceptions: 0, bytes };
     }
-    let (base, reach) = spread(values, 0);
+    let (base, range) = spread(values, 0);
     let steps = i64::from(narrow(values.len() - 1));
     let rise = values[values.len() - 1].wrapping_sub(values[0]).cast_signed() / steps;
     let slope = rise.cast_unsigned();
     if slope != 0 {
-        let (sloped_base, sloped_reach) = spread(values, slope);
-        if bits_of(sloped_reach) < bits_of(reach) {
-            return plan_width(values, sloped_base, slope, bits_of(sloped_reach));
+        let (sloped_base, sloped_range) = spread(values, slope);
+        if bit_width(sloped_range) < bit_width(range) {
+            return plan_width(values, sloped_base, slope, bit_width(sloped_range));
         }
     }
-    plan_width(values, base, 0, bits_of(reach))
+    plan_width(values, base, 0, bit_width(range))
 }
 
 /// The width that takes the fewest bytes, counting the residuals that then stand apart.
@@ -358,15 +358,15 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
         return best;
     }
     // Neighbours count into different tables, for values of one width would wait for each other in one.
-    let mut of_width = [[0u32; 65]; 4];
+    let mut width_histograms = [[0u32; 65]; 4];
     let mut line = base;
     for (index, value) in values.iter().enumerate() {
-        of_width[index % 4][wide(bits_of(value.wrapping_sub(line)))] += 1;
+        width_histograms[index % 4][wide(bit_width(value.wrapping_sub(line)))] += 1;
         line = line.wrapping_add(slope);
     }
     let mut exceptions = 0;
     for width in (0..widest).rev() {
-        exceptions += of_width.iter().map(|counts| wide(counts[wide(width) + 1])).sum::<usize>();
+        exceptions += width_histograms.iter().map(|counts| wide(counts[wide(width) + 1])).sum::<usize>();
         if exceptions > EXCEPTIONS_MAX {
             break;
         }
@@ -380,16 +380,16 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
 
 /// The distinct values in the order of their first place, or `None` where they are too many.
 fn distinct(values: &[u64]) -> Option<Vec<u64>> {
-    let mut found: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
+    let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
     for value in values {
-        if !found.contains(value) {
-            if found.len() == DICTIONARY_MAX {
+        if !dictionary.contains(value) {
+            if dictionary.len() == DICTIONARY_MAX {
                 return None;
             }
-            found.push(*value);
+            dictionary.push(*value);
         }
     }
-    Some(found)
+    Some(dictionary)
 }
 
 /// Appends the smallest form of the values, of which there are 1 to [`COLUMN_MAX`].
@@ -404,11 +404,11 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     let plan = plan_linear(values);
     // A dictionary takes at least two values and a bit for each index.
     if plan.bytes > 2 * 8 + values.len() / 8
-        && let Some(found) = distinct(values)
+        && let Some(dictionary) = distinct(values)
     {
-        let width = bits_of(index_u64(found.len() - 1));
-        if 8 * found.len() + packed_bytes(values.len(), width) < plan.bytes {
-            write_dictionary(values, &found, width, out);
+        let width = bit_width(index_u64(dictionary.len() - 1));
+        if 8 * dictionary.len() + packed_bytes(values.len(), width) < plan.bytes {
+            write_dictionary(values, &dictionary, width, out);
             return;
         }
     }
@@ -422,7 +422,7 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
     put_varint(u128::from(plan.base), out);
     put_varint(u128::from(zigzag(plan.slope)), out);
     let residual_at = |index| residual(values, index, plan.base, plan.slope);
-    let apart = |index: &usize| bits_of(residual_at(*index)) > plan.width;
+    let is_exception = |index: &usize| bit_width(residual_at(*index)) > plan.width;
     if plan.width == 64 {
         for value in values {
             out.extend_from_slice(&value.wrapping_sub(plan.base).to_le_bytes());
@@ -431,22 +431,22 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
         pack((0..values.len()).map(residual_at), plan.width, out);
     }
     if plan.exceptions > 0 {
-        for index in (0..values.len()).filter(apart) {
+        for index in (0..values.len()).filter(is_exception) {
             out.push(u8::try_from(index).expect("a column has 256 values at most"));
         }
-        for index in (0..values.len()).filter(apart) {
+        for index in (0..values.len()).filter(is_exception) {
             out.extend_from_slice(&values[index].to_le_bytes());
         }
     }
 }
 
-fn write_dictionary(values: &[u64], found: &[u64], width: u32, out: &mut Vec<u8>) {
-    out.extend_from_slice(&[DICTIONARY, u8::try_from(found.len()).expect("16 values at most")]);
-    for value in found {
+fn write_dictionary(values: &[u64], dictionary: &[u64], width: u32, out: &mut Vec<u8>) {
+    out.extend_from_slice(&[DICTIONARY, u8::try_from(dictionary.len()).expect("16 values at most")]);
+    for value in dictionary {
         out.extend_from_slice(&value.to_le_bytes());
     }
-    let place = |value: &u64| found.iter().position(|known| known == value).map_or(0, index_u64);
-    pack(values.iter().map(place), width, out);
+    let code_of = |value: &u64| dictionary.iter().position(|entry| entry == value).map_or(0, index_u64);
+    pack(values.iter().map(code_of), width, out);
 }
 
 #[cfg(test)]
@@ -462,36 +462,36 @@ mod tests {
         bytes.extend_from_slice(&[0; SLACK]);
         let mut cursor = Cursor::new(&bytes, length);
         let column = Column::parse(&mut cursor, values.len()).unwrap();
-        assert_eq!(cursor.at(), length, "all that was written is read");
+        assert_eq!(cursor.offset(), length, "all that was written is read");
         let mut filled = vec![0; values.len()];
         column.fill(&bytes, &mut filled);
         assert_eq!(filled, values);
         for (index, value) in values.iter().enumerate() {
             assert_eq!(column.get(&bytes, index), *value);
-            assert!(column.may_hold(&bytes, *value));
+            assert!(column.may_contain(&bytes, *value));
             let mut rows = [0; COLUMN_MAX / 64];
             column.mark(&bytes, values.len(), *value, &mut rows);
-            let holds = |index: usize| rows[index / 64] >> (index % 64) & 1 == 1;
+            let is_match = |index: usize| rows[index / 64] >> (index % 64) & 1 == 1;
             let mut all = [u64::MAX; COLUMN_MAX / 64];
             column.mark(&bytes, values.len(), *value, &mut all);
             assert_eq!(all, [u64::MAX; COLUMN_MAX / 64], "what another column has marked stays so");
             if index % 16 == 0 {
-                assert!(values.iter().enumerate().all(|(index, other)| holds(index) == (other == value)));
+                assert!(values.iter().enumerate().all(|(index, other)| is_match(index) == (other == value)));
             }
         }
         length
     }
 
     #[test]
-    fn what_is_regular_is_small() {
+    fn regular_values_compress_well() {
         let rising: Vec<u64> = (0..100).map(|index| u64::MAX - 100 + index).collect();
         assert!(round_trip(&[7; 256]) <= 2);
         assert!(round_trip(&rising) <= 16);
         let falling: Vec<u64> = (0..256u64).map(|index| 9_000 - 3 * index).collect();
         assert!(round_trip(&falling) <= 8);
-        let one_whale: Vec<u64> =
+        let one_outlier: Vec<u64> =
             (0..256u64).map(|index| if index == 99 { u64::MAX } else { index % 7 }).collect();
-        assert!(round_trip(&one_whale) <= 3 + 4 + 256 * 3 / 8 + 9);
+        assert!(round_trip(&one_outlier) <= 3 + 4 + 256 * 3 / 8 + 9);
         let two_kinds: Vec<u64> =
             (0..256u64).map(|index| if index % 3 == 0 { u64::MAX / 3 } else { 5 }).collect();
         assert!(round_trip(&two_kinds) <= 2 + 16 + 32);
@@ -499,19 +499,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_values_come_back(values in prop::collection::vec(any::<u64>(), 1..=256)) {
+        fn arbitrary_values_round_trip(values in prop::collection::vec(any::<u64>(), 1..=256)) {
             round_trip(&values);
         }
 
         #[test]
-        fn clustered_values_come_back(
+        fn clustered_values_round_trip(
             base: u64, slope in -3i64..3, spread in 0u32..64,
-            noise in prop::collection::vec(any::<u64>(), 1..=256), far in prop::collection::vec(0usize..256, 0..6),
+            noise in prop::collection::vec(any::<u64>(), 1..=256), outliers in prop::collection::vec(0usize..256, 0..6),
         ) {
             let mut values: Vec<u64> = noise.iter().enumerate().map(|(index, noise)| {
                 base.wrapping_add(slope.cast_unsigned().wrapping_mul(index_u64(index))).wrapping_add(noise & mask(spread))
             }).collect();
-            for index in far {
+            for index in outliers {
                 if let Some(value) = values.get_mut(index) {
                     *value = value.wrapping_mul(0x9e37_79b9_7f4a_7c15);
                 }
@@ -520,7 +520,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..600), count in 1usize..=256) {
+        fn arbitrary_bytes_decode_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..600), count in 1usize..=256) {
             let end = bytes.len().saturating_sub(SLACK);
             if let Ok(column) = Column::parse(&mut Cursor::new(&bytes, end), count) {
                 let mut out = vec![0; count];

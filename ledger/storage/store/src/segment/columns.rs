@@ -1,7 +1,7 @@
 //! A table of columns: a bitmap of those that are not zero throughout, then these in order.
 
 use super::bits::{Cursor, Malformed, wide};
-use super::column::{Apart, Column, encode_column, is_incompressible};
+use super::column::{OutOfLine, Column, encode_column, is_incompressible};
 
 /// The columns of one piece. It is large: it stands where it was made, and is filled anew for the next piece.
 #[derive(Clone, Copy)]
@@ -25,10 +25,10 @@ impl<const N: usize> Columns<N> {
 
     /// Reads the table that begins at the cursor, of `count` rows, over what stands here.
     pub(crate) fn read(&mut self, cursor: &mut Cursor<'_>, count: usize) -> Result<(), Malformed> {
-        let begin = cursor.malformed();
-        let present = cursor.word()?;
+        let malformed_at_start = cursor.malformed();
+        let present = cursor.read_u32()?;
         if N < 32 && present >> N != 0 {
-            return Err(begin);
+            return Err(malformed_at_start);
         }
         for (index, column) in self.columns.iter_mut().enumerate() {
             *column =
@@ -38,18 +38,18 @@ impl<const N: usize> Columns<N> {
     }
 
     /// Reads which columns stand apart, after the table; their rows begin at `start`. Answers how many bytes a row has.
-    pub(crate) fn read_apart(&mut self, cursor: &mut Cursor<'_>, start: usize) -> Result<usize, Malformed> {
-        let begin = cursor.malformed();
-        let apart = cursor.word()?;
-        if N < 32 && apart >> N != 0 {
-            return Err(begin);
+    pub(crate) fn read_out_of_line(&mut self, cursor: &mut Cursor<'_>, start: usize) -> Result<usize, Malformed> {
+        let malformed_at_start = cursor.malformed();
+        let out_of_line = cursor.read_u32()?;
+        if N < 32 && out_of_line >> N != 0 {
+            return Err(malformed_at_start);
         }
-        let row_bytes = 8 * wide(apart.count_ones());
-        let mut at = start;
+        let row_bytes = 8 * wide(out_of_line.count_ones());
+        let mut offset = start;
         for (index, column) in self.columns.iter_mut().enumerate() {
-            if apart >> index & 1 == 1 {
-                *column = Column::Apart(Apart { start: at, row_bytes });
-                at += 8;
+            if out_of_line >> index & 1 == 1 {
+                *column = Column::OutOfLine(OutOfLine { start: offset, row_bytes });
+                offset += 8;
             }
         }
         Ok(row_bytes)
@@ -70,7 +70,7 @@ impl<const N: usize> Columns<N> {
 
 /// Appends a table; every column has the same count of rows, 1 to 256.
 pub(crate) fn encode_columns<const N: usize>(columns: &[&[u64]; N], out: &mut Vec<u8>) {
-    encode_some(columns, |_| false, out);
+    encode_filtered(columns, |_| false, out);
 }
 
 /// As [`encode_columns`], but for columns that no form makes smaller: they are named behind the table and answered, to
@@ -79,33 +79,33 @@ pub(crate) fn encode_compressible<'a, const N: usize>(
     columns: &[&'a [u64]; N],
     out: &mut Vec<u8>,
 ) -> Vec<&'a [u64]> {
-    let apart = encode_some(columns, is_incompressible, out);
-    out.extend_from_slice(&apart.to_le_bytes());
-    let stands = |(index, values): (usize, &&'a [u64])| (apart >> index & 1 == 1).then_some(*values);
-    columns.iter().enumerate().filter_map(stands).collect()
+    let out_of_line = encode_filtered(columns, is_incompressible, out);
+    out.extend_from_slice(&out_of_line.to_le_bytes());
+    let select_out_of_line = |(index, values): (usize, &&'a [u64])| (out_of_line >> index & 1 == 1).then_some(*values);
+    columns.iter().enumerate().filter_map(select_out_of_line).collect()
 }
 
 /// Appends a table of the columns that are not left out; answers which are.
-fn encode_some<const N: usize>(
+fn encode_filtered<const N: usize>(
     columns: &[&[u64]; N],
-    is_left_out: impl Fn(&[u64]) -> bool,
+    is_excluded: impl Fn(&[u64]) -> bool,
     out: &mut Vec<u8>,
 ) -> u32 {
     const { assert!(N <= 32, "the bitmap has 32 bits") };
-    let begin = out.len();
+    let start = out.len();
     out.extend_from_slice(&[0; 4]);
-    let (mut present, mut left_out) = (0u32, 0u32);
+    let (mut present, mut excluded) = (0u32, 0u32);
     for (index, values) in columns.iter().enumerate() {
         if values.iter().all(|value| *value == 0) {
             continue;
         }
-        if is_left_out(values) {
-            left_out |= 1 << index;
+        if is_excluded(values) {
+            excluded |= 1 << index;
         } else {
             present |= 1 << index;
             encode_column(values, out);
         }
     }
-    out[begin..begin + 4].copy_from_slice(&present.to_le_bytes());
-    left_out
+    out[start..start + 4].copy_from_slice(&present.to_le_bytes());
+    excluded
 }

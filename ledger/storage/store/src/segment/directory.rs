@@ -6,10 +6,10 @@ use super::accounts::page_rows;
 use super::bits::{Cursor, Malformed, narrow, put_varint, wide};
 use super::block::Extent;
 use super::columns::{Columns, encode_columns};
-use super::piece::{CRC_BYTES, Home, range_of, seal};
+use super::section::{CRC_BYTES, SectionFile, range_of, seal};
 use super::zone::{Span, Zone};
-use super::{ACCOUNTS_MAX, BLOCKS, FORMAT, HEADER_BYTES, JournalFault, MAGIC, PAGE_ACCOUNTS, Piece};
-use fen_book::{AccountSlot, CHUNK_RECORDS, Stamp};
+use super::{ACCOUNTS_MAX, BLOCKS, FORMAT, HEADER_BYTES, JournalError, MAGIC, PAGE_ACCOUNTS, Section};
+use fen_book::{AccountSlot, CHUNK_RECORDS, Timestamp};
 use std::ops::Range;
 
 /// Bytes of the trailer: where the directory is (start and length), segment number, format, a crc32c of these
@@ -23,7 +23,7 @@ pub(crate) struct Directory {
     pub(crate) block_ends: Vec<u32>,
     /// How long the head of each is.
     pub(crate) block_heads: Vec<u32>,
-    pub(crate) block_stamps: Vec<Span<Stamp>>,
+    pub(crate) block_timestamps: Vec<Span<Timestamp>>,
     pub(crate) account_page_ends: Vec<u32>,
     pub(crate) account_page_slots: Vec<AccountSlot>,
     pub(crate) opening_page_ends: Vec<u32>,
@@ -37,12 +37,12 @@ impl Directory {
         put_varint(u128::from(self.accounts), out);
         let ends: Vec<u64> = self.block_ends.iter().map(|end| u64::from(*end)).collect();
         let heads: Vec<u64> = self.block_heads.iter().map(|head| u64::from(*head)).collect();
-        let lows: Vec<u64> = self.block_stamps.iter().map(|stamps| stamps.min.get()).collect();
-        let highs: Vec<u64> = self.block_stamps.iter().map(|stamps| stamps.max.get()).collect();
+        let lows: Vec<u64> = self.block_timestamps.iter().map(|timestamps| timestamps.min.get()).collect();
+        let highs: Vec<u64> = self.block_timestamps.iter().map(|timestamps| timestamps.max.get()).collect();
         encode_columns(&[&ends[..], &heads[..], &lows[..], &highs[..]], out);
         let pages = self.account_page_ends.len();
-        for begin in (0..pages).step_by(PAGE_ACCOUNTS) {
-            let group = begin..pages.min(begin + PAGE_ACCOUNTS);
+        for first in (0..pages).step_by(PAGE_ACCOUNTS) {
+            let group = first..pages.min(first + PAGE_ACCOUNTS);
             let column =
                 |ends: &[u32]| ends[group.clone()].iter().map(|end| u64::from(*end)).collect::<Vec<_>>();
             let slots: Vec<u32> = self.account_page_slots.iter().map(|slot| slot.get()).collect();
@@ -50,21 +50,21 @@ impl Directory {
             encode_columns(&columns.each_ref().map(Vec::as_slice), out);
         }
         self.zone.encode(out);
-        seal(Piece::Directory, segment, start, out);
+        seal(Section::Directory, segment, start, out);
         write_trailer(narrow(start), narrow(out.len() - start), segment, out);
     }
 
     /// Reads the directory of a file of `size` bytes, and the segment's number.
-    pub(crate) fn read(home: &Home<'_>, size: u64) -> Result<(Self, u32), JournalFault> {
-        let trailer = Trailer::read(home, size)?;
-        let home = Home { number: trailer.segment, ..*home };
+    pub(crate) fn read(source_file: &SectionFile<'_>, size: u64) -> Result<(Self, u32), JournalError> {
+        let trailer = Trailer::read(source_file, size)?;
+        let source_file = SectionFile { number: trailer.segment, ..*source_file };
         let range = u64::from(trailer.start)..u64::from(trailer.end);
-        let body = home.read(Piece::Directory, &range)?;
+        let body = source_file.read(Section::Directory, &range)?;
         let mut cursor = Cursor::new(body.bytes(), body.end());
         let directory = Self::parse(&mut cursor, body.bytes())
-            .map_err(|malformed| home.malformed(Piece::Directory, range.start, malformed))?;
+            .map_err(|malformed| source_file.malformed(Section::Directory, range.start, malformed))?;
         if !directory.is_in_order(trailer.start) {
-            return Err(home.damaged(Piece::Directory, range.start, "its pieces do not lie in a row"));
+            return Err(source_file.corrupt(Section::Directory, range.start, "its pieces do not lie in a row"));
         }
         Ok((directory, trailer.segment))
     }
@@ -72,17 +72,17 @@ impl Directory {
     fn parse(cursor: &mut Cursor<'_>, bytes: &[u8]) -> Result<Self, Malformed> {
         let accounts = narrow(cursor.count(ACCOUNTS_MAX)?);
         let blocks: Columns<4> = Columns::parse(cursor, BLOCKS)?;
-        let block_ends = (0..BLOCKS).map(|row| word(blocks.get(bytes, 0, row))).collect();
-        let block_heads = (0..BLOCKS).map(|row| word(blocks.get(bytes, 1, row))).collect();
-        let stamp = |column, row| Stamp::new(blocks.get(bytes, column, row));
-        let block_stamps = (0..BLOCKS).map(|row| Span { min: stamp(2, row), max: stamp(3, row) }).collect();
+        let block_ends = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
+        let block_heads = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 1, row))).collect();
+        let timestamp = |column, row| Timestamp::new(blocks.get(bytes, column, row));
+        let block_timestamps = (0..BLOCKS).map(|row| Span { min: timestamp(2, row), max: timestamp(3, row) }).collect();
         let pages = wide(accounts).div_ceil(PAGE_ACCOUNTS);
         let mut columns: [Vec<u32>; 3] = std::array::from_fn(|_| Vec::with_capacity(pages));
-        for begin in (0..pages).step_by(PAGE_ACCOUNTS) {
-            let rows = (pages - begin).min(PAGE_ACCOUNTS);
+        for first in (0..pages).step_by(PAGE_ACCOUNTS) {
+            let rows = (pages - first).min(PAGE_ACCOUNTS);
             let group: Columns<3> = Columns::parse(cursor, rows)?;
             for (index, column) in columns.iter_mut().enumerate() {
-                column.extend((0..rows).map(|row| word(group.get(bytes, index, row))));
+                column.extend((0..rows).map(|row| saturate_u32(group.get(bytes, index, row))));
             }
         }
         let [account_page_ends, slots, opening_page_ends] = columns;
@@ -92,7 +92,7 @@ impl Directory {
             accounts,
             block_ends,
             block_heads,
-            block_stamps,
+            block_timestamps,
             account_page_ends,
             account_page_slots,
             opening_page_ends,
@@ -104,16 +104,16 @@ impl Directory {
     fn is_in_order(&self, directory_start: u32) -> bool {
         let pieces = [&self.block_ends, &self.account_page_ends, &self.opening_page_ends];
         let mut last = HEADER_BYTES;
-        let mut rising = true;
+        let mut is_increasing = true;
         for end in pieces.into_iter().flatten() {
-            rising &= *end > last;
+            is_increasing &= *end > last;
             last = *end;
         }
         let heads_fit = (0..narrow(BLOCKS)).filter_map(|number| self.block(number)).all(|block| {
             let length = block.bytes.end.saturating_sub(block.bytes.start);
             wide(block.head) >= CRC_BYTES && u64::from(block.head) <= length
         });
-        rising && heads_fit && last == directory_start && self.account_page_slots.is_sorted()
+        is_increasing && heads_fit && last == directory_start && self.account_page_slots.is_sorted()
     }
 
     pub(crate) fn block(&self, number: u32) -> Option<Extent> {
@@ -140,7 +140,7 @@ impl Directory {
     }
 }
 
-fn word(value: u64) -> u32 {
+fn saturate_u32(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
@@ -152,44 +152,44 @@ struct Trailer {
 }
 
 fn write_trailer(start: u32, length: u32, segment: u32, out: &mut Vec<u8>) {
-    let begin = out.len();
-    for word in [start, length, segment, FORMAT] {
-        out.extend_from_slice(&word.to_le_bytes());
+    let first = out.len();
+    for value in [start, length, segment, FORMAT] {
+        out.extend_from_slice(&value.to_le_bytes());
     }
-    let sum = crc32c::crc32c(&out[begin..]);
-    out.extend_from_slice(&sum.to_le_bytes());
+    let checksum = crc32c::crc32c(&out[first..]);
+    out.extend_from_slice(&checksum.to_le_bytes());
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&MAGIC);
-    assert_eq!(out.len() - begin, TRAILER_BYTES, "a trailer has its fixed length");
+    assert_eq!(out.len() - first, TRAILER_BYTES, "a trailer has its fixed length");
 }
 
 impl Trailer {
-    fn read(home: &Home<'_>, size: u64) -> Result<Self, JournalFault> {
+    fn read(source_file: &SectionFile<'_>, size: u64) -> Result<Self, JournalError> {
         let length = u64::from(narrow(TRAILER_BYTES));
-        let Some(at) = size.checked_sub(length) else {
-            return Err(home.damaged(Piece::Frame, 0, "the file is too short for a segment"));
+        let Some(offset) = size.checked_sub(length) else {
+            return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for a segment"));
         };
         let mut bytes = [0; TRAILER_BYTES];
-        home.file
-            .read_at(&mut bytes, at)
-            .map_err(|source| JournalFault::disk(home.path, "reading the trailer", source))?;
+        source_file.file
+            .read_at(&mut bytes, offset)
+            .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
         let mut words = [0u32; 6];
-        for (word, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
-            *word = bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+        for (value, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
+            *value = bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
         }
-        let [start, length, segment, format, sum, _] = words;
+        let [start, length, segment, format, checksum, _] = words;
         if bytes[24..] != MAGIC {
-            return Err(home.damaged(Piece::Frame, at, "it does not end as a segment does"));
+            return Err(source_file.corrupt(Section::Frame, offset, "it does not end as a segment does"));
         }
-        if sum != crc32c::crc32c(&bytes[..16]) {
-            return Err(home.damaged(Piece::Frame, at, "its checksum differs"));
+        if checksum != crc32c::crc32c(&bytes[..16]) {
+            return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));
         }
         if format != FORMAT {
-            let file = home.path.to_path_buf();
-            return Err(JournalFault::OtherFormat { file, found: format, known: FORMAT });
+            let file = source_file.path.to_path_buf();
+            return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT });
         }
-        let end = start.checked_add(length).filter(|end| u64::from(*end) == at);
-        let end = end.ok_or_else(|| home.damaged(Piece::Frame, at, "it leads nowhere"))?;
+        let end = start.checked_add(length).filter(|end| u64::from(*end) == offset);
+        let end = end.ok_or_else(|| source_file.corrupt(Section::Frame, offset, "it leads nowhere"))?;
         Ok(Self { start, end, segment })
     }
 }

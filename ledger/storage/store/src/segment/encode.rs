@@ -1,6 +1,6 @@
 //! From a chunk to the bytes of its segment: a pure function, the same on every replica.
 
-use super::accounts::{Line, OpeningRows, encode_account_page};
+use super::accounts::{AccountRow, OpeningRows, encode_account_page};
 use super::bits::{narrow, wide};
 use super::block::BlockRows;
 use super::directory::Directory;
@@ -20,7 +20,7 @@ pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
     assert_eq!(chunk.touches.len(), account_ids.len(), "every touched account has its id");
     assert!(account_ids.len() <= ACCOUNTS_MAX, "a record touches two accounts at most");
-    let mut draft = Draft::new(chunk, account_ids);
+    let mut encoder = SegmentEncoder::new(chunk, account_ids);
     let mut out = Vec::with_capacity(CHUNK_RECORDS * 48);
     out.extend_from_slice(&MAGIC);
     out.extend_from_slice(&FORMAT.to_le_bytes());
@@ -29,14 +29,14 @@ pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
         accounts: narrow(account_ids.len()),
         block_ends: Vec::new(),
         block_heads: Vec::new(),
-        block_stamps: Vec::new(),
+        block_timestamps: Vec::new(),
         account_page_ends: Vec::new(),
         account_page_slots: Vec::new(),
         opening_page_ends: Vec::new(),
         zone: Zone::of(&chunk.records),
     };
-    draft.encode_blocks(&mut directory, &mut out);
-    draft.encode_accounts(&mut directory, &mut out);
+    encoder.encode_blocks(&mut directory, &mut out);
+    encoder.encode_accounts(&mut directory, &mut out);
     directory.encode(chunk.number, &mut out);
     out
 }
@@ -55,28 +55,28 @@ impl References {
         let mut references = Self { entries: vec![0; capacity], shift: 64 - capacity.trailing_zeros() };
         for (reference, slot) in (0u32..).zip(slots) {
             assert_ne!(slot, NO_SLOT, "an opening balance names an account");
-            let place = references.place(slot);
-            assert_eq!(references.entries[place], 0, "an account is touched once in a chunk");
-            references.entries[place] = (u64::from(slot.get()) + 1) << 32 | u64::from(reference);
+            let probe = references.probe(slot);
+            assert_eq!(references.entries[probe], 0, "an account is touched once in a chunk");
+            references.entries[probe] = (u64::from(slot.get()) + 1) << 32 | u64::from(reference);
         }
         references
     }
 
     /// Where the slot's entry is or would be.
     #[inline]
-    fn place(&self, slot: AccountSlot) -> usize {
+    fn probe(&self, slot: AccountSlot) -> usize {
         let key = u64::from(slot.get()) + 1;
-        let spread = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.shift;
-        let mut at = usize::try_from(spread).unwrap_or(0);
-        while self.entries[at] != 0 && self.entries[at] >> 32 != key {
-            at = (at + 1) & (self.entries.len() - 1);
+        let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.shift;
+        let mut index = usize::try_from(hash).unwrap_or(0);
+        while self.entries[index] != 0 && self.entries[index] >> 32 != key {
+            index = (index + 1) & (self.entries.len() - 1);
         }
-        at
+        index
     }
 
     #[inline]
     fn get(&self, slot: AccountSlot) -> u32 {
-        let entry = self.entries[self.place(slot)];
+        let entry = self.entries[self.probe(slot)];
         assert_ne!(entry, 0, "every account of a record is touched");
         u32::try_from(entry & u64::from(u32::MAX)).unwrap_or(0)
     }
@@ -86,43 +86,43 @@ impl References {
 struct Postings {
     blocks: Vec<u8>,
     /// Where those of a reference begin and end.
-    places: Vec<[u32; 2]>,
+    ranges: Vec<[u32; 2]>,
 }
 
 impl Postings {
     /// Counts, then places: two passes over small tables instead of a set for each account.
     fn of(references: &[[u32; 2]], accounts: usize) -> Self {
-        let mut places = vec![[0u32; 2]; accounts + 1];
+        let mut ranges = vec![[0u32; 2]; accounts + 1];
         for reference in references.as_flattened() {
-            places[wide(*reference)][0] += 1;
+            ranges[wide(*reference)][0] += 1;
         }
         let mut start = 0;
-        for place in &mut places {
-            let count = place[0];
-            *place = [start, start];
+        for range in &mut ranges {
+            let count = range[0];
+            *range = [start, start];
             start += count;
         }
         let mut blocks = vec![0u8; wide(start)];
         for (block, references) in (0..=u8::MAX).zip(references.chunks(BLOCK_RECORDS)) {
             for reference in references.as_flattened() {
-                let [start, end] = &mut places[wide(*reference)];
+                let [start, end] = &mut ranges[wide(*reference)];
                 if *start == *end || blocks[wide(*end) - 1] != block {
                     blocks[wide(*end)] = block;
                     *end += 1;
                 }
             }
         }
-        Self { blocks, places }
+        Self { blocks, ranges }
     }
 
     fn blocks_of(&self, reference: usize) -> &[u8] {
-        let [start, end] = self.places[reference];
+        let [start, end] = self.ranges[reference];
         &self.blocks[wide(start)..wide(end)]
     }
 }
 
 /// The chunk with its accounts in order. Lists are by reference, so by rising slot.
-struct Draft<'a> {
+struct SegmentEncoder<'a> {
     chunk: &'a Chunk,
     touches: Vec<&'a OpeningBalance>,
     ids: Vec<AccountId>,
@@ -133,21 +133,21 @@ struct Draft<'a> {
     part_posts: &'a [PartPost],
 }
 
-impl<'a> Draft<'a> {
+impl<'a> SegmentEncoder<'a> {
     /// Every step is one short loop over one table: the cache misses of many accounts then overlap.
     fn new(chunk: &'a Chunk, account_ids: &[AccountId]) -> Self {
-        let places = chunk.touches.iter().zip(0u64..);
+        let indexed = chunk.touches.iter().zip(0u64..);
         let mut order: Vec<u64> =
-            places.map(|(touch, place)| u64::from(touch.slot.get()) << 32 | place).collect();
+            indexed.map(|(touch, index)| u64::from(touch.slot.get()) << 32 | index).collect();
         order.sort_unstable();
-        let place = |key: &u64| usize::try_from(key & u64::from(u32::MAX)).unwrap_or(0);
-        let touches: Vec<&OpeningBalance> = order.iter().map(|key| &chunk.touches[place(key)]).collect();
-        let ids: Vec<AccountId> = order.iter().map(|key| account_ids[place(key)]).collect();
+        let index = |key: &u64| usize::try_from(key & u64::from(u32::MAX)).unwrap_or(0);
+        let touches: Vec<&OpeningBalance> = order.iter().map(|key| &chunk.touches[index(key)]).collect();
+        let ids: Vec<AccountId> = order.iter().map(|key| account_ids[index(key)]).collect();
         let slot = |key: &u64| AccountSlot::new(u32::try_from(key >> 32).unwrap_or(0));
         let table = References::new(order.iter().map(slot));
-        let nobody = narrow(ids.len());
-        let refer = |slot: AccountSlot| if slot == NO_SLOT { nobody } else { table.get(slot) };
-        let references: Vec<[u32; 2]> = chunk.slots.iter().map(|slots| slots.map(refer)).collect();
+        let no_account = narrow(ids.len());
+        let reference_of = |slot: AccountSlot| if slot == NO_SLOT { no_account } else { table.get(slot) };
+        let references: Vec<[u32; 2]> = chunk.slots.iter().map(|slots| slots.map(reference_of)).collect();
         for (record, [debit, credit]) in chunk.records.iter().zip(&references) {
             let id = |reference: &u32| ids.get(wide(*reference)).copied().unwrap_or_default();
             assert_eq!(record.debit_account_id, id(debit), "a record's account is the one in its slot");
@@ -173,28 +173,28 @@ impl<'a> Draft<'a> {
         let mut rows = BlockRows::new();
         for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(BLOCK_RECORDS)) {
             let first = usize::from(number) * BLOCK_RECORDS;
-            let mut stamps = Span { min: records[0].timestamp, max: records[0].timestamp };
+            let mut timestamps = Span { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
                 let references = self.references[first + row];
                 let released = self.released(first + row, record);
                 rows.set(row, record, references, released);
-                stamps.min = stamps.min.min(record.timestamp);
-                stamps.max = stamps.max.max(record.timestamp);
+                timestamps.min = timestamps.min.min(record.timestamp);
+                timestamps.max = timestamps.max.max(record.timestamp);
             }
             directory.block_heads.push(rows.encode(u32::from(number), chunk.number, out));
             directory.block_ends.push(narrow(out.len()));
-            directory.block_stamps.push(stamps);
+            directory.block_timestamps.push(timestamps);
         }
         assert!(self.part_posts.is_empty(), "every part post is a record of the chunk");
     }
 
     /// The accounts of the page that begins with reference `first`.
-    fn page(&self, first: usize) -> Vec<Line<'_>> {
+    fn page(&self, first: usize) -> Vec<AccountRow<'_>> {
         let end = self.ids.len().min(first + PAGE_ACCOUNTS);
-        let line = |at: usize| Line {
-            id: self.ids[at],
-            touch: *self.touches[at],
-            blocks: self.postings.blocks_of(at),
+        let line = |index: usize| AccountRow {
+            id: self.ids[index],
+            touch: *self.touches[index],
+            blocks: self.postings.blocks_of(index),
         };
         (first..end).map(line).collect()
     }

@@ -40,9 +40,9 @@ pub struct CodeFlow {
 impl CodeFlow {
     /// The flow of one transfer; `None` for what books and reserves nothing.
     pub fn of(ledger: u32, code: u16, flags: TransferFlags, amount: Amount) -> Option<Self> {
-        let ends = TransferFlags::VOID_PENDING_TRANSFER.with(TransferFlags::EXPIRY);
-        let others = TransferFlags::BURNED.with(TransferFlags::NON_MONEY);
-        if flags.intersects(ends.with(others)) {
+        let release_flags = TransferFlags::VOID_PENDING_TRANSFER.with(TransferFlags::EXPIRY);
+        let non_money_flags = TransferFlags::BURNED.with(TransferFlags::NON_MONEY);
+        if flags.intersects(release_flags.with(non_money_flags)) {
             return None;
         }
         let mut flow = Self { ledger, code, ..Self::default() };
@@ -55,9 +55,9 @@ impl CodeFlow {
     }
 
     fn include(&mut self, other: &Self) -> Option<()> {
-        for (flow, more) in [(&mut self.posted, other.posted), (&mut self.reserved, other.reserved)] {
-            flow.count = flow.count.checked_add(more.count)?;
-            flow.amount = flow.amount.checked_add(more.amount)?;
+        for (flow, added) in [(&mut self.posted, other.posted), (&mut self.reserved, other.reserved)] {
+            flow.count = flow.count.checked_add(added.count)?;
+            flow.amount = flow.amount.checked_add(added.amount)?;
         }
         Some(())
     }
@@ -77,14 +77,14 @@ pub(crate) fn sums_of(records: &[Transfer]) -> SegmentSums {
         // Most records are of the kind of one just before.
         if sums.get(last).is_none_or(|sum| (sum.ledger, sum.code) != key) {
             last = match sums.binary_search_by_key(&key, |sum| (sum.ledger, sum.code)) {
-                Ok(place) => place,
+                Ok(index) => index,
                 Err(_) if sums.len() == SUMS_MAX => return None,
-                Err(place) => {
+                Err(index) => {
                     sums.insert(
-                        place,
+                        index,
                         CodeFlow { ledger: flow.ledger, code: flow.code, ..CodeFlow::default() },
                     );
-                    place
+                    index
                 }
             };
         }
@@ -113,13 +113,13 @@ pub(crate) fn decode(cursor: &mut Cursor<'_>) -> Result<SegmentSums, Malformed> 
         return Ok(None);
     }
     let malformed = cursor.malformed();
-    let word = |value: u64| u32::try_from(value).map_err(|_| malformed);
+    let to_u32 = |value: u64| u32::try_from(value).map_err(|_| malformed);
     let mut sums = Vec::new();
     for _ in 0..cursor.count(SUMS_MAX)? {
-        let mut sum = CodeFlow { ledger: word(cursor.varint()?)?, ..CodeFlow::default() };
+        let mut sum = CodeFlow { ledger: to_u32(cursor.varint()?)?, ..CodeFlow::default() };
         sum.code = u16::try_from(cursor.varint()?).map_err(|_| malformed)?;
         for flow in [&mut sum.posted, &mut sum.reserved] {
-            flow.count = word(cursor.varint()?)?;
+            flow.count = to_u32(cursor.varint()?)?;
             flow.amount = cursor.wide_varint()?;
         }
         sums.push(sum);

@@ -3,14 +3,14 @@
 use super::narrow;
 use fen_book::{
     Account, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode, NO_SLOT, OpeningBalance,
-    PartPost, Stamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    PartPost, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, VecDeque};
 
 /// How transfer ids are chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Ids {
-    Rising,
+    Sequential,
     Random,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Bank {
     pendings: VecDeque<Transfer>,
     next_chunk: u32,
     next_id: u128,
-    stamp: u64,
+    timestamp: u64,
     /// Of a hundred records, how many are not plain transfers.
     special_percent: u64,
 }
@@ -41,7 +41,7 @@ impl Bank {
             pendings: VecDeque::new(),
             next_chunk: 0,
             next_id: 1 << 80,
-            stamp: 1_700_000_000_000_000_000,
+            timestamp: 1_700_000_000_000_000_000,
             special_percent,
         }
     }
@@ -66,7 +66,7 @@ impl Bank {
     fn id(&mut self) -> TransferId {
         self.next_id += 1;
         TransferId::new(match self.ids {
-            Ids::Rising => self.next_id,
+            Ids::Sequential => self.next_id,
             Ids::Random => u128::from(self.random()) << 64 | u128::from(self.random()),
         })
     }
@@ -86,7 +86,7 @@ impl Bank {
         }
     }
 
-    fn ending(&mut self, kind: u64) -> Option<(Transfer, Amount)> {
+    fn resolution(&mut self, kind: u64) -> Option<(Transfer, Amount)> {
         let pending = self.pendings.pop_front()?;
         let mut record = Transfer {
             id: TransferId::ZERO,
@@ -115,8 +115,8 @@ impl Bank {
         }
         match self.random() % 12 {
             kind @ 0..8 => {
-                if let Some(ending) = self.ending(kind) {
-                    return ending;
+                if let Some(resolution) = self.resolution(kind) {
+                    return resolution;
                 }
             }
             8 => {
@@ -144,9 +144,9 @@ impl Bank {
         self.next_chunk += 1;
         let mut ids = Vec::new();
         for position in 0..CHUNK_RECORDS {
-            self.stamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
+            self.timestamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
             let (mut record, released) = self.record();
-            record.timestamp = Stamp::new(self.stamp);
+            record.timestamp = Timestamp::new(self.timestamp);
             if released > record.amount {
                 let part =
                     PartPost { pending_amount: released, position: narrow(position), reserved: [0; 3] };
@@ -180,13 +180,13 @@ impl Bank {
 
     fn post(&mut self, record: &Transfer, released: Amount) {
         let index = |id: AccountId| usize::try_from(id.get() - 1_000_001).unwrap();
-        let moved = |amount: Amount, by: Amount| amount.checked_add(by).unwrap();
+        let add = |amount: Amount, by: Amount| amount.checked_add(by).unwrap();
         let (debit, credit) = (index(record.debit_account_id), index(record.credit_account_id));
         if record.flags.contains(TransferFlags::PENDING) {
             let account = &mut self.accounts[debit];
-            account.debits_pending = moved(account.debits_pending, record.amount);
+            account.debits_pending = add(account.debits_pending, record.amount);
             let account = &mut self.accounts[credit];
-            account.credits_pending = moved(account.credits_pending, record.amount);
+            account.credits_pending = add(account.credits_pending, record.amount);
             return;
         }
         let account = &mut self.accounts[debit];
@@ -197,19 +197,19 @@ impl Bank {
             return;
         }
         let account = &mut self.accounts[debit];
-        account.debits_posted = moved(account.debits_posted, record.amount);
+        account.debits_posted = add(account.debits_posted, record.amount);
         let account = &mut self.accounts[credit];
-        account.credits_posted = moved(account.credits_posted, record.amount);
+        account.credits_posted = add(account.credits_posted, record.amount);
     }
 }
 
 /// The records of a chunk by the slot of an account, as positions.
 pub(crate) fn positions_by_slot(chunk: &Chunk) -> BTreeMap<u32, Vec<u32>> {
-    let mut found: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    let mut positions: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for (position, slots) in chunk.slots.iter().enumerate() {
         for slot in slots.iter().filter(|slot| **slot != NO_SLOT) {
-            found.entry(slot.get()).or_default().push(narrow(position));
+            positions.entry(slot.get()).or_default().push(narrow(position));
         }
     }
-    found
+    positions
 }

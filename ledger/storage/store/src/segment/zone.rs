@@ -2,7 +2,7 @@
 
 use super::bits::{Cursor, Malformed, narrow, put_varint};
 use super::sums::{self, CodeFlow};
-use fen_book::{QueryFilter, Stamp, Transfer, TransferId};
+use fen_book::{QueryFilter, Timestamp, Transfer, TransferId};
 
 /// The most codes or ledgers that a zone lists one by one.
 const LISTED_MAX: usize = 16;
@@ -27,7 +27,7 @@ impl<T: Copy + Ord> Span<T> {
     }
 
     /// Whether the value lies between the two.
-    pub fn holds(&self, value: T) -> bool {
+    pub fn contains(&self, value: T) -> bool {
         self.min <= value && value <= self.max
     }
 }
@@ -36,7 +36,7 @@ impl<T: Copy + Ord> Span<T> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Zone {
     /// Of all records.
-    pub stamps: Span<Stamp>,
+    pub timestamps: Span<Timestamp>,
     /// Of all records that have an id.
     pub ids: Option<Span<TransferId>>,
     /// How many of the records are transfers.
@@ -62,14 +62,14 @@ pub struct Fields {
     pub codes: Option<Vec<u32>>,
 }
 
-fn list(listed: &mut Option<Vec<u32>>, value: u32) {
+fn add_to_list(listed: &mut Option<Vec<u32>>, value: u32) {
     if let Some(values) = listed
-        && let Err(place) = values.binary_search(&value)
+        && let Err(index) = values.binary_search(&value)
     {
         if values.len() == LISTED_MAX {
             *listed = None;
         } else {
-            values.insert(place, value);
+            values.insert(index, value);
         }
     }
 }
@@ -79,9 +79,9 @@ impl Zone {
     pub(crate) fn of(records: &[Transfer]) -> Self {
         let first = records.first().expect("a segment has records");
         let mut zone =
-            Self { stamps: Span::of(first.timestamp), ids: None, transfers: 0, fields: None, sums: None };
+            Self { timestamps: Span::of(first.timestamp), ids: None, transfers: 0, fields: None, sums: None };
         for record in records {
-            zone.stamps.widen(record.timestamp);
+            zone.timestamps.widen(record.timestamp);
             if !record.id.is_zero() {
                 zone.ids.get_or_insert(Span::of(record.id)).widen(record.id);
             }
@@ -95,19 +95,19 @@ impl Zone {
     }
 
     /// Whether a transfer of the segment may pass the filter; `false` is certain.
-    pub fn may_answer(&self, filter: &QueryFilter) -> bool {
+    pub fn may_match(&self, filter: &QueryFilter) -> bool {
         let Some(fields) = &self.fields else { return false };
-        stamps_meet(&self.stamps, filter.timestamp_min, filter.timestamp_max)
-            && (filter.user_data_128 == 0 || fields.user_data_128.holds(filter.user_data_128))
-            && (filter.user_data_64 == 0 || fields.user_data_64.holds(filter.user_data_64))
-            && (filter.user_data_32 == 0 || fields.user_data_32.holds(filter.user_data_32))
-            && (filter.ledger == 0 || lists(fields.ledgers.as_ref(), filter.ledger))
-            && (filter.code == 0 || lists(fields.codes.as_ref(), u32::from(filter.code)))
+        timestamps_overlap(&self.timestamps, filter.timestamp_min, filter.timestamp_max)
+            && (filter.user_data_128 == 0 || fields.user_data_128.contains(filter.user_data_128))
+            && (filter.user_data_64 == 0 || fields.user_data_64.contains(filter.user_data_64))
+            && (filter.user_data_32 == 0 || fields.user_data_32.contains(filter.user_data_32))
+            && (filter.ledger == 0 || may_contain(fields.ledgers.as_ref(), filter.ledger))
+            && (filter.code == 0 || may_contain(fields.codes.as_ref(), u32::from(filter.code)))
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        put_varint(u128::from(self.stamps.min.get()), out);
-        put_varint(u128::from(self.stamps.max.get()), out);
+        put_varint(u128::from(self.timestamps.min.get()), out);
+        put_varint(u128::from(self.timestamps.max.get()), out);
         out.push(u8::from(self.ids.is_some()));
         if let Some(ids) = &self.ids {
             put_varint(ids.min.get(), out);
@@ -121,7 +121,7 @@ impl Zone {
     }
 
     pub(crate) fn decode(cursor: &mut Cursor<'_>, records: usize) -> Result<Self, Malformed> {
-        let stamps = Span { min: Stamp::new(cursor.varint()?), max: Stamp::new(cursor.varint()?) };
+        let timestamps = Span { min: Timestamp::new(cursor.varint()?), max: Timestamp::new(cursor.varint()?) };
         let ids = match cursor.byte()? {
             0 => None,
             _ => Some(Span {
@@ -132,16 +132,16 @@ impl Zone {
         let transfers = narrow(cursor.count(records)?);
         let fields = if transfers == 0 { None } else { Some(Fields::decode(cursor)?) };
         let sums = sums::decode(cursor)?;
-        Ok(Self { stamps, ids, transfers, fields, sums })
+        Ok(Self { timestamps, ids, transfers, fields, sums })
     }
 }
 
 /// Whether a span of stamps and a filter's bounds (inclusive, zero is none) have a stamp in common.
-pub(crate) fn stamps_meet(stamps: &Span<Stamp>, min: Stamp, max: Stamp) -> bool {
-    stamps.max >= min && (max.is_zero() || stamps.min <= max)
+pub(crate) fn timestamps_overlap(timestamps: &Span<Timestamp>, min: Timestamp, max: Timestamp) -> bool {
+    timestamps.max >= min && (max.is_zero() || timestamps.min <= max)
 }
 
-fn lists(listed: Option<&Vec<u32>>, value: u32) -> bool {
+fn may_contain(listed: Option<&Vec<u32>>, value: u32) -> bool {
     listed.is_none_or(|values| values.binary_search(&value).is_ok())
 }
 
@@ -160,8 +160,8 @@ impl Fields {
         self.user_data_128.widen(record.user_data_128);
         self.user_data_64.widen(record.user_data_64);
         self.user_data_32.widen(record.user_data_32);
-        list(&mut self.ledgers, record.ledger.get());
-        list(&mut self.codes, u32::from(record.code.get()));
+        add_to_list(&mut self.ledgers, record.ledger.get());
+        add_to_list(&mut self.codes, u32::from(record.code.get()));
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -189,20 +189,20 @@ impl Fields {
     fn decode(cursor: &mut Cursor<'_>) -> Result<Self, Malformed> {
         let user_data_128 = Span { min: cursor.wide_varint()?, max: cursor.wide_varint()? };
         let user_data_64 = Span { min: cursor.varint()?, max: cursor.varint()? };
-        let user_data_32 = Span { min: word(cursor)?, max: word(cursor)? };
-        let mut lists = [None, None];
-        for listed in &mut lists {
+        let user_data_32 = Span { min: read_u32(cursor)?, max: read_u32(cursor)? };
+        let mut decoded_lists = [None, None];
+        for listed in &mut decoded_lists {
             let count = cursor.count(LISTED_MAX)?;
             if count > 0 {
-                *listed = Some((0..count).map(|_| word(cursor)).collect::<Result<Vec<u32>, Malformed>>()?);
+                *listed = Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, Malformed>>()?);
             }
         }
-        let [ledgers, codes] = lists;
+        let [ledgers, codes] = decoded_lists;
         Ok(Self { user_data_128, user_data_64, user_data_32, ledgers, codes })
     }
 }
 
-fn word(cursor: &mut Cursor<'_>) -> Result<u32, Malformed> {
+fn read_u32(cursor: &mut Cursor<'_>) -> Result<u32, Malformed> {
     let malformed = cursor.malformed();
     u32::try_from(cursor.varint()?).map_err(|_| malformed)
 }

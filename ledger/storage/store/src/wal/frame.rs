@@ -1,7 +1,7 @@
 //! Frames: 64 bytes of header, then the body, padded with zeros to a multiple of 64.
 
-use super::{BODY_BYTES_MAX, Control, Entry, FoundFrame, GroupId, LogIndex, Position, SegmentNumber};
-use fen_book::Stamp;
+use super::{BODY_BYTES_MAX, Control, Entry, RecoveredFrame, GroupId, LogIndex, Position, SegmentNumber};
+use fen_book::Timestamp;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The size of a frame's header, and what frames are aligned to.
@@ -23,7 +23,7 @@ pub fn checksum_of(body: &[u8]) -> u32 {
 /// What a frame is. The numbers are on disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub(super) enum Class {
+pub(super) enum FrameType {
     Entry = 1,
     Keep = 2,
     Truncate = 3,
@@ -35,16 +35,16 @@ pub(super) enum Class {
     Settled = 7,
 }
 
-impl Class {
+impl FrameType {
     fn of(number: u8) -> Option<Self> {
-        const ALL: [Class; 7] = [
-            Class::Entry,
-            Class::Keep,
-            Class::Truncate,
-            Class::Purge,
-            Class::Forget,
-            Class::Start,
-            Class::Settled,
+        const ALL: [FrameType; 7] = [
+            FrameType::Entry,
+            FrameType::Keep,
+            FrameType::Truncate,
+            FrameType::Purge,
+            FrameType::Forget,
+            FrameType::Start,
+            FrameType::Settled,
         ];
         let class = ALL.get(usize::from(number).checked_sub(1)?)?;
         Some(*class)
@@ -66,10 +66,10 @@ pub(super) struct Header {
     pub(super) batch: u64,
     index: u64,
     term: u64,
-    stamp: u64,
+    timestamp: u64,
     group: u32,
     pub(super) length: u32,
-    pub(super) life: u32,
+    pub(super) epoch: u32,
     kind: u16,
     class: u8,
     /// 1 on a batch's last frame, else 0.
@@ -80,13 +80,13 @@ const _: () = assert!(size_of::<Header>() == HEADER_BYTES);
 
 /// When a frame was written: the life of the log and the batch, in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct When {
-    pub(super) life: u32,
+pub(super) struct WritePoint {
+    pub(super) epoch: u32,
     pub(super) batch: u64,
 }
 
 impl Header {
-    fn blank(class: Class) -> Self {
+    fn blank(class: FrameType) -> Self {
         Self {
             checksum: 0,
             body_checksum: 0,
@@ -94,10 +94,10 @@ impl Header {
             batch: 0,
             index: 0,
             term: 0,
-            stamp: 0,
+            timestamp: 0,
             group: 0,
             length: 0,
-            life: 0,
+            epoch: 0,
             kind: 0,
             class: class.number(),
             last: 0,
@@ -105,7 +105,7 @@ impl Header {
     }
 
     /// A mark without a body: [`Class::Start`] or [`Class::Settled`].
-    pub(super) fn mark(class: Class) -> Self {
+    pub(super) fn mark(class: FrameType) -> Self {
         Self::blank(class)
     }
 
@@ -113,36 +113,36 @@ impl Header {
         Self {
             index: entry.index.get(),
             term: entry.term,
-            stamp: entry.stamp.get(),
+            timestamp: entry.timestamp.get(),
             group: entry.group.get(),
             kind: entry.kind,
-            ..Self::blank(Class::Entry)
+            ..Self::blank(FrameType::Entry)
         }
     }
 
     pub(super) fn control(control: &Control<'_>) -> Self {
         match *control {
             Control::Keep { group, name, body: _ } => {
-                Self { group: group.get(), kind: name, ..Self::blank(Class::Keep) }
+                Self { group: group.get(), kind: name, ..Self::blank(FrameType::Keep) }
             }
             Control::Truncate { group, from } => {
-                Self { group: group.get(), index: from.get(), ..Self::blank(Class::Truncate) }
+                Self { group: group.get(), index: from.get(), ..Self::blank(FrameType::Truncate) }
             }
             Control::Purge { group, up_to, term } => {
-                Self { group: group.get(), index: up_to.get(), term, ..Self::blank(Class::Purge) }
+                Self { group: group.get(), index: up_to.get(), term, ..Self::blank(FrameType::Purge) }
             }
-            Control::Forget { group } => Self { group: group.get(), ..Self::blank(Class::Forget) },
+            Control::Forget { group } => Self { group: group.get(), ..Self::blank(FrameType::Forget) },
         }
     }
 
     /// Fills in the place and the body's length and checksum. [`Self::seal`] comes after.
-    pub(super) fn place(&mut self, segment: SegmentNumber, when: When, body: &[u8]) {
+    pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: WritePoint, body: &[u8]) {
         assert!(body.len() <= BODY_BYTES_MAX, "a body has passed its limit's check");
         self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
         self.body_checksum = checksum_of(body);
         self.segment = segment.get();
-        self.life = when.life;
-        self.batch = when.batch;
+        self.epoch = write_point.epoch;
+        self.batch = write_point.batch;
     }
 
     pub(super) fn mark_last(&mut self) {
@@ -153,12 +153,12 @@ impl Header {
         self.last == 1
     }
 
-    pub(super) fn when(&self) -> When {
-        When { life: self.life, batch: self.batch }
+    pub(super) fn write_point(&self) -> WritePoint {
+        WritePoint { epoch: self.epoch, batch: self.batch }
     }
 
     pub(super) fn is_start(&self) -> bool {
-        self.class == Class::Start.number()
+        self.class == FrameType::Start.number()
     }
 
     /// Computes the checksum, for a log of this identity.
@@ -175,11 +175,11 @@ impl Header {
     pub(super) fn decode(bytes: &[u8], identity: u64, segment: SegmentNumber) -> Option<Self> {
         let (header, _) = Self::read_from_prefix(bytes).ok()?;
         // The segment first: it tells nearly all that is not a frame, at no cost.
-        let sound = header.segment == segment.get()
+        let is_valid = header.segment == segment.get()
             && header.checksum == header.expected_checksum(identity)
             && header.last <= 1
             && usize::try_from(header.length).is_ok_and(|length| length <= BODY_BYTES_MAX);
-        (sound && Class::of(header.class).is_some()).then_some(header)
+        (is_valid && FrameType::of(header.class).is_some()).then_some(header)
     }
 
     /// The body's length.
@@ -202,21 +202,21 @@ impl Header {
     }
 
     /// What the frame says to others than the log itself; `None` for its own marks.
-    pub(super) fn found<'a>(&self, body: &'a [u8]) -> Option<FoundFrame<'a>> {
+    pub(super) fn to_recovered<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
         let group = GroupId::new(self.group);
         let index = LogIndex::new(self.index);
-        let control = match Class::of(self.class)? {
-            Class::Entry => {
-                let (term, kind, stamp) = (self.term, self.kind, Stamp::new(self.stamp));
-                return Some(FoundFrame::Entry(Entry { group, index, term, kind, stamp, body }));
+        let control = match FrameType::of(self.class)? {
+            FrameType::Entry => {
+                let (term, kind, timestamp) = (self.term, self.kind, Timestamp::new(self.timestamp));
+                return Some(RecoveredFrame::Entry(Entry { group, index, term, kind, timestamp, body }));
             }
-            Class::Keep => Control::Keep { group, name: self.kind, body },
-            Class::Truncate => Control::Truncate { group, from: index },
-            Class::Purge => Control::Purge { group, up_to: index, term: self.term },
-            Class::Forget => Control::Forget { group },
-            Class::Start | Class::Settled => return None,
+            FrameType::Keep => Control::Keep { group, name: self.kind, body },
+            FrameType::Truncate => Control::Truncate { group, from: index },
+            FrameType::Purge => Control::Purge { group, up_to: index, term: self.term },
+            FrameType::Forget => Control::Forget { group },
+            FrameType::Start | FrameType::Settled => return None,
         };
-        Some(FoundFrame::Control(control))
+        Some(RecoveredFrame::Control(control))
     }
 }
 
@@ -230,36 +230,36 @@ mod tests {
 
     fn sealed(entry: &Entry<'_>) -> Header {
         let mut header = Header::entry(entry);
-        header.place(SEGMENT, When { life: 2, batch: 9 }, entry.body);
+        header.set_location(SEGMENT, WritePoint { epoch: 2, batch: 9 }, entry.body);
         header.seal(IDENTITY);
         header
     }
 
     #[test]
-    fn class_numbers_are_for_ever() {
+    fn frame_type_numbers_are_stable() {
         for number in 0..=u8::MAX {
-            assert_eq!(Class::of(number).map(Class::number), (1..=7).contains(&number).then_some(number));
+            assert_eq!(FrameType::of(number).map(FrameType::number), (1..=7).contains(&number).then_some(number));
         }
     }
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_are_no_header(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_do_not_decode(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             prop_assert_eq!(Header::decode(&bytes, IDENTITY, SEGMENT), None);
         }
 
         #[test]
-        fn a_header_comes_back_and_no_flipped_bit_passes(
-            group: u32, index: u64, term: u64, kind: u16, stamp: u64,
+        fn header_round_trips_and_detects_any_flipped_bit(
+            group: u32, index: u64, term: u64, kind: u16, timestamp: u64,
             body in proptest::collection::vec(any::<u8>(), 0..300),
             bit in 0..HEADER_BYTES * 8,
         ) {
-            let (group, index, stamp) = (GroupId::new(group), LogIndex::new(index), Stamp::new(stamp));
-            let entry = Entry { group, index, term, kind, stamp, body: &body };
+            let (group, index, timestamp) = (GroupId::new(group), LogIndex::new(index), Timestamp::new(timestamp));
+            let entry = Entry { group, index, term, kind, timestamp, body: &body };
             let header = sealed(&entry);
             let mut bytes = header.as_bytes().to_vec();
             let decoded = Header::decode(&bytes, IDENTITY, SEGMENT).unwrap();
-            prop_assert_eq!(decoded.found(&body), Some(FoundFrame::Entry(entry)));
+            prop_assert_eq!(decoded.to_recovered(&body), Some(RecoveredFrame::Entry(entry)));
             prop_assert_eq!(decoded.body_checksum, checksum_of(&body));
 
             prop_assert_eq!(Header::decode(&bytes, IDENTITY + 1, SEGMENT), None);
@@ -271,7 +271,7 @@ mod tests {
 
         /// Whatever a well-formed checksum covers, the limits hold.
         #[test]
-        fn a_valid_checksum_does_not_excuse_wild_fields(fields in proptest::collection::vec(any::<u8>(), HEADER_BYTES)) {
+        fn limits_apply_even_with_a_valid_checksum(fields in proptest::collection::vec(any::<u8>(), HEADER_BYTES)) {
             let mut header = Header::read_from_bytes(&fields).unwrap();
             header.segment = SEGMENT.get();
             header.seal(IDENTITY);

@@ -2,7 +2,7 @@
 
 use super::frame::{HEADER_BYTES, Header, checksum_of};
 use super::segment::name_of;
-use super::{Entry, FoundFrame, Position, SegmentNumber, WalFault};
+use super::{Entry, RecoveredFrame, Position, SegmentNumber, WalError};
 use crate::disk::{Blocks, File};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -49,9 +49,9 @@ impl StoredEntry {
 
     /// The entry; `None` if the position was a control's.
     pub fn entry(&self) -> Option<Entry<'_>> {
-        match self.header.found(self.body())? {
-            FoundFrame::Entry(entry) => Some(entry),
-            FoundFrame::Control(_) => None,
+        match self.header.to_recovered(self.body())? {
+            RecoveredFrame::Entry(entry) => Some(entry),
+            RecoveredFrame::Control(_) => None,
         }
     }
 }
@@ -71,17 +71,17 @@ impl WalReader {
     ///
     /// # Errors
     /// [`WalFault::Released`] where the segment is gone, [`WalFault::Damaged`] where other bytes lie there.
-    pub fn read(&self, position: Position) -> Result<StoredEntry, WalFault> {
+    pub fn read(&self, position: Position) -> Result<StoredEntry, WalError> {
         let name = name_of(position.segment);
-        let released = || WalFault::Released { segment: position.segment.get() };
+        let released = || WalError::Released { segment: position.segment.get() };
         let file = self.segments.get(position.segment).ok_or_else(released)?;
         let body_bytes = usize::try_from(position.length).unwrap_or(usize::MAX);
         let mut frame = Blocks::zeroed(HEADER_BYTES.saturating_add(body_bytes));
         let offset = u64::from(position.offset);
-        file.read_at(frame.as_mut_slice(), offset).map_err(WalFault::disk(&name, "reading"))?;
+        file.read_at(frame.as_mut_slice(), offset).map_err(WalError::disk(&name, "reading"))?;
 
         let header = Header::decode(frame.as_slice(), self.identity, position.segment);
-        let what = match header {
+        let reason = match header {
             Some(header) if header.length != position.length => "another frame lies here",
             Some(header) if header.body_checksum == checksum_of(&frame.as_slice()[HEADER_BYTES..]) => {
                 return Ok(StoredEntry { header, frame });
@@ -91,7 +91,7 @@ impl WalReader {
         };
         // The file may have been released and written again since it was looked up: that is no damage.
         match self.segments.get(position.segment) {
-            Some(_) => Err(WalFault::Damaged { file: name, offset, what }),
+            Some(_) => Err(WalError::Corrupt { file: name, offset, reason }),
             None => Err(released()),
         }
     }

@@ -1,7 +1,7 @@
 //! Segment files: their names and the block that each begins with.
 
-use super::frame::When;
-use super::{SegmentNumber, WalFault, WalOptions};
+use super::frame::WritePoint;
+use super::{SegmentNumber, WalError, WalOptions};
 use crate::disk::{BLOCK_BYTES, Blocks, File};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -40,7 +40,7 @@ struct Header {
     bytes: u64,
     previous_end: u64,
     batch: u64,
-    life: u32,
+    epoch: u32,
     zero: u32,
 }
 
@@ -49,17 +49,17 @@ const _: () = assert!(size_of::<Header>() == 64);
 
 /// What opens a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Opening {
+pub(super) struct SegmentInfo {
     pub(super) segment: SegmentNumber,
     /// How far batches may reach.
     pub(super) bytes: u64,
     /// Where the valid part of the segment before ends; zero for the very first.
     pub(super) previous_end: u64,
     /// Of the first batch in this segment.
-    pub(super) when: When,
+    pub(super) when: WritePoint,
 }
 
-impl Opening {
+impl SegmentInfo {
     /// The first block.
     pub(super) fn encode(&self, identity: u64) -> Blocks {
         let mut header = Header {
@@ -71,7 +71,7 @@ impl Opening {
             bytes: self.bytes,
             previous_end: self.previous_end,
             batch: self.when.batch,
-            life: self.when.life,
+            epoch: self.when.epoch,
             zero: 0,
         };
         header.checksum = crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]);
@@ -81,49 +81,49 @@ impl Opening {
     }
 
     /// Reads the opening of the file that bears `segment`'s name.
-    pub(super) fn read(file: &dyn File, segment: SegmentNumber, identity: u64) -> Result<Self, WalFault> {
-        let reading = |source| WalFault::disk(&name_of(segment), "reading")(source);
-        let size = usize::try_from(file.size().map_err(reading)?).unwrap_or(usize::MAX);
+    pub(super) fn read(file: &dyn File, segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
+        let read_error = |source| WalError::disk(&name_of(segment), "reading")(source);
+        let size = usize::try_from(file.size().map_err(read_error)?).unwrap_or(usize::MAX);
         let mut bytes = [0; size_of::<Header>()];
         let bytes = &mut bytes[..size.min(size_of::<Header>())];
-        file.read_at(bytes, 0).map_err(reading)?;
+        file.read_at(bytes, 0).map_err(read_error)?;
         Self::decode(bytes, segment, identity)
     }
 
     /// Reads the beginning of the file that bears `segment`'s name.
-    pub(super) fn decode(block: &[u8], segment: SegmentNumber, identity: u64) -> Result<Self, WalFault> {
+    pub(super) fn decode(block: &[u8], segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
         let file = name_of(segment);
-        let damaged = |what| WalFault::Damaged { file: file.clone(), offset: 0, what };
+        let corrupt = |reason| WalError::Corrupt { file: file.clone(), offset: 0, reason };
         let Ok((header, _)) = Header::read_from_prefix(block) else {
-            return Err(damaged("the file is shorter than a segment's header"));
+            return Err(corrupt("the file is shorter than a segment's header"));
         };
         if header.magic != MAGIC {
-            return Err(damaged("this is not a segment of a log"));
+            return Err(corrupt("this is not a segment of a log"));
         }
         if header.version > VERSION {
-            return Err(WalFault::Newer { file, found: header.version, known: VERSION });
+            return Err(WalError::NewerFormat { file, found: header.version, supported: VERSION });
         }
         if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]) {
-            return Err(damaged("the segment's header fails its checksum"));
+            return Err(corrupt("the segment's header fails its checksum"));
         }
         if header.identity != identity {
-            return Err(WalFault::Foreign { file, found: header.identity, expected: identity });
+            return Err(WalError::Foreign { file, found: header.identity, expected: identity });
         }
         if header.segment != segment.get() {
-            return Err(damaged("the segment's header bears another number than its name"));
+            return Err(corrupt("the segment's header bears another number than its name"));
         }
         if header.version == 0 || header.bytes > SEGMENT_BYTES_MAX || header.batch == 0 {
-            return Err(damaged("the segment's header is out of range"));
+            return Err(corrupt("the segment's header is out of range"));
         }
-        let when = When { life: header.life, batch: header.batch };
+        let when = WritePoint { epoch: header.epoch, batch: header.batch };
         Ok(Self { segment, bytes: header.bytes, previous_end: header.previous_end, when })
     }
 }
 
 /// Refuses options that no log can be laid out with.
-pub(super) fn check(options: &WalOptions) -> Result<(), WalFault> {
+pub(super) fn check(options: &WalOptions) -> Result<(), WalError> {
     let block = BLOCK_BYTES as u64;
-    let rule = |rule| Err(WalFault::Options { rule });
+    let rule = |rule| Err(WalError::InvalidOptions { rule });
     if !options.segment_bytes.is_multiple_of(block) {
         return rule("a segment is a whole number of 4,096-byte blocks");
     }
@@ -140,15 +140,15 @@ pub(super) fn check(options: &WalOptions) -> Result<(), WalFault> {
 mod tests {
     use super::*;
 
-    const OPENING: Opening = Opening {
+    const INFO: SegmentInfo = SegmentInfo {
         segment: SegmentNumber::new(12),
         bytes: 1 << 20,
         previous_end: 4096,
-        when: When { life: 3, batch: 77 },
+        when: WritePoint { epoch: 3, batch: 77 },
     };
 
     #[test]
-    fn names_are_in_the_order_of_numbers() {
+    fn names_sort_by_segment_number() {
         assert_eq!(name_of(SegmentNumber::new(12)), "00000000000000000012.wal");
         assert!(name_of(SegmentNumber::new(9)) < name_of(SegmentNumber::new(10)));
         assert_eq!(number_of("00000000000000000012.wal"), Some(SegmentNumber::new(12)));
@@ -158,25 +158,25 @@ mod tests {
     }
 
     #[test]
-    fn an_opening_comes_back() {
-        let block = OPENING.encode(5);
-        assert_eq!(Opening::decode(block.as_slice(), OPENING.segment, 5).unwrap(), OPENING);
+    fn header_round_trips() {
+        let block = INFO.encode(5);
+        assert_eq!(SegmentInfo::decode(block.as_slice(), INFO.segment, 5).unwrap(), INFO);
     }
 
     #[test]
-    fn each_wrong_opening_is_named() {
-        let block = OPENING.encode(5);
-        let wrong = |change: &dyn Fn(&mut [u8]), segment, identity| {
+    fn invalid_headers_have_specific_errors() {
+        let block = INFO.encode(5);
+        let decode_error = |change: &dyn Fn(&mut [u8]), segment, identity| {
             let mut block = block.clone();
             change(block.as_mut_slice());
-            Opening::decode(block.as_slice(), SegmentNumber::new(segment), identity).unwrap_err().to_string()
+            SegmentInfo::decode(block.as_slice(), SegmentNumber::new(segment), identity).unwrap_err().to_string()
         };
-        assert!(wrong(&|_| (), 12, 6).contains("belongs to log 0000000000000005, not to 0000000000000006"));
-        assert!(wrong(&|_| (), 13, 5).contains("another number than its name"));
-        assert!(wrong(&|block| block[0] = 0, 12, 5).contains("not a segment"));
-        assert!(wrong(&|block| block[8] = 9, 12, 5).contains("format version 9, this release knows up to 1"));
+        assert!(decode_error(&|_| (), 12, 6).contains("belongs to log 0000000000000005, not to 0000000000000006"));
+        assert!(decode_error(&|_| (), 13, 5).contains("another number than its name"));
+        assert!(decode_error(&|block| block[0] = 0, 12, 5).contains("not a segment"));
+        assert!(decode_error(&|block| block[8] = 9, 12, 5).contains("format version 9, this release knows up to 1"));
         for byte in 12..64 {
-            let text = wrong(&|block| block[byte] ^= 4, 12, 5);
+            let text = decode_error(&|block| block[byte] ^= 4, 12, 5);
             assert!(text.contains("00000000000000000012.wal is damaged at byte 0"), "{text}");
         }
     }

@@ -4,8 +4,8 @@
 //! the file system need not note each piece as written. So new files are filled in the background (by a thread
 //! beside the log's), and the log makes one itself, reserved but unwritten, only when it finds none.
 
-use super::{WalFault, WalOptions};
-use crate::background::{PIECE_BYTES, write_with_pauses};
+use super::{WalError, WalOptions};
+use crate::background::{WRITE_CHUNK_BYTES, write_with_pauses};
 use crate::disk::{Blocks, Disk, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ impl Spares {
         directory: &Path,
         options: &WalOptions,
         names: &[String],
-    ) -> Result<Self, WalFault> {
+    ) -> Result<Self, WalError> {
         let (mut ready, mut next) = (Vec::new(), 0);
         for name in names {
             let Some(number) = name.strip_prefix(PREFIX).and_then(|number| number.parse::<u64>().ok()) else {
@@ -56,12 +56,12 @@ impl Spares {
             };
             next = next.max(number.saturating_add(1));
             let path = directory.join(name);
-            let file = disk.open(&path).map_err(WalFault::disk(name, "opening"))?;
-            let size = file.size().map_err(WalFault::disk(name, "opening"))?;
+            let file = disk.open(&path).map_err(WalError::disk(name, "opening"))?;
+            let size = file.size().map_err(WalError::disk(name, "opening"))?;
             if size == options.segment_bytes && ready.len() < options.spares_max {
                 ready.push(Spare { name: name.clone(), file, space: Space::Reserved });
             } else {
-                disk.remove(&path).map_err(WalFault::disk(name, "removing"))?;
+                disk.remove(&path).map_err(WalError::disk(name, "removing"))?;
             }
         }
         let pool = Mutex::new(Pool { ready, next });
@@ -80,14 +80,14 @@ impl Spares {
 
     /// Makes new files until [`WalOptions::spares_min`] are in reserve, and says how many it made. Best called from a
     /// thread of its own after each new segment; a fault here leaves the log as it is.
-    pub fn fill(&self) -> Result<usize, WalFault> {
-        let mut made = 0;
+    pub fn fill(&self) -> Result<usize, WalError> {
+        let mut created = 0;
         while self.count() < self.options.spares_min {
-            let spare = self.make(Space::Written)?;
+            let spare = self.create(Space::Written)?;
             self.pool().ready.push(spare);
-            made += 1;
+            created += 1;
         }
-        Ok(made)
+        Ok(created)
     }
 
     /// Sees to it that there is one in reserve, its space taken and not written yet: what is on its way when the disk
@@ -95,20 +95,20 @@ impl Spares {
     ///
     /// # Errors
     /// [`WalFault::Full`] where there is no room for it; the log is as it was.
-    pub fn hold_one(&self) -> Result<(), WalFault> {
+    pub fn ensure_one(&self) -> Result<(), WalError> {
         if self.count() == 0 {
-            let spare = self.make(Space::Reserved)?;
+            let spare = self.create(Space::Reserved)?;
             self.pool().ready.push(spare);
         }
         Ok(())
     }
 
     /// One file, made on the spot if there is none.
-    pub(super) fn take(&self) -> Result<Spare, WalFault> {
+    pub(super) fn take(&self) -> Result<Spare, WalError> {
         let ready = self.pool().ready.pop();
         match ready {
             Some(spare) => Ok(spare),
-            None => self.make(Space::Reserved),
+            None => self.create(Space::Reserved),
         }
     }
 
@@ -118,15 +118,15 @@ impl Spares {
     }
 
     /// Takes a released segment into the reserve, or removes it if there are enough. The caller syncs the directory.
-    pub(super) fn recycle(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalFault> {
+    pub(super) fn recycle(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalError> {
         let path = self.directory.join(name);
         let right_size = file.size().is_ok_and(|size| size == self.options.segment_bytes);
         if !right_size || self.count() >= self.options.spares_max {
-            return self.disk.remove(&path).map_err(WalFault::disk(name, "removing"));
+            return self.disk.remove(&path).map_err(WalError::disk(name, "removing"));
         }
         let spare = Spare { name: self.new_name(), file, space: Space::Written };
         let renamed = self.disk.rename(&path, &self.directory.join(&spare.name));
-        renamed.map_err(WalFault::disk(name, "renaming"))?;
+        renamed.map_err(WalError::disk(name, "renaming"))?;
         self.put(spare);
         Ok(())
     }
@@ -138,10 +138,10 @@ impl Spares {
         name
     }
 
-    fn make(&self, space: Space) -> Result<Spare, WalFault> {
+    fn create(&self, space: Space) -> Result<Spare, WalError> {
         let name = self.new_name();
         let path = self.directory.join(&name);
-        let made = self.disk.create(&path).and_then(|file| {
+        let created = self.disk.create(&path).and_then(|file| {
             file.allocate(self.options.segment_bytes)?;
             if space == Space::Written {
                 self.write_zeros(file.as_ref())?;
@@ -149,26 +149,26 @@ impl Spares {
             file.sync()?;
             Ok(file)
         });
-        made.map(|file| Spare { name: name.clone(), file, space }).map_err(|source| {
+        created.map(|file| Spare { name: name.clone(), file, space }).map_err(|source| {
             // Half a file is of no use; if it cannot be removed either, the next opening does it.
             let _ = self.disk.remove(&path);
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                return WalFault::Full { bytes: self.options.segment_bytes, source };
+                return WalError::Full { bytes: self.options.segment_bytes, source };
             }
-            WalFault::Disk { file: name, doing: "making", source }
+            WalError::Disk { file: name, operation: "making", source }
         })
     }
 
     /// Without haste, as long as there is another file in reserve.
     fn write_zeros(&self, file: &dyn File) -> io::Result<()> {
-        let (zeros, size) = (Blocks::zeroed(PIECE_BYTES), self.options.segment_bytes);
+        let (zeros, size) = (Blocks::zeroed(WRITE_CHUNK_BYTES), self.options.segment_bytes);
         let mut offset = 0;
         while offset < size {
-            let rest = usize::try_from(size - offset).unwrap_or(usize::MAX);
-            let piece = &zeros.as_slice()[..zeros.len().min(rest)];
-            let write = || file.write_durable_at(piece, offset);
+            let remaining = usize::try_from(size - offset).unwrap_or(usize::MAX);
+            let chunk = &zeros.as_slice()[..zeros.len().min(remaining)];
+            let write = || file.write_durable_at(chunk, offset);
             if self.count() > 0 { write_with_pauses(write) } else { write() }?;
-            offset += piece.len() as u64;
+            offset += chunk.len() as u64;
         }
         Ok(())
     }

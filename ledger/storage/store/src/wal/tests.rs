@@ -1,7 +1,7 @@
 //! Tests of the log as a whole. `crash` breaks the disk under it, `damage` its bytes.
 
 mod crash;
-mod damage;
+mod corruption;
 
 use super::*;
 use crate::disk::{Disk, MemoryDisk, RealDisk};
@@ -24,7 +24,7 @@ fn small() -> WalOptions {
 
 /// A frame as a test remembers it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Seen {
+enum RecordedFrame {
     Entry { group: u32, index: u64, term: u64, body: Vec<u8> },
     Keep { group: u32, name: u16, body: Vec<u8> },
     Truncate { group: u32, from: u64 },
@@ -32,28 +32,28 @@ enum Seen {
     Forget { group: u32 },
 }
 
-impl Seen {
-    fn of(found: &FoundFrame<'_>) -> Self {
+impl RecordedFrame {
+    fn of(found: &RecoveredFrame<'_>) -> Self {
         match *found {
-            FoundFrame::Entry(Entry { group, index, term, kind, stamp, body }) => {
+            RecoveredFrame::Entry(Entry { group, index, term, kind, timestamp, body }) => {
                 assert_eq!(
-                    (u64::from(kind), stamp.get()),
+                    (u64::from(kind), timestamp.get()),
                     (term % 7, index.get() * 10),
                     "all fields come back"
                 );
                 assert_eq!(body.as_ptr().addr() % 64, 0, "bodies are aligned");
                 Self::Entry { group: group.get(), index: index.get(), term, body: body.to_owned() }
             }
-            FoundFrame::Control(Control::Keep { group, name, body }) => {
+            RecoveredFrame::Control(Control::Keep { group, name, body }) => {
                 Self::Keep { group: group.get(), name, body: body.to_owned() }
             }
-            FoundFrame::Control(Control::Truncate { group, from }) => {
+            RecoveredFrame::Control(Control::Truncate { group, from }) => {
                 Self::Truncate { group: group.get(), from: from.get() }
             }
-            FoundFrame::Control(Control::Purge { group, up_to, term }) => {
+            RecoveredFrame::Control(Control::Purge { group, up_to, term }) => {
                 Self::Purge { group: group.get(), up_to: up_to.get(), term }
             }
-            FoundFrame::Control(Control::Forget { group }) => Self::Forget { group: group.get() },
+            RecoveredFrame::Control(Control::Forget { group }) => Self::Forget { group: group.get() },
         }
     }
 }
@@ -62,49 +62,49 @@ impl Seen {
 struct Opened {
     wal: Wal,
     recovery: Recovery,
-    seen: Vec<(Position, Seen)>,
+    frames: Vec<(Position, RecordedFrame)>,
 }
 
 impl Opened {
     /// The indexes of the entries shown.
     fn indexes(&self) -> Vec<u64> {
-        let index = |(_, seen): &(Position, Seen)| match seen {
-            Seen::Entry { index, .. } => Some(*index),
-            Seen::Keep { .. } | Seen::Truncate { .. } | Seen::Purge { .. } | Seen::Forget { .. } => None,
+        let index = |(_, frames): &(Position, RecordedFrame)| match frames {
+            RecordedFrame::Entry { index, .. } => Some(*index),
+            RecordedFrame::Keep { .. } | RecordedFrame::Truncate { .. } | RecordedFrame::Purge { .. } | RecordedFrame::Forget { .. } => None,
         };
-        self.seen.iter().filter_map(index).collect()
+        self.frames.iter().filter_map(index).collect()
     }
 }
 
-fn open_from(disk: &dyn Fn() -> Arc<dyn Disk>, options: &WalOptions, from: u64) -> Result<Opened, WalFault> {
+fn open_from(disk: &dyn Fn() -> Arc<dyn Disk>, options: &WalOptions, from: u64) -> Result<Opened, WalError> {
     let mut seen = Vec::new();
-    let mut visit = |position, found: FoundFrame<'_>| {
-        seen.push((position, Seen::of(&found)));
+    let mut visit = |position, found: RecoveredFrame<'_>| {
+        seen.push((position, RecordedFrame::of(&found)));
         Ok(())
     };
     let from = SegmentNumber::new(from);
     let (wal, recovery) = Wal::open(disk(), Path::new(DIRECTORY), options, from, &mut visit)?;
-    Ok(Opened { wal, recovery, seen })
+    Ok(Opened { wal, recovery, frames: seen })
 }
 
-fn open(disk: &MemoryDisk) -> Result<Opened, WalFault> {
+fn open(disk: &MemoryDisk) -> Result<Opened, WalError> {
     open_from(&|| Arc::new(disk.clone()), &small(), 1)
 }
 
 fn entry(index: u64, body: &[u8]) -> Entry<'_> {
     let term = index / 3;
     let kind = u16::try_from(term % 7).unwrap();
-    Entry { group: GROUP, index: LogIndex::new(index), term, kind, stamp: Stamp::new(index * 10), body }
+    Entry { group: GROUP, index: LogIndex::new(index), term, kind, timestamp: Timestamp::new(index * 10), body }
 }
 
 /// The body that belongs to an index, of a length that depends on it.
 fn body_of(index: u64) -> Vec<u8> {
     let length = usize::try_from(index * 997 % 5000).unwrap();
-    (0..length).map(|at| u8::try_from((at as u64 + index) % 251).unwrap()).collect()
+    (0..length).map(|offset| u8::try_from((offset as u64 + index) % 251).unwrap()).collect()
 }
 
 /// Appends and commits entries, `per_commit` at a time.
-fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Result<Vec<Position>, WalFault> {
+fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Result<Vec<Position>, WalError> {
     let mut positions = Vec::new();
     for index in indexes {
         positions.push(wal.append(&entry(index, &body_of(index)))?);
@@ -116,30 +116,30 @@ fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Resu
     Ok(positions)
 }
 
-fn expect(indexes: core::ops::Range<u64>) -> Vec<Seen> {
+fn expect(indexes: core::ops::Range<u64>) -> Vec<RecordedFrame> {
     indexes
-        .map(|index| Seen::Entry { group: GROUP.get(), index, term: index / 3, body: body_of(index) })
+        .map(|index| RecordedFrame::Entry { group: GROUP.get(), index, term: index / 3, body: body_of(index) })
         .collect()
 }
 
-fn seen_only(opened: &Opened) -> Vec<Seen> {
-    opened.seen.iter().map(|(_, seen)| seen.clone()).collect()
+fn frames_only(opened: &Opened) -> Vec<RecordedFrame> {
+    opened.frames.iter().map(|(_, seen)| seen.clone()).collect()
 }
 
 #[test]
-fn what_was_committed_comes_back_in_order() {
+fn committed_entries_are_recovered_in_order() {
     for per_commit in [1, 4, 1000] {
         let disk = MemoryDisk::new();
         let mut first = open(&disk).unwrap();
-        assert!(first.recovery.created && first.seen.is_empty());
+        assert!(first.recovery.created && first.frames.is_empty());
         let positions = write(&mut first.wal, 0..60, per_commit).unwrap();
         assert!(first.wal.segment() > SegmentNumber::new(3), "several segments are filled");
         drop(first);
         disk.crash(1);
 
         let second = open(&disk).unwrap();
-        assert_eq!(seen_only(&second), expect(0..60));
-        assert_eq!(second.seen.iter().map(|(position, _)| *position).collect::<Vec<_>>(), positions);
+        assert_eq!(frames_only(&second), expect(0..60));
+        assert_eq!(second.frames.iter().map(|(position, _)| *position).collect::<Vec<_>>(), positions);
         assert_eq!(
             (second.recovery.frames, second.recovery.torn, second.recovery.created),
             (60, None, false)
@@ -148,22 +148,22 @@ fn what_was_committed_comes_back_in_order() {
 }
 
 #[test]
-fn many_lives_make_one_log() {
+fn log_is_continuous_across_restarts() {
     let disk = MemoryDisk::new();
-    for life in 0..20 {
+    for epoch in 0..20 {
         let mut opened = open(&disk).unwrap();
-        assert_eq!(seen_only(&opened), expect(0..life * 3));
-        write(&mut opened.wal, life * 3..life * 3 + 3, 2).unwrap();
-        if life % 2 == 0 {
+        assert_eq!(frames_only(&opened), expect(0..epoch * 3));
+        write(&mut opened.wal, epoch * 3..epoch * 3 + 3, 2).unwrap();
+        if epoch % 2 == 0 {
             opened.wal.settle().unwrap();
             opened.wal.settle().unwrap();
         }
-        disk.crash(life);
+        disk.crash(epoch);
     }
 }
 
 #[test]
-fn a_real_disk_keeps_it_too() {
+fn entries_persist_on_a_real_disk() {
     let directory = tempfile::tempdir().unwrap();
     let real = || -> Arc<dyn Disk> { Arc::new(RealDisk::open(directory.path()).unwrap()) };
     let mut opened = open_from(&real, &small(), 1).unwrap();
@@ -176,46 +176,46 @@ fn a_real_disk_keeps_it_too() {
         assert_eq!(stored.body(), body_of(index as u64));
     }
     drop((opened, reader));
-    let again = open_from(&real, &small(), 1).unwrap();
-    assert_eq!(seen_only(&again), expect(0..50));
+    let reopened = open_from(&real, &small(), 1).unwrap();
+    assert_eq!(frames_only(&reopened), expect(0..50));
 }
 
 #[test]
-fn nothing_staged_is_seen_before_a_commit() {
+fn staged_entries_are_not_recovered() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     opened.wal.append(&entry(0, b"staged")).unwrap();
     assert!(opened.wal.staged_bytes() > 0);
     disk.crash(0);
-    assert!(open(&disk).unwrap().seen.is_empty());
+    assert!(open(&disk).unwrap().frames.is_empty());
 }
 
 #[test]
-fn limits_are_refused_and_harm_nothing() {
+fn exceeding_limits_is_rejected_without_side_effects() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
-    let fault = opened.wal.append(&entry(0, &vec![0; 40_000])).unwrap_err();
-    assert!(matches!(fault, WalFault::TooLarge { bytes: 40_000, .. }), "{fault}");
+    let error = opened.wal.append(&entry(0, &vec![0; 40_000])).unwrap_err();
+    assert!(matches!(error, WalError::TooLarge { bytes: 40_000, .. }), "{error}");
     let blob = Control::Keep { group: GROUP, name: 1, body: &[0; KEEP_BYTES_MAX + 1] };
-    assert!(matches!(opened.wal.append_control(&blob).unwrap_err(), WalFault::TooLarge { .. }));
+    assert!(matches!(opened.wal.append_control(&blob).unwrap_err(), WalError::TooLarge { .. }));
     write(&mut opened.wal, 0..3, 1).unwrap();
 
-    let wide = WalOptions { segment_bytes: 4 << 20, ..WalOptions::new(1) };
+    let large = WalOptions { segment_bytes: 4 << 20, ..WalOptions::new(1) };
     let other = MemoryDisk::new();
-    let mut opened = open_from(&|| Arc::new(other.clone()), &wide, 1).unwrap();
+    let mut opened = open_from(&|| Arc::new(other.clone()), &large, 1).unwrap();
     opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX])).unwrap();
-    let fault = opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX + 1])).unwrap_err();
-    assert_eq!(fault.to_string(), "a body of 1114113 bytes is beyond the limit of 1114112: split the batch");
+    let error = opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX + 1])).unwrap_err();
+    assert_eq!(error.to_string(), "a body of 1114113 bytes is beyond the limit of 1114112: split the batch");
 
     for segment_bytes in [0, 4096, 100_000, 2 << 30] {
         let options = WalOptions { segment_bytes, ..small() };
-        let fault = open_from(&|| Arc::new(MemoryDisk::new()), &options, 1).err().unwrap();
-        assert!(matches!(fault, WalFault::Options { .. }), "{fault}");
+        let error = open_from(&|| Arc::new(MemoryDisk::new()), &options, 1).err().unwrap();
+        assert!(matches!(error, WalError::InvalidOptions { .. }), "{error}");
     }
 }
 
 #[test]
-fn released_segments_live_again_and_their_past_stays_dead() {
+fn recycled_segments_do_not_resurrect_old_entries() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     let mut oldest = 0;
@@ -227,7 +227,7 @@ fn released_segments_live_again_and_their_past_stays_dead() {
         for (position, index) in positions.iter().zip(round * 10..) {
             let read = reader.read(*position);
             if position.segment < segment {
-                assert!(matches!(read, Err(WalFault::Released { .. })));
+                assert!(matches!(read, Err(WalError::Released { .. })));
                 oldest = index + 1;
             } else {
                 assert_eq!(read.unwrap().body(), body_of(index));
@@ -236,7 +236,7 @@ fn released_segments_live_again_and_their_past_stays_dead() {
         if round % 4 == 3 {
             disk.crash(round);
             opened = open(&disk).unwrap();
-            assert_eq!(seen_only(&opened), expect(oldest..round * 10 + 10));
+            assert_eq!(frames_only(&opened), expect(oldest..round * 10 + 10));
         }
     }
     let files = disk.list(Path::new(DIRECTORY)).unwrap().len();
@@ -244,7 +244,7 @@ fn released_segments_live_again_and_their_past_stays_dead() {
 }
 
 #[test]
-fn opening_from_a_checkpoint_reads_nothing_before_and_keeps_it() {
+fn opening_from_a_checkpoint_skips_but_retains_older_segments() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     let positions = write(&mut opened.wal, 0..60, 4).unwrap();
@@ -252,21 +252,21 @@ fn opening_from_a_checkpoint_reads_nothing_before_and_keeps_it() {
     let first = positions.iter().position(|position| position.segment == from).unwrap() as u64;
     disk.crash(5);
     let opened = open_from(&|| Arc::new(disk.clone()), &small(), from.get()).unwrap();
-    assert_eq!(seen_only(&opened), expect(first..60));
+    assert_eq!(frames_only(&opened), expect(first..60));
     assert_eq!(opened.recovery.first, from);
     disk.crash(6);
     let mut opened = open(&disk).unwrap();
-    assert_eq!(seen_only(&opened), expect(0..60), "an older checkpoint finds all that it needs");
+    assert_eq!(frames_only(&opened), expect(0..60), "an older checkpoint finds all that it needs");
     opened.wal.release(from).unwrap();
     disk.crash(6);
-    assert_eq!(seen_only(&open(&disk).unwrap()), expect(first..60));
+    assert_eq!(frames_only(&open(&disk).unwrap()), expect(first..60));
     disk.crash(6);
     let too_far = open_from(&|| Arc::new(disk.clone()), &small(), 1000).err().unwrap();
-    assert!(matches!(too_far, WalFault::Missing { .. }), "{too_far}");
+    assert!(matches!(too_far, WalError::Missing { .. }), "{too_far}");
 }
 
 #[test]
-fn standing_controls_survive_the_release_of_their_segment() {
+fn persistent_controls_survive_segment_release() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     let (one, two) = (GroupId::new(1), GroupId::new(2));
@@ -284,8 +284,8 @@ fn standing_controls_survive_the_release_of_their_segment() {
         opened.wal.append_control(control).unwrap();
     }
     opened.wal.commit().unwrap();
-    assert_eq!(opened.wal.kept(one, 0), Some(b"vote".as_slice()));
-    assert_eq!(opened.wal.kept(two, 0), None);
+    assert_eq!(opened.wal.blob(one, 0), Some(b"vote".as_slice()));
+    assert_eq!(opened.wal.blob(two, 0), None);
     for round in 0..6 {
         write(&mut opened.wal, round * 20..round * 20 + 20, 3).unwrap();
         let segment = opened.wal.segment();
@@ -293,17 +293,17 @@ fn standing_controls_survive_the_release_of_their_segment() {
         disk.crash(round);
         opened = open(&disk).unwrap();
         let expected = [
-            Seen::Keep { group: 1, name: 0, body: b"vote".to_vec() },
-            Seen::Keep { group: 1, name: 1, body: b"committed".to_vec() },
-            Seen::Purge { group: 1, up_to: 5, term: 2 },
+            RecordedFrame::Keep { group: 1, name: 0, body: b"vote".to_vec() },
+            RecordedFrame::Keep { group: 1, name: 1, body: b"committed".to_vec() },
+            RecordedFrame::Purge { group: 1, up_to: 5, term: 2 },
         ];
-        assert_eq!(&seen_only(&opened)[..3], &expected);
-        assert_eq!(opened.wal.kept(one, 0), Some(b"vote".as_slice()));
+        assert_eq!(&frames_only(&opened)[..3], &expected);
+        assert_eq!(opened.wal.blob(one, 0), Some(b"vote".as_slice()));
     }
 }
 
 #[test]
-fn an_index_is_built_while_the_log_is_recovered() {
+fn index_is_built_during_recovery() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 1..31, 4).unwrap();
@@ -315,7 +315,7 @@ fn an_index_is_built_while_the_log_is_recovered() {
 
     let mut index = GroupIndex::new();
     let mut visit =
-        |position, found: FoundFrame<'_>| index.observe(position, &found).map_err(|fault| fault.to_string());
+        |position, found: RecoveredFrame<'_>| index.observe(position, &found).map_err(|error| error.to_string());
     let shared = Arc::new(disk.clone());
     let from = SegmentNumber::FIRST;
     let (wal, _) = Wal::open(shared, Path::new(DIRECTORY), &small(), from, &mut visit).unwrap();
@@ -324,22 +324,22 @@ fn an_index_is_built_while_the_log_is_recovered() {
     assert_eq!(index.get(GROUP, LogIndex::new(21)).unwrap().position, replaced);
     let reader = wal.reader();
     for value in 11..21 {
-        let placed = index.get(GROUP, LogIndex::new(value)).unwrap();
-        assert_eq!(reader.read(placed.position).unwrap().body(), body_of(value));
-        assert_eq!(placed.term, value / 3);
+        let location = index.get(GROUP, LogIndex::new(value)).unwrap();
+        assert_eq!(reader.read(location.position).unwrap().body(), body_of(value));
+        assert_eq!(location.term, value / 3);
     }
 }
 
 #[test]
-fn a_visitor_can_refuse() {
+fn visitor_can_reject_a_frame() {
     let disk = MemoryDisk::new();
     write(&mut open(&disk).unwrap().wal, 0..3, 1).unwrap();
     disk.crash(0);
-    let mut visit = |_, _: FoundFrame<'_>| Err("a gap".to_owned());
+    let mut visit = |_, _: RecoveredFrame<'_>| Err("a gap".to_owned());
     let shared = Arc::new(disk.clone());
-    let fault =
+    let error =
         Wal::open(shared, Path::new(DIRECTORY), &small(), SegmentNumber::FIRST, &mut visit).err().unwrap();
-    assert_eq!(fault.to_string(), "00000000000000000001.wal, frame at byte 4096: a gap");
+    assert_eq!(error.to_string(), "00000000000000000001.wal, frame at byte 4096: a gap");
     disk.crash(0);
     assert_eq!(open(&disk).unwrap().indexes(), [0, 1, 2]);
 }

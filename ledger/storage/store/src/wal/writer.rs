@@ -1,15 +1,15 @@
 //! Writing: frames are staged in one aligned buffer, a commit writes it and waits until it is durable.
 
-use super::frame::{Class, FRAME_BYTES_MAX, HEADER_BYTES, Header, When, frame_bytes};
+use super::frame::{FrameType, FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, frame_bytes};
 use super::reader::Segments;
-use super::recovery::{Visit, Walk};
-use super::segment::{self, FIRST_BATCH, Opening, name_of, number_of};
+use super::recovery::{FrameVisitor, SegmentScanner};
+use super::segment::{self, FIRST_BATCH, SegmentInfo, name_of, number_of};
 use super::spares::{Space, Spare};
 use super::{
-    BODY_BYTES_MAX, Control, Entry, FoundFrame, GroupId, KEEP_BYTES_MAX, LogIndex, Position, Recovery,
-    SegmentNumber, Spares, WalFault, WalOptions, WalReader,
+    BODY_BYTES_MAX, Control, Entry, RecoveredFrame, GroupId, KEEP_BYTES_MAX, LogIndex, Position, Recovery,
+    SegmentNumber, Spares, WalError, WalOptions, WalReader,
 };
-use crate::background::PIECE_BYTES;
+use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::{BLOCK_BYTES, Blocks, Disk, File};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,9 +23,9 @@ pub struct Wal {
     options: WalOptions,
     segments: Segments,
     spares: Arc<Spares>,
-    end: End,
+    end: WritePosition,
     staging: Staging,
-    standing: StandingControls,
+    persistent_controls: PersistentControls,
     /// Whether the last batch is known to be complete by something behind it.
     settled: bool,
     /// The fault after which nothing is certain any more.
@@ -33,7 +33,7 @@ pub struct Wal {
 }
 
 /// Where the log is written.
-struct End {
+struct WritePosition {
     segment: SegmentNumber,
     file: Arc<dyn File>,
     /// How far batches may reach.
@@ -43,34 +43,34 @@ struct End {
     /// Up to where the file's space was written before; behind it, it may only be reserved.
     written: u64,
     /// The life and batch of the frames being staged.
-    when: When,
+    when: WritePoint,
 }
 
-impl End {
+impl WritePosition {
     /// Where a log ends that has no segment: there is no room, so writing begins with a new one.
-    fn before_the_first(spares: &Spares) -> Result<Self, WalFault> {
+    fn before_first_segment(spares: &Spares) -> Result<Self, WalError> {
         let spare = spares.take()?;
         let file = Arc::clone(&spare.file);
         spares.put(spare);
         let segment = SegmentNumber::new(SegmentNumber::FIRST.get() - 1);
-        Ok(Self { segment, file, limit: 0, offset: 0, written: 0, when: When { life: 1, batch: 1 } })
+        Ok(Self { segment, file, limit: 0, offset: 0, written: 0, when: WritePoint { epoch: 1, batch: 1 } })
     }
 }
 
 /// Batches below this take fresh space along.
-const SMALL_BYTES: usize = 64 << 10;
+const SMALL_BATCH_BYTES: usize = 64 << 10;
 
-impl End {
+impl WritePosition {
     /// How many bytes of fresh space behind a batch are worth being written with it, as zeros. The file system notes each
     /// first write to reserved space by a write of its own, so small batches would pay for it one by one: 0.3 ms instead
     /// of 0.2 on the reference machine.
-    fn fresh_behind(&self, batch_bytes: usize) -> usize {
+    fn zero_fill_bytes(&self, batch_bytes: usize) -> usize {
         let end = self.offset + batch_bytes as u64;
-        if batch_bytes >= SMALL_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64) {
+        if batch_bytes >= SMALL_BATCH_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64) {
             return 0;
         }
-        let stretch_end = end.next_multiple_of(PIECE_BYTES as u64).min(self.limit);
-        usize::try_from(stretch_end.saturating_sub(end)).unwrap_or(0)
+        let range_end = end.next_multiple_of(WRITE_CHUNK_BYTES as u64).min(self.limit);
+        usize::try_from(range_end.saturating_sub(end)).unwrap_or(0)
     }
 }
 
@@ -84,23 +84,23 @@ struct Staging {
 
 /// What must outlive the segments it was written in.
 #[derive(Default)]
-struct StandingControls {
-    kept: BTreeMap<(GroupId, u16), Vec<u8>>,
+struct PersistentControls {
+    blobs: BTreeMap<(GroupId, u16), Vec<u8>>,
     purged: BTreeMap<GroupId, (LogIndex, u64)>,
 }
 
-impl StandingControls {
+impl PersistentControls {
     fn observe(&mut self, control: &Control<'_>) {
         match *control {
             Control::Keep { group, name, body } => {
-                self.kept.insert((group, name), body.to_owned());
+                self.blobs.insert((group, name), body.to_owned());
             }
             Control::Purge { group, up_to, term } => {
                 let purged = self.purged.entry(group).or_insert((up_to, term));
                 *purged = (*purged).max((up_to, term));
             }
             Control::Forget { group } => {
-                self.kept.retain(|(owner, _), _| *owner != group);
+                self.blobs.retain(|(owner, _), _| *owner != group);
                 self.purged.remove(&group);
             }
             Control::Truncate { .. } => {}
@@ -108,9 +108,9 @@ impl StandingControls {
     }
 
     fn controls(&self) -> impl Iterator<Item = Control<'_>> {
-        let kept = self.kept.iter().map(|(&(group, name), body)| Control::Keep { group, name, body });
+        let blobs = self.blobs.iter().map(|(&(group, name), body)| Control::Keep { group, name, body });
         let purged = self.purged.iter().map(|(&group, &(up_to, term))| Control::Purge { group, up_to, term });
-        kept.chain(purged)
+        blobs.chain(purged)
     }
 }
 
@@ -128,20 +128,20 @@ impl Wal {
         directory: &Path,
         options: &WalOptions,
         from: SegmentNumber,
-        visit: &mut dyn FnMut(Position, FoundFrame<'_>) -> Result<(), String>,
-    ) -> Result<(Self, Recovery), WalFault> {
+        visit: &mut dyn FnMut(Position, RecoveredFrame<'_>) -> Result<(), String>,
+    ) -> Result<(Self, Recovery), WalError> {
         segment::check(options)?;
-        let place = directory.display().to_string();
-        disk.create_dir(directory).map_err(WalFault::disk(&place, "creating"))?;
+        let directory_name = directory.display().to_string();
+        disk.create_dir(directory).map_err(WalError::disk(&directory_name, "creating"))?;
         let parent = directory.parent().unwrap_or(Path::new(""));
-        disk.sync_dir(parent).map_err(WalFault::disk(&place, "creating"))?;
-        let names = disk.list(directory).map_err(WalFault::disk(&place, "listing"))?;
+        disk.sync_dir(parent).map_err(WalError::disk(&directory_name, "creating"))?;
+        let names = disk.list(directory).map_err(WalError::disk(&directory_name, "listing"))?;
         let (covered, live) = split(&names, from)?;
 
-        let mut standing = StandingControls::default();
-        let mut observe = |position: Position, found: FoundFrame<'_>| {
-            if let FoundFrame::Control(control) = &found {
-                standing.observe(control);
+        let mut persistent_controls = PersistentControls::default();
+        let mut observe = |position: Position, found: RecoveredFrame<'_>| {
+            if let RecoveredFrame::Control(control) = &found {
+                persistent_controls.observe(control);
             }
             visit(position, found)
         };
@@ -150,14 +150,14 @@ impl Wal {
         let spares = Arc::new(Spares::open(&disk, directory, options, &names)?);
         for segment in covered {
             let name = name_of(segment);
-            let file = disk.open(&directory.join(&name)).map_err(WalFault::disk(&name, "opening"))?;
+            let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
             recovered.segments.insert(segment, file);
         }
-        disk.sync_dir(directory).map_err(WalFault::disk(&place, "syncing"))?;
+        disk.sync_dir(directory).map_err(WalError::disk(&directory_name, "syncing"))?;
 
-        let (end, inside) = match recovered.end {
-            Some((end, inside)) => (end, inside),
-            None => (End::before_the_first(spares.as_ref())?, false),
+        let (end, is_mid_batch) = match recovered.end {
+            Some((end, is_mid_batch)) => (end, is_mid_batch),
+            None => (WritePosition::before_first_segment(spares.as_ref())?, false),
         };
         let segment_bytes = usize::try_from(options.segment_bytes).unwrap_or(usize::MAX);
         let staging_bytes = options.staging_bytes.max(FRAME_BYTES_MAX).min(segment_bytes);
@@ -173,11 +173,11 @@ impl Wal {
                 used: 0,
                 last: None,
             },
-            standing,
+            persistent_controls,
             settled: true,
             poison: None,
         };
-        wal.begin_life(inside)?;
+        wal.begin_epoch(is_mid_batch)?;
         let mut recovery = recovered.recovery;
         recovery.last = wal.end.segment;
         recovery.first = live.first().copied().unwrap_or(wal.end.segment);
@@ -193,28 +193,28 @@ impl Wal {
         directory: &Path,
         options: &WalOptions,
         from: SegmentNumber,
-        visit: &mut dyn FnMut(FoundFrame<'_>) -> Result<bool, String>,
-    ) -> Result<(), WalFault> {
-        let place = directory.display().to_string();
-        let names = disk.list(directory).map_err(WalFault::disk(&place, "listing"))?;
+        visit: &mut dyn FnMut(RecoveredFrame<'_>) -> Result<bool, String>,
+    ) -> Result<(), WalError> {
+        let directory_name = directory.display().to_string();
+        let names = disk.list(directory).map_err(WalError::disk(&directory_name, "listing"))?;
         let (_covered, live) = split(&names, from)?;
-        let mut has_enough = false;
-        let mut until_enough = |_, found: FoundFrame<'_>| {
-            has_enough = !visit(found)?;
+        let mut is_done = false;
+        let mut visit_until_done = |_, found: RecoveredFrame<'_>| {
+            is_done = !visit(found)?;
             // Nothing behind it is looked at: it may be under way.
-            if has_enough { Err(String::new()) } else { Ok(()) }
+            if is_done { Err(String::new()) } else { Ok(()) }
         };
-        let read = read_all(disk, directory, options, &live, &mut until_enough);
-        if has_enough { Ok(()) } else { read }
+        let read = read_all(disk, directory, options, &live, &mut visit_until_done);
+        if is_done { Ok(()) } else { read }
     }
 
     /// Marks where this life begins, so that nothing an earlier one left behind can be taken for part of it. Where it
     /// left half a batch (`inside`), the good half shares a block with the place to go on: that is a new segment.
-    fn begin_life(&mut self, inside: bool) -> Result<(), WalFault> {
-        if !inside && self.room() >= BLOCK_BYTES as u64 {
-            self.stage(Header::mark(Class::Start), &[]);
+    fn begin_epoch(&mut self, is_mid_batch: bool) -> Result<(), WalError> {
+        if !is_mid_batch && self.remaining_bytes() >= BLOCK_BYTES as u64 {
+            self.stage(Header::mark(FrameType::Start), &[]);
             let written = self.write_staged();
-            return self.guard(written);
+            return self.poison_on_error(written);
         }
         self.rotate()
     }
@@ -224,7 +224,7 @@ impl Wal {
     ///
     /// # Errors
     /// `TooLarge` and `Full` leave the log as it was; any other fault stops it.
-    pub fn append(&mut self, entry: &Entry<'_>) -> Result<Position, WalFault> {
+    pub fn append(&mut self, entry: &Entry<'_>) -> Result<Position, WalError> {
         self.append_frame(Header::entry(entry), entry.body, BODY_BYTES_MAX)
     }
 
@@ -232,36 +232,36 @@ impl Wal {
     ///
     /// # Errors
     /// As [`Self::append`].
-    pub fn append_control(&mut self, control: &Control<'_>) -> Result<Position, WalFault> {
+    pub fn append_control(&mut self, control: &Control<'_>) -> Result<Position, WalError> {
         let body = match *control {
             Control::Keep { body, .. } => body,
             Control::Truncate { .. } | Control::Purge { .. } | Control::Forget { .. } => &[],
         };
         let position = self.append_frame(Header::control(control), body, KEEP_BYTES_MAX)?;
-        self.standing.observe(control);
+        self.persistent_controls.observe(control);
         Ok(position)
     }
 
-    fn append_frame(&mut self, header: Header, body: &[u8], limit: usize) -> Result<Position, WalFault> {
+    fn append_frame(&mut self, header: Header, body: &[u8], limit: usize) -> Result<Position, WalError> {
         self.check()?;
         let bytes = body.len();
-        let segment_room = self.options.segment_bytes - FIRST_BATCH;
-        let limit = limit.min(usize::try_from(segment_room).unwrap_or(usize::MAX) - HEADER_BYTES);
+        let segment_capacity = self.options.segment_bytes - FIRST_BATCH;
+        let limit = limit.min(usize::try_from(segment_capacity).unwrap_or(usize::MAX) - HEADER_BYTES);
         if bytes > limit {
-            return Err(WalFault::TooLarge { bytes, limit });
+            return Err(WalError::TooLarge { bytes, limit });
         }
         let frame = frame_bytes(bytes);
         let staged_max = self.options.staging_bytes.min(self.staging.blocks.len());
         if self.staging.used > 0 && self.staging.used + frame > staged_max {
             self.commit()?;
         }
-        if padded(self.staging.used + frame) > self.room() {
+        if padded(self.staging.used + frame) > self.remaining_bytes() {
             self.commit()?;
             self.rotate()?;
         }
-        if padded(frame) > self.room() {
-            let limit = usize::try_from(self.room()).unwrap_or(usize::MAX).saturating_sub(HEADER_BYTES);
-            return Err(WalFault::TooLarge { bytes, limit });
+        if padded(frame) > self.remaining_bytes() {
+            let limit = usize::try_from(self.remaining_bytes()).unwrap_or(usize::MAX).saturating_sub(HEADER_BYTES);
+            return Err(WalError::TooLarge { bytes, limit });
         }
         Ok(self.stage(header, body))
     }
@@ -270,14 +270,14 @@ impl Wal {
     ///
     /// # Errors
     /// Any fault stops the log: whether the batch is durable is unknown.
-    pub fn commit(&mut self) -> Result<(), WalFault> {
+    pub fn commit(&mut self) -> Result<(), WalError> {
         self.check()?;
         if self.staging.used == 0 {
             return Ok(());
         }
         let written = self.write_staged();
         self.settled = false;
-        self.guard(written)
+        self.poison_on_error(written)
     }
 
     /// Commits, and then proves that the last batch was complete by writing something behind it: from then on a bit
@@ -286,15 +286,15 @@ impl Wal {
     ///
     /// # Errors
     /// As [`Self::commit`].
-    pub fn settle(&mut self) -> Result<(), WalFault> {
+    pub fn settle(&mut self) -> Result<(), WalError> {
         self.commit()?;
         // A segment without room for one more block is settled by the next one.
-        if self.settled || self.room() < BLOCK_BYTES as u64 {
+        if self.settled || self.remaining_bytes() < BLOCK_BYTES as u64 {
             return Ok(());
         }
-        self.stage(Header::mark(Class::Settled), &[]);
+        self.stage(Header::mark(FrameType::Settled), &[]);
         let written = self.write_staged();
-        self.guard(written)?;
+        self.poison_on_error(written)?;
         self.settled = true;
         Ok(())
     }
@@ -310,8 +310,8 @@ impl Wal {
     }
 
     /// The last blob of that name of a group, if one stands.
-    pub fn kept(&self, group: GroupId, name: u16) -> Option<&[u8]> {
-        self.standing.kept.get(&(group, name)).map(Vec::as_slice)
+    pub fn blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
+        self.persistent_controls.blobs.get(&(group, name)).map(Vec::as_slice)
     }
 
     /// The reserve of empty segments, to be filled from another thread.
@@ -328,13 +328,13 @@ impl Wal {
     ///
     /// # Errors
     /// Any fault stops the log.
-    pub fn release(&mut self, before: SegmentNumber) -> Result<(), WalFault> {
+    pub fn release(&mut self, before: SegmentNumber) -> Result<(), WalError> {
         self.check()?;
         let released = self.release_files(before.min(self.end.segment));
-        self.guard(released)
+        self.poison_on_error(released)
     }
 
-    fn release_files(&self, before: SegmentNumber) -> Result<(), WalFault> {
+    fn release_files(&self, before: SegmentNumber) -> Result<(), WalError> {
         let mut any = false;
         while let Some((segment, file)) = self.segments.pop_below(before) {
             self.spares.recycle(&name_of(segment), file)?;
@@ -346,27 +346,27 @@ impl Wal {
         Ok(())
     }
 
-    fn sync_directory(&self) -> Result<(), WalFault> {
+    fn sync_directory(&self) -> Result<(), WalError> {
         let name = self.directory.display().to_string();
-        self.disk.sync_dir(&self.directory).map_err(WalFault::disk(&name, "syncing"))
+        self.disk.sync_dir(&self.directory).map_err(WalError::disk(&name, "syncing"))
     }
 
-    fn check(&self) -> Result<(), WalFault> {
+    fn check(&self) -> Result<(), WalError> {
         match &self.poison {
-            Some(because) => Err(WalFault::Poisoned { because: because.clone() }),
+            Some(cause) => Err(WalError::Poisoned { cause: cause.clone() }),
             None => Ok(()),
         }
     }
 
-    fn guard<T>(&mut self, done: Result<T, WalFault>) -> Result<T, WalFault> {
-        if let Err(fault) = &done {
-            self.poison = Some(fault.to_string());
+    fn poison_on_error<T>(&mut self, result: Result<T, WalError>) -> Result<T, WalError> {
+        if let Err(error) = &result {
+            self.poison = Some(error.to_string());
         }
-        done
+        result
     }
 
     /// How many bytes the segment has left for the batch being staged.
-    fn room(&self) -> u64 {
+    fn remaining_bytes(&self) -> u64 {
         self.end.limit.saturating_sub(self.end.offset)
     }
 
@@ -381,7 +381,7 @@ impl Wal {
         bytes[body_start..body_end].copy_from_slice(body);
         bytes[body_end..end].fill(0);
         // Over the copy: what is checked is what is written.
-        header.place(self.end.segment, self.end.when, &bytes[body_start..body_end]);
+        header.set_location(self.end.segment, self.end.when, &bytes[body_start..body_end]);
         header.seal(self.options.identity);
         bytes[start..body_start].copy_from_slice(header.as_bytes());
         self.staging.last = Some((start, header));
@@ -389,47 +389,47 @@ impl Wal {
         header.position(self.end.offset + start as u64)
     }
 
-    fn write_staged(&mut self) -> Result<(), WalFault> {
+    fn write_staged(&mut self) -> Result<(), WalError> {
         let Staging { blocks, used, last } = &mut self.staging;
         let Some((start, mut header)) = last.take() else { return Ok(()) };
         let bytes = blocks.as_mut_slice();
         header.mark_last();
         header.seal(self.options.identity);
         bytes[start..start + HEADER_BYTES].copy_from_slice(header.as_bytes());
-        let whole = used.next_multiple_of(BLOCK_BYTES);
-        let taken_along = self.end.fresh_behind(whole).min(bytes.len() - whole);
-        bytes[*used..whole + taken_along].fill(0);
+        let padded_bytes = used.next_multiple_of(BLOCK_BYTES);
+        let zero_filled = self.end.zero_fill_bytes(padded_bytes).min(bytes.len() - padded_bytes);
+        bytes[*used..padded_bytes + zero_filled].fill(0);
 
-        let written = self.end.file.write_durable_at(&bytes[..whole + taken_along], self.end.offset);
-        written.map_err(WalFault::disk(&name_of(self.end.segment), "writing"))?;
-        self.end.written = self.end.written.max(self.end.offset + (whole + taken_along) as u64);
-        self.end.offset += whole as u64;
+        let written = self.end.file.write_durable_at(&bytes[..padded_bytes + zero_filled], self.end.offset);
+        written.map_err(WalError::disk(&name_of(self.end.segment), "writing"))?;
+        self.end.written = self.end.written.max(self.end.offset + (padded_bytes + zero_filled) as u64);
+        self.end.offset += padded_bytes as u64;
         self.end.when.batch += 1;
         *used = 0;
         Ok(())
     }
 
     /// Goes on in a new segment. Nothing is staged.
-    fn rotate(&mut self) -> Result<(), WalFault> {
+    fn rotate(&mut self) -> Result<(), WalError> {
         assert!(self.staging.used == 0, "a batch lies in one segment");
         let spare = self.spares.take()?;
         let rotated = self.rotate_into(spare);
-        self.guard(rotated)
+        self.poison_on_error(rotated)
     }
 
     /// The new file takes its place by its name, after its header and the standing controls are durable in it.
-    fn rotate_into(&mut self, spare: Spare) -> Result<(), WalFault> {
+    fn rotate_into(&mut self, spare: Spare) -> Result<(), WalError> {
         let segment = self.end.segment.next();
         let name = name_of(segment);
         let (limit, when) = (self.options.segment_bytes, self.end.when);
-        let opening = Opening { segment, bytes: limit, previous_end: self.end.offset, when };
-        let block = opening.encode(self.options.identity);
-        spare.file.write_durable_at(block.as_slice(), 0).map_err(WalFault::disk(&name, "writing"))?;
+        let info = SegmentInfo { segment, bytes: limit, previous_end: self.end.offset, when };
+        let block = info.encode(self.options.identity);
+        spare.file.write_durable_at(block.as_slice(), 0).map_err(WalError::disk(&name, "writing"))?;
         let written = if spare.space == Space::Written { limit } else { FIRST_BATCH };
-        self.end = End { segment, file: Arc::clone(&spare.file), limit, offset: FIRST_BATCH, written, when };
-        self.restate()?;
+        self.end = WritePosition { segment, file: Arc::clone(&spare.file), limit, offset: FIRST_BATCH, written, when };
+        self.rewrite_controls()?;
         let renamed = self.disk.rename(&self.directory.join(&spare.name), &self.directory.join(&name));
-        renamed.map_err(WalFault::disk(&name, "naming"))?;
+        renamed.map_err(WalError::disk(&name, "naming"))?;
         self.sync_directory()?;
         self.segments.insert(segment, spare.file);
         self.settled = true;
@@ -437,9 +437,9 @@ impl Wal {
     }
 
     /// Writes the standing controls into the segment, so that older segments can go.
-    fn restate(&mut self) -> Result<(), WalFault> {
-        let standing = core::mem::take(&mut self.standing);
-        for control in standing.controls() {
+    fn rewrite_controls(&mut self) -> Result<(), WalError> {
+        let persistent_controls = core::mem::take(&mut self.persistent_controls);
+        for control in persistent_controls.controls() {
             let body = match control {
                 Control::Keep { body, .. } => body,
                 Control::Truncate { .. } | Control::Purge { .. } | Control::Forget { .. } => &[],
@@ -448,14 +448,14 @@ impl Wal {
             if self.staging.used + frame > self.staging.blocks.len() {
                 self.write_staged()?;
             }
-            if padded(self.staging.used + frame) > self.room() {
-                return Err(WalFault::Options {
+            if padded(self.staging.used + frame) > self.remaining_bytes() {
+                return Err(WalError::InvalidOptions {
                     rule: "a segment has room for the standing controls of all groups",
                 });
             }
             self.stage(Header::control(&control), body);
         }
-        self.standing = standing;
+        self.persistent_controls = persistent_controls;
         self.write_staged()
     }
 }
@@ -469,10 +469,10 @@ fn padded(bytes: usize) -> u64 {
 fn split(
     names: &[String],
     from: SegmentNumber,
-) -> Result<(Vec<SegmentNumber>, Vec<SegmentNumber>), WalFault> {
+) -> Result<(Vec<SegmentNumber>, Vec<SegmentNumber>), WalError> {
     let segments = names.iter().filter_map(|name| number_of(name));
     let (covered, live): (Vec<_>, Vec<_>) = segments.partition(|segment| *segment < from);
-    let missing = |segment| WalFault::Missing { file: name_of(segment) };
+    let missing = |segment| WalError::Missing { file: name_of(segment) };
     let first = live.first().copied();
     if from > SegmentNumber::FIRST && first != Some(from) {
         return Err(missing(from));
@@ -488,7 +488,7 @@ fn split(
 struct Recovered {
     segments: Segments,
     /// Where writing goes on, in a new life, and whether that is inside a batch that was torn.
-    end: Option<(End, bool)>,
+    end: Option<(WritePosition, bool)>,
     recovery: Recovery,
 }
 
@@ -498,23 +498,23 @@ fn recover(
     directory: &Path,
     options: &WalOptions,
     live: &[SegmentNumber],
-    visit: &mut Visit<'_>,
-) -> Result<Recovered, WalFault> {
+    visit: &mut FrameVisitor<'_>,
+) -> Result<Recovered, WalError> {
     let (first, last) = (SegmentNumber::FIRST, SegmentNumber::FIRST);
     let recovery = Recovery { first, last, frames: 0, bytes: 0, torn: None, created: live.is_empty() };
     let mut recovered = Recovered { segments: Segments::default(), end: None, recovery };
-    let mut before: Option<Piece> = None;
+    let mut previous: Option<SegmentFile> = None;
     for &segment in live {
         let name = name_of(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalFault::disk(&name, "opening"))?;
+        let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
         recovered.segments.insert(segment, Arc::clone(&file));
-        let opening = Opening::read(file.as_ref(), segment, options.identity)?;
-        if let Some(piece) = before.replace(Piece { name, file, opening }) {
-            piece.read_before(&opening, options.identity, &mut recovered.recovery, visit)?;
+        let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
+        if let Some(segment_file) = previous.replace(SegmentFile { name, file, info }) {
+            segment_file.read_before(&info, options.identity, &mut recovered.recovery, visit)?;
         }
     }
-    if let Some(piece) = before {
-        recovered.end = Some(piece.read_last(options.identity, &mut recovered.recovery, visit)?);
+    if let Some(segment_file) = previous {
+        recovered.end = Some(segment_file.read_last(options.identity, &mut recovered.recovery, visit)?);
     }
     Ok(recovered)
 }
@@ -525,21 +525,21 @@ fn read_all(
     directory: &Path,
     options: &WalOptions,
     live: &[SegmentNumber],
-    visit: &mut Visit<'_>,
-) -> Result<(), WalFault> {
+    visit: &mut FrameVisitor<'_>,
+) -> Result<(), WalError> {
     let open = |segment: SegmentNumber| {
         let name = name_of(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalFault::disk(&name, "opening"))?;
-        let opening = Opening::read(file.as_ref(), segment, options.identity)?;
-        Ok::<_, WalFault>(Piece { name, file, opening })
+        let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
+        let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
+        Ok::<_, WalError>(SegmentFile { name, file, info })
     };
-    for (place, &segment) in live.iter().enumerate() {
-        let Piece { name, file, opening } = open(segment)?;
-        let mut walk = Walk::open(file.as_ref(), &name, opening, options.identity)?;
-        match live.get(place + 1) {
-            Some(&next) => walk.run_to(open(next)?.opening.previous_end, visit)?,
+    for (index, &segment) in live.iter().enumerate() {
+        let SegmentFile { name, file, info } = open(segment)?;
+        let mut scanner = SegmentScanner::open(file.as_ref(), &name, info, options.identity)?;
+        match live.get(index + 1) {
+            Some(&next) => scanner.scan_to(open(next)?.info.previous_end, visit)?,
             None => {
-                let _torn = walk.run_to_tail(visit)?;
+                let _torn = scanner.scan_to_tail(visit)?;
             }
         }
     }
@@ -547,27 +547,27 @@ fn read_all(
 }
 
 /// A segment to be read.
-struct Piece {
+struct SegmentFile {
     name: String,
     file: Arc<dyn File>,
-    opening: Opening,
+    info: SegmentInfo,
 }
 
-impl Piece {
+impl SegmentFile {
     /// Reads it up to where `next` says that it ends.
     fn read_before(
         &self,
-        next: &Opening,
+        next: &SegmentInfo,
         identity: u64,
         recovery: &mut Recovery,
-        visit: &mut Visit<'_>,
-    ) -> Result<(), WalFault> {
-        let mut walk = Walk::open(self.file.as_ref(), &self.name, self.opening, identity)?;
-        walk.run_to(next.previous_end, visit)?;
-        walk.count(recovery);
-        if next.when.batch != walk.when.batch + 1 || next.when.life < walk.when.life {
-            let what = "the segment does not continue the one before it";
-            return Err(WalFault::Damaged { file: name_of(next.segment), offset: 0, what });
+        visit: &mut FrameVisitor<'_>,
+    ) -> Result<(), WalError> {
+        let mut scanner = SegmentScanner::open(self.file.as_ref(), &self.name, self.info, identity)?;
+        scanner.scan_to(next.previous_end, visit)?;
+        scanner.add_totals_to(recovery);
+        if next.when.batch != scanner.when.batch + 1 || next.when.epoch < scanner.when.epoch {
+            let reason = "the segment does not continue the one before it";
+            return Err(WalError::Corrupt { file: name_of(next.segment), offset: 0, reason });
         }
         Ok(())
     }
@@ -575,14 +575,14 @@ impl Piece {
     /// Writes the last batch again where it lies. It may be in the page cache only: the process was killed before its
     /// sync, or the sync failed, after which a later one does not save what the kernel has given up. All batches
     /// before it were durable before it was begun.
-    fn write_again(&self, from: u64, to: u64) -> Result<(), WalFault> {
+    fn rewrite_last_batch(&self, from: u64, to: u64) -> Result<(), WalError> {
         let bytes = to.next_multiple_of(BLOCK_BYTES as u64) - from;
         let mut batch = Blocks::zeroed(usize::try_from(bytes).unwrap_or(usize::MAX));
         if bytes == 0 {
-            return self.file.sync().map_err(WalFault::disk(&self.name, "syncing"));
+            return self.file.sync().map_err(WalError::disk(&self.name, "syncing"));
         }
-        self.file.read_at(batch.as_mut_slice(), from).map_err(WalFault::disk(&self.name, "reading"))?;
-        self.file.write_durable_at(batch.as_slice(), from).map_err(WalFault::disk(&self.name, "writing"))
+        self.file.read_at(batch.as_mut_slice(), from).map_err(WalError::disk(&self.name, "reading"))?;
+        self.file.write_durable_at(batch.as_slice(), from).map_err(WalError::disk(&self.name, "writing"))
     }
 
     /// Reads the last one up to its tail.
@@ -590,16 +590,16 @@ impl Piece {
         self,
         identity: u64,
         recovery: &mut Recovery,
-        visit: &mut Visit<'_>,
-    ) -> Result<(End, bool), WalFault> {
-        let segment = self.opening.segment;
-        let mut walk = Walk::open(self.file.as_ref(), &self.name, self.opening, identity)?;
-        recovery.torn = walk.run_to_tail(visit)?;
-        walk.count(recovery);
-        self.write_again(walk.batch_began, walk.offset)?;
-        let when = When { life: walk.when.life + 1, batch: walk.when.batch + 1 };
-        let (offset, inside) = (walk.offset, walk.inside);
-        let limit = self.opening.bytes;
-        Ok((End { segment, file: self.file, limit, offset, written: offset, when }, inside))
+        visit: &mut FrameVisitor<'_>,
+    ) -> Result<(WritePosition, bool), WalError> {
+        let segment = self.info.segment;
+        let mut scanner = SegmentScanner::open(self.file.as_ref(), &self.name, self.info, identity)?;
+        recovery.torn = scanner.scan_to_tail(visit)?;
+        scanner.add_totals_to(recovery);
+        self.rewrite_last_batch(scanner.batch_start, scanner.offset)?;
+        let when = WritePoint { epoch: scanner.when.epoch + 1, batch: scanner.when.batch + 1 };
+        let (offset, is_mid_batch) = (scanner.offset, scanner.is_mid_batch);
+        let limit = self.info.bytes;
+        Ok((WritePosition { segment, file: self.file, limit, offset, written: offset, when }, is_mid_batch))
     }
 }

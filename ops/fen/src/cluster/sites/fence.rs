@@ -3,12 +3,12 @@
 //! Unless another site has already taken over, this is the first step of a planned switchover. The command then fences only after a
 //! standby has applied everything up to the start of the command, and succeeds only after that standby has applied the rest.
 
-use super::{Debounce, LOOK_EVERY, lost, status_from_leader, typed};
-use crate::exit::{Exit, Failure, say};
-use crate::reach::{Reach, failure, wait};
+use super::{Debounce, POLL_INTERVAL, lost, status_from_leader, confirm_by_typing};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{Client, wire};
-use fen_cluster::backup::Moment;
+use fen_cluster::backup::RestorePoint;
 use serde_json::json;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -41,12 +41,12 @@ pub(crate) struct Fence {
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// The site that `--successor` names.
 struct Successor {
-    reach: Reach,
+    reach: ClusterArgs,
     client: Client,
     /// `None` while it is still a standby.
     takeover: Option<wire::TakeoverStatus>,
@@ -54,17 +54,17 @@ struct Successor {
 
 impl Successor {
     async fn connect(arguments: &Fence, address: &str, cluster: &str) -> Result<Self, Failure> {
-        let reach = arguments.reach.at(address);
+        let reach = arguments.reach.with_endpoints(address);
         let client = reach.client()?;
         let status = client.status().await.map_err(failure)?;
         let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
         if takeover.is_none() && status.standby.is_none_or(|standby| standby.cluster != cluster) {
-            return Err(Failure::refused(format!(
+            return Err(Failure::rejected(format!(
                 "{address}: this site neither follows cluster {cluster} nor has taken over from it"
             )));
         }
         if takeover.is_none() && arguments.lost {
-            return Err(Failure::refused(format!(
+            return Err(Failure::rejected(format!(
                 "{address}: this site has not taken over from cluster {cluster}"
             ))
             .help("fen cluster promote, on the standby"));
@@ -75,7 +75,7 @@ impl Successor {
 
 /// Runs `fen cluster fence`.
 pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
-    wait(async {
+    block_on(async {
         let client = arguments.reach.client()?;
         let status = client.status().await.map_err(failure)?;
         let cluster = &status.cluster_id;
@@ -90,7 +90,7 @@ pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
         if status.fence.is_none() {
             let question =
                 format!("Cluster {cluster} will stop serving, permanently. Type its id to confirm:");
-            typed(arguments.confirm.as_deref(), cluster, &question)?;
+            confirm_by_typing(arguments.confirm.as_deref(), cluster, &question)?;
             if is_planned {
                 check_switchover(&client, successor).await?;
             }
@@ -121,8 +121,8 @@ fn report(
     standby: Option<&str>,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let at = stopped_at.map(Moment::written);
-    say(&match (json, at, standby) {
+    let at = stopped_at.map(RestorePoint::format_time);
+    print_stdout(&match (json, at, standby) {
         (true, at, _) => format!("{}\n", json!({"cluster": cluster, "stopped_at": at, "standby": standby})),
         (false, Some(at), Some(standby)) => format!(
             "cluster {cluster} is fenced as of {at}, and standby {standby} has all of its data; next, on the standby: fen cluster promote\n"
@@ -138,7 +138,7 @@ fn report(
 /// Verifies, before anything is changed, that a standby can take everything.
 async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Result<(), Failure> {
     let rejected = |reason: &str| {
-        Failure::refused(format!("the site was not fenced and keeps serving: {reason}")).help(
+        Failure::rejected(format!("the site was not fenced and keeps serving: {reason}")).help(
             "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
         )
     };
@@ -204,7 +204,7 @@ async fn await_standby(
                 (None, None) => "no standby reports its progress".to_owned(),
             }));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -219,6 +219,6 @@ async fn await_fence(
         if fence.is_some() || Instant::now() > deadline {
             return Ok(fence);
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

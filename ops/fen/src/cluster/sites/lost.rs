@@ -3,13 +3,13 @@
 //! Operators resubmit from this list, so every record is classified by what must be done with it. A record that moved no money, or that
 //! the ledger derived from another command, never appears as a payment.
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, currency, plural, unsigned_money};
-use crate::reach::failure;
+use crate::connect::failure;
 use fen_api::{Client, records};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
-use fen_cluster::backup::Moment;
+use fen_cluster::backup::RestorePoint;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -82,11 +82,11 @@ pub(super) async fn list(
     json: bool,
 ) -> Result<Exit, Failure> {
     let lost = Lost::fetch(client, successor, feed).await?;
-    say(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
+    print_stdout(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
     let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != Kind::Incomplete)
         || !lost.accounts.is_empty()
         || lost.other_commands > 0;
-    Ok(if needs_action { Exit::Refused } else { Exit::Done })
+    Ok(if needs_action { Exit::Rejected } else { Exit::Done })
 }
 
 impl Lost {
@@ -251,7 +251,7 @@ fn record_text(kind: Kind, record: &Transfer) -> String {
     let flags = if flags.is_empty() { String::new() } else { format!("  [{}]", flags.join(", ")) };
     format!(
         "{}  {}  {} {}  account {} to account {}  {what}{flags}",
-        Moment::written(record.timestamp.get()),
+        RestorePoint::format_time(record.timestamp.get()),
         record.id,
         unsigned_money(ledger, record.amount.get()),
         currency(ledger),
@@ -264,7 +264,7 @@ fn record_text(kind: Kind, record: &Transfer) -> String {
 mod tests {
     use super::*;
     use fen_book::clearing::clearing_account;
-    use fen_book::{Code, LedgerCode, Stamp};
+    use fen_book::{Code, LedgerCode, Timestamp};
 
     const PENDING: TransferFlags = TransferFlags::PENDING;
     const POST: TransferFlags = TransferFlags::POST_PENDING_TRANSFER;
@@ -283,7 +283,7 @@ mod tests {
     fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(Kind, u128)>, Lost) {
         let stamped = (1..)
             .zip(records)
-            .map(|(time, record)| (record.id, Transfer { timestamp: Stamp::new(time), ..*record }));
+            .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
         let mut lost = Lost::default();
         lost.classify(stamped.collect(), expired.iter().copied().map(TransferId::new).collect());
         (lost.transfers.iter().map(|(kind, record)| (*kind, record.id.get())).collect(), lost)

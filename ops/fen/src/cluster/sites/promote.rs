@@ -1,11 +1,11 @@
 //! `fen cluster promote`: a standby takes over from its primary.
 
-use super::{Debounce, LOOK_EVERY, status_from_leader, typed};
-use crate::exit::{Failure, say};
-use crate::reach::{Reach, failure, wait};
+use super::{Debounce, POLL_INTERVAL, status_from_leader, confirm_by_typing};
+use crate::exit::{Failure, print_stdout};
+use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{Client, wire};
-use fen_cluster::backup::Moment;
+use fen_cluster::backup::RestorePoint;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -33,17 +33,17 @@ pub(crate) struct Promote {
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
-    reach: Reach,
+    reach: ClusterArgs,
 }
 
 /// Runs `fen cluster promote`.
 pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
-    let takeover = wait(take_over(arguments))?;
-    let wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault, is_fence_confirmed, is_lossless } =
+    let takeover = block_on(take_over(arguments))?;
+    let wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault: fence_error, is_fence_confirmed, is_lossless } =
         takeover;
-    let at = Moment::written(at);
+    let at = RestorePoint::format_time(at);
     if !is_fence_confirmed {
-        let reason = if fence_fault.is_empty() { "it has not confirmed the fence" } else { &fence_fault };
+        let reason = if fence_error.is_empty() { "it has not confirmed the fence" } else { &fence_error };
         eprintln!(
             "fen: THE OLD SITE IS NOT FENCED and may still accept payments: {reason}\n  \
              help: keep clients away from it, and as soon as it is reachable run: fen cluster fence --endpoint FIRST --successor THIS"
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
              help: list it with: fen cluster fence --lost --endpoint FIRST --successor THIS"
         );
     }
-    say(&if json {
+    print_stdout(&if json {
         let result = json!({
             "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term,
             "fenced": is_fence_confirmed, "lossless": is_lossless,
@@ -79,7 +79,7 @@ async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure>
         return Ok(takeover);
     }
     let standby = status.standby.ok_or_else(|| {
-        Failure::refused("this site is no standby: there is nothing to take over")
+        Failure::rejected("this site is no standby: there is nothing to take over")
             .help("name an address of the standby with --endpoint")
     })?;
     if status.access != "closed" || arguments.confirm.is_some() {
@@ -89,7 +89,7 @@ async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure>
             standby.behind_ms.div_ceil(1_000),
             standby.cluster
         );
-        typed(arguments.confirm.as_deref(), &standby.site, &question)?;
+        confirm_by_typing(arguments.confirm.as_deref(), &standby.site, &question)?;
     }
     if arguments.accept_data_loss {
         client.promote_accepting_data_loss(&standby.site).await.map_err(failure)?;
@@ -103,23 +103,23 @@ async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure>
     await_takeover(&arguments.reach, &client).await
 }
 
-async fn check_no_data_loss(reach: &Reach, client: &Client) -> Result<(), Failure> {
+async fn check_no_data_loss(reach: &ClusterArgs, client: &Client) -> Result<(), Failure> {
     let mut debounce = Debounce::default();
     loop {
         let standby = status_from_leader(reach, client).await?.standby;
         let Some(standby) = standby.filter(|standby| !standby.data_loss.is_empty()) else { return Ok(()) };
         if debounce.persists(true) {
-            return Err(Failure::refused(format!(
+            return Err(Failure::rejected(format!(
                 "nothing was changed, because {}",
                 describe_loss(&standby)
             ))
             .help(DATA_LOSS_HELP));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn await_takeover(reach: &Reach, client: &Client) -> Result<wire::TakeoverStatus, Failure> {
+async fn await_takeover(reach: &ClusterArgs, client: &Client) -> Result<wire::TakeoverStatus, Failure> {
     let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, Debounce::default());
     loop {
         let status = status_from_leader(reach, client).await?;
@@ -128,7 +128,7 @@ async fn await_takeover(reach: &Reach, client: &Client) -> Result<wire::Takeover
         }
         let standby = status.standby.unwrap_or_default();
         if debounce.persists(!standby.data_loss.is_empty()) {
-            return Err(Failure::refused(format!(
+            return Err(Failure::rejected(format!(
                 "the promotion is pending, and completes by itself once the cause is gone: {}",
                 describe_loss(&standby)
             ))
@@ -140,14 +140,14 @@ async fn await_takeover(reach: &Reach, client: &Client) -> Result<wire::Takeover
             return Err(Failure::unreachable(format!("the promotion has not completed yet{reason}"))
                 .help("check fen cluster status; the command is safe to repeat"));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 fn describe_loss(standby: &wire::StandbyStatus) -> String {
     format!(
         "taking over would lose everything after {}: {}",
-        Moment::written(standby.reached),
+        RestorePoint::format_time(standby.reached),
         standby.data_loss
     )
 }

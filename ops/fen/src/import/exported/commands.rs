@@ -4,9 +4,9 @@ use crate::exit::Failure;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::product_bits;
-use fen_book::loan::day_end::STAMPS_PER_CHUNK;
+use fen_book::loan::day_end::TIMESTAMPS_PER_CHUNK;
 use fen_book::non_money::{Applied, NonMoneyRecord};
-use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Stamp};
+use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Timestamp};
 use fen_tabular::TextReader;
 use serde_json::Value;
 use std::collections::HashSet;
@@ -15,10 +15,10 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 /// The stamps that one loan event takes, beside its first.
-pub(super) const STAMPS_BEHIND: u64 = 31;
+pub(super) const EXTRA_TIMESTAMPS: u64 = 31;
 
 /// Its lines.
-pub(super) struct Lines {
+pub(super) struct LoanFileReader {
     path: PathBuf,
     reader: BufReader<TextReader<File>>,
     line: u64,
@@ -29,7 +29,7 @@ pub(super) struct Command {
     pub(super) line: u64,
     pub(super) applied: Applied,
     /// Everything booked before this stamp comes first.
-    pub(super) behind: u64,
+    pub(super) after: u64,
     /// What the clock says when it is done.
     pub(super) now: u64,
 }
@@ -42,14 +42,14 @@ pub(super) enum CommandLine {
 }
 
 /// Whether a file begins as one of loans does.
-pub(super) fn is_of_loans(path: &Path) -> Result<bool, Failure> {
-    let mut begin = Vec::new();
+pub(super) fn is_loans_export(path: &Path) -> Result<bool, Failure> {
+    let mut prefix = Vec::new();
     let mut reader = TextReader::new(open(path)?, None).take(4_096);
     // What is no text is told where it is read as something else.
-    let _is_text = reader.read_to_end(&mut begin);
-    let line = begin.split(|byte| *byte == b'\n').next();
-    let head: Option<Value> = line.and_then(|line| serde_json::from_slice(line).ok());
-    Ok(head.is_some_and(|head| head["export"] == "loans"))
+    let _is_text = reader.read_to_end(&mut prefix);
+    let line = prefix.split(|byte| *byte == b'\n').next();
+    let header: Option<Value> = line.and_then(|line| serde_json::from_slice(line).ok());
+    Ok(header.is_some_and(|header| header["export"] == "loans"))
 }
 
 fn open(path: &Path) -> Result<File, Failure> {
@@ -57,22 +57,22 @@ fn open(path: &Path) -> Result<File, Failure> {
         .map_err(|error| Failure::unreachable(format!("{}: cannot be opened: {error}", path.display())))
 }
 
-impl Lines {
+impl LoanFileReader {
     pub(super) fn open(path: &Path) -> Result<Self, Failure> {
         let mut lines = Self {
             path: path.to_owned(),
             reader: BufReader::with_capacity(1 << 18, TextReader::new(open(path)?, None)),
             line: 0,
         };
-        let head = lines.next_value()?.unwrap_or_default();
-        if head["version"] != 1 {
-            return Err(lines.wrong("it is of a newer release").help("import it with that release"));
+        let header = lines.next_value()?.unwrap_or_default();
+        if header["version"] != 1 {
+            return Err(lines.error_at_line("it is of a newer release").help("import it with that release"));
         }
         Ok(lines)
     }
 
-    fn wrong(&self, what: &str) -> Failure {
-        Failure::refused(format!("{}: line {}: {what}", self.path.display(), self.line))
+    fn error_at_line(&self, reason: &str) -> Failure {
+        Failure::rejected(format!("{}: line {}: {reason}", self.path.display(), self.line))
     }
 
     fn next_value(&mut self) -> Result<Option<Value>, Failure> {
@@ -81,7 +81,7 @@ impl Lines {
             text.clear();
             self.line += 1;
             let size = self.reader.read_line(&mut text);
-            if size.map_err(|error| self.wrong(&error.to_string()))? == 0 {
+            if size.map_err(|error| self.error_at_line(&error.to_string()))? == 0 {
                 return Ok(None);
             }
             if !text.trim().is_empty() {
@@ -91,7 +91,7 @@ impl Lines {
         let value = serde_json::from_str(&text);
         value
             .map(Some)
-            .map_err(|error| self.wrong(&format!("{error}")).help("import the file as it was exported"))
+            .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file as it was exported"))
     }
 
     pub(super) fn next(&mut self) -> Result<Option<CommandLine>, Failure> {
@@ -99,36 +99,36 @@ impl Lines {
         if let Some(loan) = value.get_mut("loan") {
             return Ok(Some(CommandLine::Loan(self.line, loan.take())));
         }
-        let memo = memo(&value).ok_or_else(|| self.wrong("this is not what `fen export` writes"))?;
-        let applied = memo.applied().map_err(|what| self.wrong(&what))?;
-        let stamp = memo.stamp.get();
-        let chunk = u64::try_from(STAMPS_PER_CHUNK).unwrap_or_default();
-        let (behind, now) = match &applied {
+        let record = parse_record(&value).ok_or_else(|| self.error_at_line("this is not what `fen export` writes"))?;
+        let applied = record.applied().map_err(|reason| self.error_at_line(&reason))?;
+        let timestamp = record.stamp.get();
+        let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
+        let (after, now) = match &applied {
             // It bears the stamp of the last posting before the new date.
-            Applied::Loans(LoanCommand::DayEnd { .. }) => (stamp + 1, stamp + chunk),
+            Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
             Applied::Loans(LoanCommand::Orders(_))
             | Applied::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
-                (stamp, stamp + STAMPS_BEHIND)
+                (timestamp, timestamp + EXTRA_TIMESTAMPS)
             }
             // That of an account's opening bears the account's stamp.
-            Applied::Limit(_) => (stamp + 1, stamp + 1),
+            Applied::Limit(_) => (timestamp + 1, timestamp + 1),
             Applied::Loans(LoanCommand::PutProduct(_))
             | Applied::Agreements(AgreementCommand::PutProduct(_))
             | Applied::File(_)
             | Applied::Caller(_)
-            | Applied::Grants(_) => (stamp, stamp),
+            | Applied::Grants(_) => (timestamp, timestamp),
         };
-        Ok(Some(CommandLine::Command(Command { line: self.line, applied, behind, now })))
+        Ok(Some(CommandLine::Command(Command { line: self.line, applied, after, now })))
     }
 }
 
-fn memo(value: &Value) -> Option<NonMoneyRecord> {
+fn parse_record(value: &Value) -> Option<NonMoneyRecord> {
     let encoded = value["encoded"].as_str()?;
     let digits = encoded.as_bytes().chunks(2);
     let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
     Some(NonMoneyRecord {
         code: Code::new(value["code"].as_u64()?.try_into().ok()?),
-        stamp: Stamp::new(value["timestamp"].as_u64()?),
+        stamp: Timestamp::new(value["timestamp"].as_u64()?),
         body: digits.map(byte).collect::<Option<_>>()?,
         ledger: LedgerCode::default(),
         about: 0,
@@ -139,12 +139,12 @@ fn memo(value: &Value) -> Option<NonMoneyRecord> {
 
 /// The control accounts of a file's products: these are opened, and posted to, by the books themselves.
 #[derive(Default)]
-pub(super) struct Controls(HashSet<u64>);
+pub(super) struct ControlAccounts(HashSet<u64>);
 
-impl Controls {
-    pub(super) fn of(path: &Path) -> Result<Self, Failure> {
+impl ControlAccounts {
+    pub(super) fn read_from(path: &Path) -> Result<Self, Failure> {
         let mut products = HashSet::new();
-        let mut lines = Lines::open(path)?;
+        let mut lines = LoanFileReader::open(path)?;
         while let Some(line) = lines.next()? {
             let CommandLine::Command(Command { applied, .. }) = line else { continue };
             let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
@@ -159,7 +159,7 @@ impl Controls {
         Ok(Self(products))
     }
 
-    pub(super) fn have(&self, account: AccountId) -> bool {
+    pub(super) fn contains(&self, account: AccountId) -> bool {
         let id = account.get();
         let product = u64::try_from((id & u128::from(u64::MAX)) >> 8).unwrap_or_default();
         id >> 64 == u128::from(u64::MAX) && self.0.contains(&product)

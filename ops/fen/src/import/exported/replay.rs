@@ -6,11 +6,11 @@
 //!
 //! **Invariants.** Nothing is done before what it followed. What differs in the end is named.
 
-use super::super::books::ImportBooks;
-use super::super::posting::is_there_in_its_ledger;
-use super::commands::{Command, CommandLine, Controls, Lines, STAMPS_BEHIND};
-use super::rows::{Booked, ExportedRows, Opened, lapsing};
-use super::{Done, PastTime, What};
+use super::super::target::ImportTarget;
+use super::super::posting::exists_in_same_ledger;
+use super::commands::{Command, CommandLine, ControlAccounts, LoanFileReader, EXTRA_TIMESTAMPS};
+use super::rows::{ExportedTransfer, ExportedRows, ExportedAccount, with_timeout};
+use super::{ImportSummary, ReplayClock, ExportKind};
 use crate::exit::Failure;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
@@ -18,7 +18,7 @@ use fen_book::non_money::Applied;
 use fen_book::receivables;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
-    EVENTS_MAX, LimitChange, SetLimitStatus, Stamp, Transfer, TransferFlags, TransferId,
+    EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use serde_json::{Value, json};
 use std::collections::{HashMap, VecDeque};
@@ -26,34 +26,34 @@ use std::path::{Path, PathBuf};
 
 /// While transfers are done again, an account that has a limit has this one: what it had then is not known without the file of
 /// loans.
-const ANY_LIMIT: Amount = Amount::new(u128::MAX >> 1);
+const UNLIMITED: Amount = Amount::new(u128::MAX >> 1);
 
 /// Loans that are compared at once.
 const LOANS_MAX: usize = 500;
 
 /// Books on their way.
 pub(super) struct Replay<'a> {
-    books: &'a ImportBooks,
+    books: &'a ImportTarget,
     /// The books' clock, where it can be set.
-    time: Option<&'a PastTime>,
-    controls: Controls,
+    clock: Option<&'a ReplayClock>,
+    controls: ControlAccounts,
     /// Whether there is a file of loans, whose commands are done again.
     has_commands: bool,
     /// Stamps of reservations that were open and can lapse.
-    open: VecDeque<u64>,
+    expiring: VecDeque<u64>,
     /// The last stamp that a transfer has.
-    last: u64,
-    done: Done,
+    last_timestamp: u64,
+    summary: ImportSummary,
 }
 
 /// Rows that are read one ahead, and are of none before a stamp.
-struct Ahead<T> {
+struct Lookahead<T> {
     rows: Option<ExportedRows>,
     next: Option<T>,
 }
 
-impl<T> Ahead<T> {
-    fn take(
+impl<T> Lookahead<T> {
+    fn advance(
         &mut self,
         read: impl Fn(&ExportedRows, &super::rows::ExportedRow) -> Result<T, Failure>,
     ) -> Result<Option<T>, Failure> {
@@ -66,14 +66,14 @@ impl<T> Ahead<T> {
 }
 
 impl<'a> Replay<'a> {
-    pub(super) fn new(books: &'a ImportBooks, time: Option<&'a PastTime>) -> Self {
-        let (controls, open, done) = (Controls::default(), VecDeque::new(), Done::default());
-        Self { books, time, controls, has_commands: false, open, last: 0, done }
+    pub(super) fn new(books: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
+        let (controls, expiring, summary) = (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
+        Self { books, clock, controls, has_commands: false, expiring, last_timestamp: 0, summary }
     }
 
-    pub(super) fn run(mut self, files: &[(What, PathBuf)]) -> Result<Done, Failure> {
-        let of = |wanted: What| {
-            let mut paths = files.iter().filter(|(what, _)| *what == wanted).map(|(_, path)| path.as_path());
+    pub(super) fn run(mut self, files: &[(ExportKind, PathBuf)]) -> Result<ImportSummary, Failure> {
+        let file_of = |expected: ExportKind| {
+            let mut paths = files.iter().filter(|(kind, _)| *kind == expected).map(|(_, path)| path.as_path());
             match (paths.next(), paths.next()) {
                 (path, None) => Ok(path),
                 (_, Some(second)) => Err(Failure::usage(format!(
@@ -85,7 +85,7 @@ impl<'a> Replay<'a> {
                 )),
             }
         };
-        let (accounts, transfers, loans) = (of(What::Accounts)?, of(What::Transfers)?, of(What::Loans)?);
+        let (accounts, transfers, loans) = (file_of(ExportKind::Accounts)?, file_of(ExportKind::Transfers)?, file_of(ExportKind::Loans)?);
         if let Some(loans) = loans {
             if accounts.is_none() || transfers.is_none() {
                 return Err(Failure::usage(
@@ -95,64 +95,64 @@ impl<'a> Replay<'a> {
                     "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
                 ));
             }
-            (self.controls, self.has_commands) = (Controls::of(loans)?, true);
+            (self.controls, self.has_commands) = (ControlAccounts::read_from(loans)?, true);
         }
-        if let (Some(transfers), Some(_)) = (transfers, self.time) {
-            self.open = open_and_lapsing(transfers)?;
+        if let (Some(transfers), Some(_)) = (transfers, self.clock) {
+            self.expiring = open_expiring_reservations(transfers)?;
         }
-        self.all(accounts, transfers, loans)?;
+        self.replay_all(accounts, transfers, loans)?;
         if let Some(accounts) = accounts {
             self.finish_accounts(accounts, transfers.is_some(), loans.is_some())?;
         }
         if let Some(loans) = loans {
             self.compare_loans(loans)?;
         }
-        Ok(self.done)
+        Ok(self.summary)
     }
 
     /// Sets the clock, where it can be.
-    fn at(&self, stamp: u64) {
-        if let Some(time) = self.time {
-            time.set(stamp);
+    fn set_clock(&self, timestamp: u64) {
+        if let Some(clock) = self.clock {
+            clock.set(timestamp);
         }
     }
 
-    fn all(
+    fn replay_all(
         &mut self,
         accounts: Option<&Path>,
         transfers: Option<&Path>,
         loans: Option<&Path>,
     ) -> Result<(), Failure> {
-        let mut opened = Ahead { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
-        let mut booked = Ahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
-        let mut lines = loans.map(Lines::open).transpose()?;
-        opened.take(ExportedRows::account)?;
-        booked.take(ExportedRows::transfer)?;
+        let mut account_rows = Lookahead { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
+        let mut transfer_rows = Lookahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
+        let mut lines = loans.map(LoanFileReader::open).transpose()?;
+        account_rows.advance(ExportedRows::account)?;
+        transfer_rows.advance(ExportedRows::transfer)?;
         let has_loans = loans.is_some();
         let mut command = next_command(&mut lines)?;
         loop {
-            let behind = command.as_ref().map_or(u64::MAX, |command| command.behind);
-            let lapsing = self.open.front().copied().unwrap_or(u64::MAX);
-            let until = behind.min(lapsing);
-            self.open_until(until, &mut opened, has_loans)?;
-            self.book_until(until, &mut booked)?;
+            let command_after = command.as_ref().map_or(u64::MAX, |command| command.after);
+            let next_expiring = self.expiring.front().copied().unwrap_or(u64::MAX);
+            let until = command_after.min(next_expiring);
+            self.open_until(until, &mut account_rows, has_loans)?;
+            self.book_until(until, &mut transfer_rows)?;
             if until == u64::MAX {
                 return Ok(());
             }
-            if lapsing < behind {
-                self.open.pop_front();
-                self.reserve(&mut booked)?;
+            if next_expiring < command_after {
+                self.expiring.pop_front();
+                self.reserve(&mut transfer_rows)?;
             } else if let Some(due) = command.take() {
-                self.carry_out(due)?;
+                self.execute(due)?;
                 command = next_command(&mut lines)?;
             }
         }
     }
 
-    fn open_until(&mut self, until: u64, opened: &mut Ahead<Opened>, has_loans: bool) -> Result<(), Failure> {
-        let mut batch: Vec<Opened> = Vec::new();
+    fn open_until(&mut self, until: u64, account_rows: &mut Lookahead<ExportedAccount>, has_loans: bool) -> Result<(), Failure> {
+        let mut batch: Vec<ExportedAccount> = Vec::new();
         loop {
-            let is_next = opened.next.as_ref().is_some_and(|next| next.account.timestamp.get() < until);
+            let is_next = account_rows.next.as_ref().is_some_and(|next| next.account.timestamp.get() < until);
             if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
                 self.open_accounts(&batch, has_loans)?;
                 batch.clear();
@@ -160,31 +160,31 @@ impl<'a> Replay<'a> {
             if !is_next {
                 return Ok(());
             }
-            let next = opened.take(ExportedRows::account)?;
-            batch.extend(next.filter(|next| !self.controls.have(next.account.id)));
+            let next = account_rows.advance(ExportedRows::account)?;
+            batch.extend(next.filter(|next| !self.controls.contains(next.account.id)));
         }
     }
 
-    fn open_accounts(&mut self, batch: &[Opened], has_loans: bool) -> Result<(), Failure> {
+    fn open_accounts(&mut self, batch: &[ExportedAccount], has_loans: bool) -> Result<(), Failure> {
         let events: Vec<Account> = batch.iter().map(|opened| opened.account).collect();
-        self.at(events.last().map_or(0, |last| last.timestamp.get() + 1));
+        self.set_clock(events.last().map_or(0, |last_timestamp| last_timestamp.timestamp.get() + 1));
         for (opened, outcome) in batch.iter().zip(self.books.create_accounts(&events)?) {
             let mut status = outcome.status;
             if status == CreateAccountStatus::ImportedEventTimestampMustNotRegress {
                 // The books opened accounts of their own a little later than the first time.
                 let flags = opened.account.flags.without(AccountFlags::IMPORTED);
-                let now = Account { flags, timestamp: Stamp::ZERO, ..opened.account };
-                status = self.books.create_accounts(&[now])?.first().map_or(status, |outcome| outcome.status);
+                let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
+                status = self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
             }
             match status == CreateAccountStatus::Created {
-                true => self.done.accounts += 1,
-                false if is_there_in_its_ledger(status) => self.done.present += 1,
-                false => self.done.refuse(opened.line, status.name()),
+                true => self.summary.accounts += 1,
+                false if exists_in_same_ledger(status) => self.summary.present += 1,
+                false => self.summary.reject(opened.line, status.name()),
             }
         }
         let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
         let limits: Vec<(u64, LimitChange)> = limited
-            .map(|opened| (opened.line, LimitChange { account_id: opened.account.id, limit: ANY_LIMIT }))
+            .map(|opened| (opened.line, LimitChange { account_id: opened.account.id, limit: UNLIMITED }))
             .collect();
         self.set_limits(&limits)
     }
@@ -194,17 +194,17 @@ impl<'a> Replay<'a> {
             let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
             for ((line, _), status) in limits.iter().zip(self.books.set_limits(&events)?) {
                 if status != SetLimitStatus::Set.name() {
-                    self.done.refuse(*line, &format!("its limit: {status}"));
+                    self.summary.reject(*line, &format!("its limit: {status}"));
                 }
             }
         }
         Ok(())
     }
 
-    fn book_until(&mut self, until: u64, booked: &mut Ahead<Booked>) -> Result<(), Failure> {
-        let mut batch: Vec<Booked> = Vec::new();
+    fn book_until(&mut self, until: u64, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), Failure> {
+        let mut batch: Vec<ExportedTransfer> = Vec::new();
         loop {
-            let is_next = booked.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
+            let is_next = transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
             if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
                 self.book(&batch)?;
                 batch.clear();
@@ -212,108 +212,108 @@ impl<'a> Replay<'a> {
             if !is_next {
                 return Ok(());
             }
-            let next = booked.take(ExportedRows::transfer)?;
-            let is_made_again = |Booked { transfer, is_the_banks, .. }: &Booked| {
+            let next = transfer_rows.advance(ExportedRows::transfer)?;
+            let is_recreated = |ExportedTransfer { transfer, is_automatic, .. }: &ExportedTransfer| {
                 let sides = [transfer.debit_account_id, transfer.credit_account_id];
                 // What the books post by themselves they post again: interest, what is swept, the rest under a rule. Sales and due days
                 // of receivables pay by themselves, too. What funders and others settle is nobody's doing but the client's.
-                *is_the_banks
+                *is_automatic
                     || (receivables::CODES.contains(&transfer.code.get()) && transfer.user_data_128 != 0)
-                    || (sides.into_iter().any(|account| self.controls.have(account))
+                    || (sides.into_iter().any(|account| self.controls.contains(account))
                         && fen_ledger::loan_posting(transfer).is_some())
             };
             // Without the file of loans all of that comes as money.
-            batch.extend(next.filter(|next| !self.has_commands || !is_made_again(next)));
+            batch.extend(next.filter(|next| !self.has_commands || !is_recreated(next)));
         }
     }
 
     /// What the books post themselves takes a little longer than the first time. What came right behind it has its stamp from
     /// now, and still comes before what followed it.
-    fn book(&mut self, batch: &[Booked]) -> Result<(), Failure> {
-        let passed = batch.iter().zip(self.last..);
-        let late = passed.take_while(|(booked, last)| booked.transfer.timestamp.get() <= *last).count();
+    fn book(&mut self, batch: &[ExportedTransfer]) -> Result<(), Failure> {
+        let with_floor = batch.iter().zip(self.last_timestamp..);
+        let late = with_floor.take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp).count();
         let (late, others) = batch.split_at(late);
         self.book_all(late, true)?;
         self.book_all(others, false)
     }
 
-    fn book_all(&mut self, batch: &[Booked], is_late: bool) -> Result<(), Failure> {
-        let Some(last) = batch.last() else { return Ok(()) };
-        let made = |booked: &Booked, is_late: bool| {
+    fn book_all(&mut self, batch: &[ExportedTransfer], is_late: bool) -> Result<(), Failure> {
+        let Some(last_timestamp) = batch.last() else { return Ok(()) };
+        let to_event = |booked: &ExportedTransfer, is_late: bool| {
             let flags = booked.transfer.flags.without(TransferFlags::IMPORTED);
             if is_late {
-                Transfer { flags, timestamp: Stamp::ZERO, ..booked.transfer }
+                Transfer { flags, timestamp: Timestamp::ZERO, ..booked.transfer }
             } else {
                 booked.transfer
             }
         };
-        let events: Vec<Transfer> = batch.iter().map(|booked| made(booked, is_late)).collect();
-        self.at(last.transfer.timestamp.get() + 1);
+        let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
+        self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
         for (booked, outcome) in batch.iter().zip(self.books.create_transfers(&events)?) {
-            let (mut stamp, mut status) = (outcome.timestamp, outcome.status);
+            let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
             if matches!(
                 status,
                 CreateTransferStatus::ImportedEventTimestampMustNotRegress
                     | CreateTransferStatus::ExistsWithDifferentFlags
             ) {
                 // An earlier import had it the other way.
-                let other = self.books.create_transfers(&[made(booked, !is_late)])?;
-                (stamp, status) =
-                    other.first().map_or((stamp, status), |other| (other.timestamp, other.status));
+                let other = self.books.create_transfers(&[to_event(booked, !is_late)])?;
+                (timestamp, status) =
+                    other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
             }
             if status == CreateTransferStatus::Created {
-                self.last = self.last.max(stamp.get());
+                self.last_timestamp = self.last_timestamp.max(timestamp.get());
             }
             self.count(booked, status);
         }
         Ok(())
     }
 
-    fn count(&mut self, booked: &Booked, status: CreateTransferStatus) {
+    fn count(&mut self, booked: &ExportedTransfer, status: CreateTransferStatus) {
         match status == CreateTransferStatus::Created {
-            true => self.done.transfers += 1,
-            false if status == CreateTransferStatus::Exists => self.done.present += 1,
+            true => self.summary.transfers += 1,
+            false if status == CreateTransferStatus::Exists => self.summary.present += 1,
             false if booked.is_expiry && status == CreateTransferStatus::PendingTransferExpired => {
-                self.done.present += 1;
+                self.summary.present += 1;
             }
-            false => self.done.refuse(booked.line, status.name()),
+            false => self.summary.reject(booked.line, status.name()),
         }
     }
 
     /// Makes a reservation that lapses when it would have.
-    fn reserve(&mut self, booked: &mut Ahead<Booked>) -> Result<(), Failure> {
-        let Some(next) = booked.take(ExportedRows::transfer)? else { return Ok(()) };
-        self.at(next.transfer.timestamp.get());
-        for outcome in self.books.create_transfers(&[lapsing(&next)])? {
-            self.last = self.last.max(outcome.timestamp.get());
+    fn reserve(&mut self, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), Failure> {
+        let Some(next) = transfer_rows.advance(ExportedRows::transfer)? else { return Ok(()) };
+        self.set_clock(next.transfer.timestamp.get());
+        for outcome in self.books.create_transfers(&[with_timeout(&next)])? {
+            self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
             self.count(&next, outcome.status);
         }
         Ok(())
     }
 
-    fn carry_out(&mut self, command: Command) -> Result<(), Failure> {
+    fn execute(&mut self, command: Command) -> Result<(), Failure> {
         let Command { line, applied, now, .. } = command;
-        self.at(now);
+        self.set_clock(now);
         match applied {
             Applied::Limit(change) => self.set_limits(&[(line, change)]),
-            Applied::Loans(LoanCommand::DayEnd { through, .. }) => self.close(line, through),
+            Applied::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
             Applied::Loans(command) => {
-                let statuses: Vec<&str> = match self.books.lend(&command)? {
+                let statuses: Vec<&str> = match self.books.execute_loan_command(&command)? {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
-                        let made = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
-                        let last = made.map(|outcome| outcome.timestamp.get() + STAMPS_BEHIND).max();
-                        self.last = self.last.max(last.unwrap_or_default());
+                        let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
+                        let last_timestamp = created.map(|outcome| outcome.timestamp.get() + EXTRA_TIMESTAMPS).max();
+                        self.last_timestamp = self.last_timestamp.max(last_timestamp.unwrap_or_default());
                         outcomes.iter().map(|outcome| outcome.status.name()).collect()
                     }
                     LoanReply::DayEnd(_) => Vec::new(),
                 };
-                self.count_agreed(line, &statuses);
+                self.count_statuses(line, &statuses);
                 Ok(())
             }
             Applied::Agreements(command) => {
-                let statuses = self.books.agree(&command)?;
-                self.count_agreed(line, &statuses);
+                let statuses = self.books.execute_agreements(&command)?;
+                self.count_statuses(line, &statuses);
                 Ok(())
             }
             // Who asked is told by the books that they asked.
@@ -321,30 +321,30 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn count_agreed(&mut self, line: u64, statuses: &[&str]) {
+    fn count_statuses(&mut self, line: u64, statuses: &[&str]) {
         for status in statuses {
             match *status {
-                "created" => self.done.loans += 1,
-                "exists" => self.done.present += 1,
-                other => self.done.refuse(line, other),
+                "created" => self.summary.loans += 1,
+                "exists" => self.summary.present += 1,
+                other => self.summary.reject(line, other),
             }
         }
     }
 
     /// Closes a business date; one that is closed stays so.
-    fn close(&mut self, line: u64, through: BusinessDate) -> Result<(), Failure> {
+    fn close_day(&mut self, line: u64, through: BusinessDate) -> Result<(), Failure> {
         loop {
-            let LoanReply::DayEnd(step) = self.books.lend(&LoanCommand::DayEnd { through, loans_max: 0 })?
+            let LoanReply::DayEnd(step) = self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
             else {
                 return Ok(());
             };
             if step.is_done {
                 let status = step.outcome.status;
                 if status == LoanStatus::Created {
-                    self.last = self.last.max(step.outcome.timestamp.get());
+                    self.last_timestamp = self.last_timestamp.max(step.outcome.timestamp.get());
                 }
                 if !matches!(status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
-                    self.done.refuse(line, status.name());
+                    self.summary.reject(line, status.name());
                 }
                 return Ok(());
             }
@@ -378,20 +378,20 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn compare_accounts(&mut self, batch: &[Opened]) -> Result<(), Failure> {
+    fn compare_accounts(&mut self, batch: &[ExportedAccount]) -> Result<(), Failure> {
         let ids: Vec<AccountId> = batch.iter().map(|opened| opened.account.id).collect();
         for (opened, account) in batch.iter().zip(self.books.accounts(ids.clone())?) {
             let Some(account) = account else { continue };
-            let held = [
+            let actual = [
                 ("debits_posted", account.debits_posted),
                 ("credits_posted", account.credits_posted),
                 ("debits_pending", account.debits_pending),
                 ("credits_pending", account.credits_pending),
             ];
-            for ((name, held), exported) in held.into_iter().zip(opened.held) {
-                if held.get() != exported {
-                    let what = format!("{name} of account {} is {held} here and was {exported}", account.id);
-                    self.done.refuse(opened.line, &what);
+            for ((name, actual), exported) in actual.into_iter().zip(opened.balances) {
+                if actual.get() != exported {
+                    let message = format!("{name} of account {} is {actual} here and was {exported}", account.id);
+                    self.summary.reject(opened.line, &message);
                 }
             }
         }
@@ -400,39 +400,39 @@ impl<'a> Replay<'a> {
 
     /// Holds each loan, with its schedule and what is behind, against what was exported.
     fn compare_loans(&mut self, path: &Path) -> Result<(), Failure> {
-        let mut lines = Lines::open(path)?;
+        let mut lines = LoanFileReader::open(path)?;
         let mut batch: Vec<(u64, Value)> = Vec::new();
         loop {
             let next = lines.next()?;
-            let is_over = next.is_none();
+            let is_end = next.is_none();
             if let Some(CommandLine::Loan(line, loan)) = next {
                 batch.push((line, loan));
             }
-            if batch.len() == LOANS_MAX || (is_over && !batch.is_empty()) {
+            if batch.len() == LOANS_MAX || (is_end && !batch.is_empty()) {
                 let ids: Vec<&Value> = batch.iter().map(|(_, loan)| &loan["id"]).collect();
                 let found = self.books.execute(&json!({"op": "lookup_loans", "ids": ids}))?;
-                for (place, (line, loan)) in batch.drain(..).enumerate() {
-                    if let Some(what) = difference(&loan, &found["results"][place]) {
-                        self.done.refuse(line, &format!("loan {}: {what}", loan["id"]));
+                for (index, (line, loan)) in batch.drain(..).enumerate() {
+                    if let Some(mismatch) = difference(&loan, &found["results"][index]) {
+                        self.summary.reject(line, &format!("loan {}: {mismatch}", loan["id"]));
                     }
                 }
             }
-            if is_over {
+            if is_end {
                 return Ok(());
             }
         }
     }
 }
 
-fn difference(exported: &Value, held: &Value) -> Option<String> {
+fn difference(exported: &Value, actual: &Value) -> Option<String> {
     let mut fields = exported.as_object()?.iter();
-    let (name, was) = fields.find(|(name, value)| held[name.as_str()] != **value)?;
-    let here = &held[name.as_str()];
-    let is_short = was.to_string().len() + here.to_string().len() < 200;
-    Some(if is_short { format!("{name} is {here} here and was {was}") } else { format!("{name} differ") })
+    let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
+    let imported = &actual[name.as_str()];
+    let is_short = expected.to_string().len() + imported.to_string().len() < 200;
+    Some(if is_short { format!("{name} is {imported} here and was {expected}") } else { format!("{name} differ") })
 }
 
-fn next_command(lines: &mut Option<Lines>) -> Result<Option<Command>, Failure> {
+fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, Failure> {
     let Some(lines) = lines else { return Ok(None) };
     loop {
         match lines.next()? {
@@ -444,11 +444,11 @@ fn next_command(lines: &mut Option<Lines>) -> Result<Option<Command>, Failure> {
 }
 
 /// The stamps of reservations that have a lapse and did not end. In memory are those that are open at one time.
-fn open_and_lapsing(path: &Path) -> Result<VecDeque<u64>, Failure> {
+fn open_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, Failure> {
     let mut rows = ExportedRows::open(path)?;
     let mut open: HashMap<TransferId, u64> = HashMap::new();
     while let Some(record) = rows.next()? {
-        let Booked { transfer, timeout, .. } = rows.transfer(&record)?;
+        let ExportedTransfer { transfer, timeout, .. } = rows.transfer(&record)?;
         if timeout > 0 {
             open.insert(transfer.id, transfer.timestamp.get());
         }
@@ -456,7 +456,7 @@ fn open_and_lapsing(path: &Path) -> Result<VecDeque<u64>, Failure> {
             open.remove(&transfer.pending_id);
         }
     }
-    let mut stamps: Vec<u64> = open.into_values().collect();
-    stamps.sort_unstable();
-    Ok(stamps.into())
+    let mut timestamps: Vec<u64> = open.into_values().collect();
+    timestamps.sort_unstable();
+    Ok(timestamps.into())
 }

@@ -2,11 +2,11 @@
 
 use crate::exit::Failure;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Stamp, TimeoutSeconds, Transfer,
+    Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer,
     TransferFlags, TransferId,
 };
 use fen_export::LIMIT_COLUMN;
-use fen_tabular::{Table, TableForm};
+use fen_tabular::{Table, TableConfig};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
@@ -28,17 +28,17 @@ pub(super) struct ExportedRow {
 }
 
 /// An account as it was exported.
-pub(super) struct Opened {
+pub(super) struct ExportedAccount {
     pub(super) line: u64,
     /// As it is opened again, with its stamp.
     pub(super) account: Account,
     /// What it had.
-    pub(super) held: [u128; 4],
+    pub(super) balances: [u128; 4],
     pub(super) limit: u128,
 }
 
 /// A record of the journal as the transfer that makes it again, with its stamp.
-pub(super) struct Booked {
+pub(super) struct ExportedTransfer {
     pub(super) line: u64,
     pub(super) transfer: Transfer,
     /// When it lapses, if it is a reservation that does.
@@ -46,7 +46,7 @@ pub(super) struct Booked {
     /// Whether the journal tells that a reservation lapsed.
     pub(super) is_expiry: bool,
     /// Whether the books posted it by themselves.
-    pub(super) is_the_banks: bool,
+    pub(super) is_automatic: bool,
 }
 
 impl ExportedRows {
@@ -54,24 +54,24 @@ impl ExportedRows {
         let name = path.display();
         let file = File::open(path)
             .map_err(|error| Failure::unreachable(format!("{name}: cannot be opened: {error}")))?;
-        let table = Table::open(file, &TableForm::default())
-            .map_err(|fault| Failure::refused(format!("{name}: {fault}")))?;
+        let table = Table::open(file, &TableConfig::default())
+            .map_err(|error| Failure::rejected(format!("{name}: {error}")))?;
         let header = table.header().to_vec();
         Ok(Self { path: path.to_owned(), table, header })
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.header.iter().any(|known| known == name)
+        self.header.iter().any(|column_name| column_name == name)
     }
 
     pub(super) fn next(&mut self) -> Result<Option<ExportedRow>, Failure> {
         let row = self.table.next_row();
-        let row = row.map_err(|fault| Failure::refused(format!("{}: {fault}", self.path.display())))?;
+        let row = row.map_err(|error| Failure::rejected(format!("{}: {error}", self.path.display())))?;
         Ok(row.map(|row| ExportedRow { line: row.line(), cells: row.cells().map(str::to_owned).collect() }))
     }
 
     fn text<'r>(&self, record: &'r ExportedRow, name: &str) -> &'r str {
-        let column = self.header.iter().position(|known| known == name);
+        let column = self.header.iter().position(|column_name| column_name == name);
         column.and_then(|column| record.cells.get(column)).map_or("", String::as_str)
     }
 
@@ -79,21 +79,21 @@ impl ExportedRows {
         let cell = self.text(record, name);
         cell.parse().map_err(|_| {
             let (path, line) = (self.path.display(), record.line);
-            Failure::refused(format!("{path}: line {line}: {name}: '{cell}' is not what `fen export` writes"))
+            Failure::rejected(format!("{path}: line {line}: {name}: '{cell}' is not what `fen export` writes"))
                 .help("import the file as it was exported; a spreadsheet cuts long numbers")
         })
     }
 
-    pub(super) fn account(&self, record: &ExportedRow) -> Result<Opened, Failure> {
+    pub(super) fn account(&self, record: &ExportedRow) -> Result<ExportedAccount, Failure> {
         // An account is closed by the transfer that closed it.
         let flags = AccountFlags::from_bits(self.number(record, "flags")?)
             .without(AccountFlags::CLOSED.with(AccountFlags::HAS_LIMIT).with(AccountFlags::LINKED))
             .with(AccountFlags::IMPORTED);
-        let held = ["debits_posted", "credits_posted", "debits_pending", "credits_pending"];
-        let [first, second, third, fourth] = held.map(|name| self.number(record, name));
-        Ok(Opened {
+        let balances = ["debits_posted", "credits_posted", "debits_pending", "credits_pending"];
+        let [first, second, third, fourth] = balances.map(|name| self.number(record, name));
+        Ok(ExportedAccount {
             line: record.line,
-            held: [first?, second?, third?, fourth?],
+            balances: [first?, second?, third?, fourth?],
             limit: if self.has(LIMIT_COLUMN) { self.number(record, LIMIT_COLUMN)? } else { 0 },
             account: Account {
                 id: AccountId::new(self.number(record, "id")?),
@@ -103,51 +103,51 @@ impl ExportedRows {
                 user_data_64: self.number(record, "user_data_64")?,
                 user_data_32: self.number(record, "user_data_32")?,
                 flags,
-                timestamp: Stamp::new(self.number(record, "timestamp")?),
+                timestamp: Timestamp::new(self.number(record, "timestamp")?),
                 ..Account::default()
             },
         })
     }
 
-    pub(super) fn transfer(&self, record: &ExportedRow) -> Result<Booked, Failure> {
+    pub(super) fn transfer(&self, record: &ExportedRow) -> Result<ExportedTransfer, Failure> {
         if self.number::<u32>(record, "shard")? != 0 {
             let (path, line) = (self.path.display(), record.line);
-            return Err(Failure::refused(format!("{path}: line {line}: this is the export of a cluster"))
+            return Err(Failure::rejected(format!("{path}: line {line}: this is the export of a cluster"))
                 .help("restore the cluster from its backup; exports of single ledgers can be imported"));
         }
         let pending_id: u128 = self.number(record, "pending_id")?;
         let is_expiry = self.text(record, "kind") == "expired";
-        let written = TransferFlags::from_bits(self.number(record, "flags")?);
+        let exported_flags = TransferFlags::from_bits(self.number(record, "flags")?);
         let (id, flags) = if is_expiry {
             let id = Uuid::new_v5(&NAMESPACE, &pending_id.to_le_bytes()).as_u128();
             (id, TransferFlags::IMPORTED.with(TransferFlags::VOID_PENDING_TRANSFER))
         } else {
-            (self.number(record, "id")?, kept(written))
+            (self.number(record, "id")?, replay_flags(exported_flags))
         };
-        let is_the_banks = is_of_the_bank(id);
+        let is_automatic = is_reserved_id(id);
         let transfer = Transfer {
-            id: TransferId::new(own(id)),
+            id: TransferId::new(client_id(id)),
             debit_account_id: AccountId::new(self.number(record, "debit_account_id")?),
             credit_account_id: AccountId::new(self.number(record, "credit_account_id")?),
             amount: Amount::new(self.number(record, "amount")?),
-            pending_id: TransferId::new(if pending_id == 0 { 0 } else { own(pending_id) }),
+            pending_id: TransferId::new(if pending_id == 0 { 0 } else { client_id(pending_id) }),
             user_data_128: self.number(record, "user_data_128")?,
             user_data_64: self.number(record, "user_data_64")?,
             user_data_32: self.number(record, "user_data_32")?,
             ledger: LedgerCode::new(self.number(record, "ledger")?),
             code: Code::new(self.number(record, "code")?),
             flags,
-            timestamp: Stamp::new(self.number(record, "timestamp")?),
+            timestamp: Timestamp::new(self.number(record, "timestamp")?),
             ..Transfer::default()
         };
         let is_pending = flags.contains(TransferFlags::PENDING);
         let timeout = if is_pending { self.number(record, "timeout")? } else { 0 };
-        Ok(Booked { line: record.line, transfer, timeout, is_expiry, is_the_banks })
+        Ok(ExportedTransfer { line: record.line, transfer, timeout, is_expiry, is_automatic })
     }
 }
 
 /// What of a record's flags is asked for again: amounts are as they were balanced, and chains were whole.
-fn kept(written: TransferFlags) -> TransferFlags {
+fn replay_flags(exported_flags: TransferFlags) -> TransferFlags {
     let all = [
         TransferFlags::PENDING,
         TransferFlags::POST_PENDING_TRANSFER,
@@ -155,25 +155,25 @@ fn kept(written: TransferFlags) -> TransferFlags {
         TransferFlags::CLOSING_DEBIT,
         TransferFlags::CLOSING_CREDIT,
     ];
-    let kept = all.into_iter().filter(|flag| written.contains(*flag));
-    kept.fold(TransferFlags::IMPORTED, TransferFlags::with)
+    let replay_flags = all.into_iter().filter(|flag| exported_flags.contains(*flag));
+    replay_flags.fold(TransferFlags::IMPORTED, TransferFlags::with)
 }
 
-fn is_of_the_bank(id: u128) -> bool {
+fn is_reserved_id(id: u128) -> bool {
     id >> 64 == u128::from(u64::MAX)
 }
 
 /// An id that a client may give.
-fn own(id: u128) -> u128 {
-    if is_of_the_bank(id) { Uuid::new_v5(&NAMESPACE, &id.to_be_bytes()).as_u128() } else { id }
+fn client_id(id: u128) -> u128 {
+    if is_reserved_id(id) { Uuid::new_v5(&NAMESPACE, &id.to_be_bytes()).as_u128() } else { id }
 }
 
 /// A reservation that can lapse, as it was made: with its lapse, when the books' clock is at its stamp.
-pub(super) fn lapsing(booked: &Booked) -> Transfer {
+pub(super) fn with_timeout(booked: &ExportedTransfer) -> Transfer {
     Transfer {
         flags: booked.transfer.flags.without(TransferFlags::IMPORTED),
         timeout: TimeoutSeconds::new(booked.timeout),
-        timestamp: Stamp::ZERO,
+        timestamp: Timestamp::ZERO,
         ..booked.transfer
     }
 }

@@ -1,10 +1,10 @@
 //! A mapping in the making: what a file's beginning shows.
 
 use super::super::date::read_date;
-use super::super::sums::{SumKind, kind_of};
-use super::super::words::{self, Role, currency_column};
+use super::super::summary_rows::{SummaryKind, summary_kind};
+use super::super::column_names::{self, Role, currency_column};
 use crate::exit::Failure;
-use fen_tabular::{AmountForm, Signs, SignsSeen, Table, TableFault, TableForm, TextEncoding, same_name};
+use fen_tabular::{AmountFormat, Separators, SeparatorDetector, Table, TableError, TableConfig, TextEncoding, same_name};
 use fen_terms::Currency;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ const ROWS_MAX: usize = 20_000;
 const UNNAMED_MAX: usize = 64;
 
 /// The forms in which banks print days.
-const DATES: [&str; 15] = [
+const DATE_FORMATS: [&str; 15] = [
     "%Y-%m-%d",
     "%d.%m.%Y",
     "%d/%m/%Y",
@@ -44,16 +44,16 @@ pub(super) struct MappingDraft {
     encoding: Option<TextEncoding>,
     namespace: String,
     date: (usize, &'static str),
-    amount: Amount,
-    signs: Option<Signs>,
+    amount: AmountColumns,
+    signs: Option<Separators>,
     currency: Option<Currency>,
     /// The column that names several currencies, and these.
     currencies: Option<(usize, BTreeMap<String, Currency>)>,
-    doubts: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// Where amounts stand.
-enum Amount {
+enum AmountColumns {
     Signed(usize),
     /// `other` are words that say neither: such rows moved nothing, or somebody knows what they did.
     BySign {
@@ -71,44 +71,44 @@ enum Amount {
 
 impl MappingDraft {
     /// Looks at a file that people know by this name.
-    pub(super) fn of(path: &Path, named: &Path) -> Result<Self, Failure> {
-        let refused = |what: String| Failure::refused(format!("{}: {what}", named.display()));
-        let mut stated = None;
-        let (table, rows) = match read(path, stated) {
-            Err(TableFault::Encoding(fault)) => {
-                stated = Some(fault.likely);
-                read(path, stated).map_err(|fault| refused(fault.to_string()))?
+    pub(super) fn infer(path: &Path, display_path: &Path) -> Result<Self, Failure> {
+        let rejection = |detail: String| Failure::rejected(format!("{}: {detail}", display_path.display()));
+        let mut assumed_encoding = None;
+        let (table, rows) = match read_sample(path, assumed_encoding) {
+            Err(TableError::Encoding(error)) => {
+                assumed_encoding = Some(error.likely);
+                read_sample(path, assumed_encoding).map_err(|error| rejection(error.to_string()))?
             }
-            other => other.map_err(|fault| refused(fault.to_string()))?,
+            other => other.map_err(|error| rejection(error.to_string()))?,
         };
         let header = table.header().to_vec();
         if header.iter().all(String::is_empty) {
-            return Err(refused("the file is empty".to_owned()));
+            return Err(rejection("the file is empty".to_owned()));
         }
-        let missing = |what: &str| {
-            refused(format!("no column is known to have {what}")).help(format!(
+        let missing = |detail: &str| {
+            rejection(format!("no column is known to have {detail}")).help(format!(
                 "write the mapping by hand, as ops/examples/berka.toml shows; the columns are {}",
                 header.join(", ")
             ))
         };
-        let mut doubts = Vec::new();
-        let date = date(&header, &rows, &mut doubts).ok_or_else(|| missing("the date"))?;
-        let amount = Amount::find(&header, &rows).ok_or_else(|| missing("the amount"))?;
-        let mut seen = SignsSeen::default();
-        let figures = amount.columns();
-        for cell in rows.iter().flat_map(|row| figures.iter().map(|column| &row[*column])) {
-            seen.look(cell);
+        let mut warnings = Vec::new();
+        let date = detect_date(&header, &rows, &mut warnings).ok_or_else(|| missing("the date"))?;
+        let amount = AmountColumns::find(&header, &rows).ok_or_else(|| missing("the amount"))?;
+        let mut seen = SeparatorDetector::default();
+        let amount_columns = amount.columns();
+        for cell in rows.iter().flat_map(|row| amount_columns.iter().map(|column| &row[*column])) {
+            seen.observe(cell);
         }
-        let signs = seen.signs().unwrap_or_default();
-        let stem = named.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-        if let Some(encoding) = stated {
-            doubts.push(format!("the encoding is taken to be {encoding}; look at the letters beyond a to z"));
+        let signs = seen.separators().unwrap_or_default();
+        let stem = display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+        if let Some(encoding) = assumed_encoding {
+            warnings.push(format!("the encoding is taken to be {encoding}; look at the letters beyond a to z"));
         }
-        doubts.extend(amount.doubts(&header, &rows));
-        doubts.extend(amount.others(&header));
+        warnings.extend(amount.warnings(&header, &rows));
+        warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {
             delimiter: char::from(table.delimiter()),
-            encoding: stated,
+            encoding: assumed_encoding,
             namespace: stem,
             currency: None,
             currencies: None,
@@ -117,13 +117,13 @@ impl MappingDraft {
             date,
             amount,
             signs,
-            doubts,
+            warnings,
         };
-        draft.currency = draft.told_currency();
-        draft.take_currencies();
-        if let (None, Some(column)) = (draft.account(), draft.filled(Role::Account)) {
+        draft.currency = draft.detect_currency();
+        draft.detect_currency_column();
+        if let (None, Some(column)) = (draft.account(), draft.filled_column(Role::Account)) {
             let name = &draft.header[column];
-            draft.doubts.push(format!(
+            draft.warnings.push(format!(
                 "the accounts in the column {name} may be those of payers and payees: state the customer's own under [account]"
             ));
         }
@@ -131,8 +131,8 @@ impl MappingDraft {
     }
 
     /// What a person must decide.
-    pub(super) fn doubts(&self) -> &[String] {
-        &self.doubts
+    pub(super) fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     /// Whether nothing in the file says in which currency it is.
@@ -141,7 +141,7 @@ impl MappingDraft {
     }
 
     /// Takes the column with the currencies, where it has several.
-    fn take_currencies(&mut self) {
+    fn detect_currency_column(&mut self) {
         let Some(column) = currency_column(&self.header).filter(|_| self.currency.is_none()) else {
             return;
         };
@@ -157,13 +157,13 @@ impl MappingDraft {
             known.values().map(|currency| currency.decimals()).collect::<BTreeSet<_>>().len()
         };
         let Some(known) = known.filter(|known| decimals(known) == 1) else {
-            self.doubts.push(format!(
+            self.warnings.push(format!(
                 "the column {name} has {list}: import the rows of each currency by a mapping of their own, and leave the others out by [[skip]]"
             ));
             return;
         };
         if self.account().is_none() {
-            self.doubts.push(format!(
+            self.warnings.push(format!(
                 "the column {name} has {list}, and an account has one currency: leave the rows of the others out by [[skip]], and import them by a mapping with an account of their own"
             ));
         }
@@ -171,20 +171,20 @@ impl MappingDraft {
     }
 
     /// States the currency by its letters.
-    pub(super) fn set_currency(&mut self, letters: &str) -> Result<(), Failure> {
-        self.currency = Currency::from_code(&letters.to_ascii_uppercase());
-        let wrong = || Failure::usage(format!("'{letters}' is not a currency of ISO 4217"));
-        self.currency.map(|_| ()).ok_or_else(wrong)
+    pub(super) fn set_currency(&mut self, code: &str) -> Result<(), Failure> {
+        self.currency = Currency::from_code(&code.to_ascii_uppercase());
+        let unknown_currency = || Failure::usage(format!("'{code}' is not a currency of ISO 4217"));
+        self.currency.map(|_| ()).ok_or_else(unknown_currency)
     }
 
     /// The currency that all rows name, or the heading of the amounts.
-    fn told_currency(&self) -> Option<Currency> {
+    fn detect_currency(&self) -> Option<Currency> {
         let in_heading = || {
             let names = self.amount.columns().into_iter().map(|column| &self.header[column]);
-            let mut words = names.flat_map(|name| name.split(|letter: char| !letter.is_ascii_alphabetic()));
-            words.find_map(Currency::from_code)
+            let mut tokens = names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
+            tokens.find_map(Currency::from_code)
         };
-        let column = words::columns(Role::Currency, &self.header).into_iter().next();
+        let column = column_names::columns(Role::Currency, &self.header).into_iter().next();
         let Some(column) = column else { return in_heading() };
         let codes: BTreeSet<&str> =
             self.rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
@@ -202,20 +202,20 @@ impl MappingDraft {
     }
 
     /// The first column of a role that has something in every row.
-    fn filled(&self, role: Role) -> Option<usize> {
+    fn filled_column(&self, role: Role) -> Option<usize> {
         let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
-        words::columns(role, &self.header).into_iter().find(is_filled)
+        column_names::columns(role, &self.header).into_iter().find(is_filled)
     }
 
     /// The column with the customer's own account. Where payers and payees are named, accounts that differ from row to row are theirs.
     fn account(&self) -> Option<usize> {
-        let column = self.filled(Role::Account)?;
+        let column = self.filled_column(Role::Account)?;
         let accounts: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
-        let names_others = self.header.iter().any(|name| words::is_party(name));
+        let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty(name));
         // Every row with an account of its own is hardly the export of a bank's customer.
         let is_varied = accounts.len() * 2 > self.rows.len() && self.rows.len() > 1;
-        let is_own = words::is_own_account(&self.header[column])
-            || !names_others && !is_varied
+        let is_own = column_names::is_own_account(&self.header[column])
+            || !has_party_columns && !is_varied
             || accounts.len() == 1 && self.rows.len() > 1;
         is_own.then_some(column)
     }
@@ -226,11 +226,11 @@ impl MappingDraft {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[*column].as_str()).collect();
             values.len() == self.rows.len() && !values.contains("")
         };
-        if let Some(own) = words::columns(Role::Key, &self.header).into_iter().find(is_unique) {
-            return vec![own];
+        if let Some(reference) = column_names::columns(Role::Key, &self.header).into_iter().find(is_unique) {
+            return vec![reference];
         }
         let account = self.account();
-        let text = words::columns(Role::Text, &self.header).into_iter();
+        let text = column_names::columns(Role::Text, &self.header).into_iter();
         [self.date.0].into_iter().chain(account).chain(self.amount.columns()).chain(text).collect()
     }
 
@@ -250,7 +250,7 @@ impl MappingDraft {
             "# The same for all exports of this bank: rows are known again by it and by the columns of key."
         )?;
         writeln!(out, "namespace = {}\nkey = [{}]", quoted(&self.namespace), key.join(", "))?;
-        let balance = words::columns(Role::Balance, &self.header).into_iter().next();
+        let balance = column_names::columns(Role::Balance, &self.header).into_iter().next();
         if balance.is_some() {
             writeln!(out, "order = \"by running balance\"")?;
         }
@@ -290,7 +290,7 @@ impl MappingDraft {
         if let Some(column) = balance {
             writeln!(out, "\n[balance]\ncolumn = {}\nopening = \"from the first row\"", self.name(column))?;
         }
-        if let Some(column) = words::columns(Role::Fee, &self.header).into_iter().next() {
+        if let Some(column) = column_names::columns(Role::Fee, &self.header).into_iter().next() {
             writeln!(out, "\n[fee]\ncolumn = {}", self.name(column))?;
         }
         self.write_skip(out)
@@ -299,10 +299,10 @@ impl MappingDraft {
     fn write_amount(&self, out: &mut String) -> std::fmt::Result {
         writeln!(out, "\n[amount]")?;
         match &self.amount {
-            Amount::Signed(column) | Amount::BySign { amount: column, .. } => {
+            AmountColumns::Signed(column) | AmountColumns::BySign { amount: column, .. } => {
                 writeln!(out, "column = {}", self.name(*column))?;
             }
-            Amount::TwoColumns { credit, debit } => {
+            AmountColumns::TwoColumns { credit, debit } => {
                 writeln!(
                     out,
                     "credit_column = {}\ndebit_column = {}",
@@ -314,33 +314,33 @@ impl MappingDraft {
         let currencies = self.currencies.iter().flat_map(|(_, known)| known.values());
         let decimals = self.currency.iter().chain(currencies).map(|currency| currency.decimals()).next();
         writeln!(out, "decimals = {}", decimals.unwrap_or(2))?;
-        if let Some(Signs { decimal, thousands }) = self.signs {
+        if let Some(Separators { decimal, thousands }) = self.signs {
             writeln!(out, "decimal = \"{decimal}\"\nthousands = \"{thousands}\"")?;
         }
-        if let Amount::BySign { sign, credit, debit, other, .. } = &self.amount {
+        if let AmountColumns::BySign { sign, credit, debit, other, .. } = &self.amount {
             let list = |values: &BTreeSet<String>| {
                 let values: Vec<String> =
                     values.iter().map(|value| toml::Value::String(value.clone()).to_string()).collect();
                 values.join(", ")
             };
             writeln!(out, "\n[amount.sign]\ncolumn = {}", self.name(*sign))?;
-            let told: Vec<String> = [credit, debit].map(list).into();
+            let lists: Vec<String> = [credit, debit].map(list).into();
             let check =
-                if credit.is_empty() || debit.is_empty() || other.iter().any(|word| !words::is_neutral(word))
+                if credit.is_empty() || debit.is_empty() || other.iter().any(|word| !column_names::is_neutral(word))
                 {
                     " # CHECK: which words are which"
                 } else {
                     ""
                 };
-            writeln!(out, "credit = [{}]\ndebit = [{}]{check}", told[0], told[1])?;
+            writeln!(out, "credit = [{}]\ndebit = [{}]{check}", lists[0], lists[1])?;
         }
         Ok(())
     }
 
     /// Rows that were reverted, are still pending, or moved nothing.
     fn write_skip(&self, out: &mut String) -> std::fmt::Result {
-        if let Amount::BySign { sign, other, .. } = &self.amount {
-            let neutral = other.iter().filter(|word| words::is_neutral(word));
+        if let AmountColumns::BySign { sign, other, .. } = &self.amount {
+            let neutral = other.iter().filter(|word| column_names::is_neutral(word));
             let neutral: Vec<String> =
                 neutral.map(|word| toml::Value::String(word.clone()).to_string()).collect();
             if !neutral.is_empty() {
@@ -354,19 +354,19 @@ impl MappingDraft {
                 writeln!(out, "when = {{ {key} = [{}] }}", neutral.join(", "))?;
             }
         }
-        let states = words::columns(Role::State, &self.header);
+        let states = column_names::columns(Role::State, &self.header);
         for column in 0..self.header.len() {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
-            let is_left_out = |value: &&str| {
-                words::is_pending(value) || states.contains(&column) && words::is_undone(value)
+            let is_skipped = |value: &&str| {
+                column_names::is_pending(value) || states.contains(&column) && column_names::is_not_executed(value)
             };
-            let mut left_out: Vec<&str> = values.iter().copied().filter(is_left_out).collect();
+            let mut skipped: Vec<&str> = values.iter().copied().filter(is_skipped).collect();
             // The next export may have rows that are not booked yet, if this one has none.
-            left_out.extend(values.iter().filter_map(|value| words::before_booked(value)));
-            left_out.sort_unstable();
-            left_out.dedup_by_key(|value| value.to_lowercase());
-            if !left_out.is_empty() {
-                let values: Vec<String> = left_out
+            skipped.extend(values.iter().filter_map(|value| column_names::pending_counterpart(value)));
+            skipped.sort_unstable();
+            skipped.dedup_by_key(|value| value.to_lowercase());
+            if !skipped.is_empty() {
+                let values: Vec<String> = skipped
                     .into_iter()
                     .map(|value| toml::Value::String(value.to_owned()).to_string())
                     .collect();
@@ -377,9 +377,9 @@ impl MappingDraft {
     }
 }
 
-impl Amount {
+impl AmountColumns {
     fn find(header: &[String], rows: &[Vec<String>]) -> Option<Self> {
-        let first = |role| words::columns(role, header).into_iter().next();
+        let first = |role| column_names::columns(role, header).into_iter().next();
         if let (Some(credit), Some(debit)) = (first(Role::Credit), first(Role::Debit)) {
             return Some(Self::TwoColumns { credit, debit });
         }
@@ -388,42 +388,42 @@ impl Amount {
         if rows.iter().any(|row| is_negative(&row[amount])) {
             return Some(Self::Signed(amount));
         }
-        let told = |sign: usize| {
+        let by_sign = |sign: usize| {
             let values: BTreeSet<String> = rows.iter().map(|row| row[sign].clone()).collect();
-            let (known, other): (BTreeSet<String>, _) =
-                values.into_iter().partition(|value| words::is_credit(value).is_some());
-            let (credit, debit) = known.into_iter().partition(|value| words::is_credit(value) == Some(true));
+            let (direction_count, other): (BTreeSet<String>, _) =
+                values.into_iter().partition(|value| column_names::is_credit(value).is_some());
+            let (credit, debit) = direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
             Self::BySign { amount, sign, credit, debit, other }
         };
-        let candidates = words::columns(Role::Sign, header).into_iter().chain(0..header.len());
+        let candidates = column_names::columns(Role::Sign, header).into_iter().chain(0..header.len());
         // The column with most of the words that tell a direction, a column without a header too.
-        let known = |sign: &usize| rows.iter().filter(|row| words::is_credit(&row[*sign]).is_some()).count();
-        let named = words::columns(Role::Sign, header);
-        let is_sure = |sign: &usize| {
-            let known = known(sign);
-            known > 0 && (known == rows.len() || named.contains(sign))
+        let direction_count = |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
+        let sign_columns = column_names::columns(Role::Sign, header);
+        let is_confident = |sign: &usize| {
+            let direction_count = direction_count(sign);
+            direction_count > 0 && (direction_count == rows.len() || sign_columns.contains(sign))
         };
         candidates
-            .filter(is_sure)
-            .max_by_key(|sign| (known(sign), std::cmp::Reverse(*sign)))
-            .map(told)
+            .filter(is_confident)
+            .max_by_key(|sign| (direction_count(sign), std::cmp::Reverse(*sign)))
+            .map(by_sign)
             .or(Some(Self::Signed(amount)))
     }
 
     /// Other columns that bear the name of one with amounts.
-    fn others(&self, header: &[String]) -> Option<String> {
-        let twice = self
+    fn duplicate_name_warning(&self, header: &[String]) -> Option<String> {
+        let duplicate = self
             .columns()
             .into_iter()
             .find(|column| header.iter().filter(|name| same_name(name, &header[*column])).count() > 1)?;
-        let places = (0..header.len()).filter(|place| same_name(&header[*place], &header[twice]));
-        let places: Vec<String> = places.map(|place| (place + 1).to_string()).collect();
-        let (name, places) = (&header[twice], places.join(" and "));
-        Some(format!("the columns {places} are both called {name}: look which one has what was booked"))
+        let positions = (0..header.len()).filter(|index| same_name(&header[*index], &header[duplicate]));
+        let positions: Vec<String> = positions.map(|index| (index + 1).to_string()).collect();
+        let (name, positions) = (&header[duplicate], positions.join(" and "));
+        Some(format!("the columns {positions} are both called {name}: look which one has what was booked"))
     }
 
     /// What nobody can know of the amounts' direction.
-    fn doubts(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
+    fn warnings(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
         match self {
             Self::Signed(amount) if rows.len() > 1 && !rows.iter().any(|row| is_negative(&row[*amount])) => {
                 Some(format!(
@@ -432,11 +432,11 @@ impl Amount {
                 ))
             }
             Self::BySign { sign, other, .. } if !other.is_empty() => {
-                let words: Vec<&str> = other.iter().take(5).map(String::as_str).collect();
+                let values: Vec<&str> = other.iter().take(5).map(String::as_str).collect();
                 Some(format!(
                     "the column {} says {}, which may be neither received nor paid: look at [amount.sign] and [[skip]]",
                     header[*sign],
-                    words.join(", ")
+                    values.join(", ")
                 ))
             }
             Self::Signed(_) | Self::BySign { .. } | Self::TwoColumns { .. } => None,
@@ -453,21 +453,21 @@ impl Amount {
 
 /// Whether an amount says by itself that money went out.
 fn is_negative(amount: &str) -> bool {
-    let marks = AmountForm { marks: true, ..AmountForm::of(2) };
-    let comma = AmountForm { decimal: Some(','), thousands: Some('.'), ..marks };
+    let marks = AmountFormat { marks: true, ..AmountFormat::of(2) };
+    let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..marks };
     marks.read(amount).or_else(|_| comma.read(amount)).is_ok_and(|minor| minor < 0)
 }
 
 /// The column of dates, and the form that fits all its rows.
-fn date(header: &[String], rows: &[Vec<String>], doubts: &mut Vec<String>) -> Option<(usize, &'static str)> {
-    for column in words::columns(Role::Date, header) {
+fn detect_date(header: &[String], rows: &[Vec<String>], warnings: &mut Vec<String>) -> Option<(usize, &'static str)> {
+    for column in column_names::columns(Role::Date, header) {
         let dates: BTreeSet<&str> = rows.iter().map(|row| row[column].as_str()).collect();
         let fits =
-            |format: &&&str| !dates.is_empty() && dates.iter().all(|date| read_date(date, format).is_ok());
-        let fitting: Vec<&&str> = DATES.iter().filter(fits).collect();
+            |format: &&&str| !dates.is_empty() && dates.iter().all(|detect_date| read_date(detect_date, format).is_ok());
+        let fitting: Vec<&&str> = DATE_FORMATS.iter().filter(fits).collect();
         if let [first, others @ ..] = &fitting[..] {
             if let Some(other) = others.first() {
-                doubts.push(format!(
+                warnings.push(format!(
                     "the dates fit {first} as well as {other}: say in date.format which one the bank means"
                 ));
             }
@@ -477,35 +477,35 @@ fn date(header: &[String], rows: &[Vec<String>], doubts: &mut Vec<String>) -> Op
     None
 }
 
-type Read = (Table<File>, Vec<Vec<String>>);
+type ColumnSample = (Table<File>, Vec<Vec<String>>);
 
 /// The table and its first rows; lines above and below them that have no date are left out.
-fn read(path: &Path, encoding: Option<TextEncoding>) -> Result<Read, TableFault> {
+fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSample, TableError> {
     let file =
-        File::open(path).map_err(|error| TableFault::Unreadable { line: 1, what: error.to_string() })?;
-    let form = TableForm {
+        File::open(path).map_err(|error| TableError::Unreadable { line: 1, message: error.to_string() })?;
+    let form = TableConfig {
         encoding,
-        columns: words::all(),
+        columns: column_names::all_column_names(),
         width: UNNAMED_MAX,
-        may_be_short: true,
-        ..TableForm::default()
+        allow_short_rows: true,
+        ..TableConfig::default()
     };
     let mut table = Table::open(file, &form)?;
-    let dates = words::columns(Role::Date, table.header());
+    let dates = column_names::columns(Role::Date, table.header());
     let width = table.header().len();
     let mut rows = Vec::new();
     while rows.len() < ROWS_MAX {
         match table.next_row() {
             Ok(None) => break,
             Ok(Some(row)) => {
-                let is_balance = row.cells().filter_map(kind_of).any(|kind| kind != SumKind::Total);
+                let is_balance = row.cells().filter_map(summary_kind).any(|kind| kind != SummaryKind::Total);
                 let has_day = || dates.iter().any(|column| row.cell(*column).chars().any(char::is_numeric));
                 if !is_balance && has_day() {
                     rows.push((0..width).map(|column| row.cell(column).to_owned()).collect());
                 }
             }
-            Err(TableFault::Columns { .. }) => {}
-            Err(fault) => return Err(fault),
+            Err(TableError::Columns { .. }) => {}
+            Err(error) => return Err(error),
         }
     }
     Ok((table, rows))

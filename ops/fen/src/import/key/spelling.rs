@@ -1,6 +1,6 @@
 //! One form for what a spreadsheet writes in another way when it saves a file: days, times, months, numbers, line breaks.
 
-use fen_tabular::{Spelling, folded, plain_number, tidy};
+use fen_tabular::{IntegerFormat, folded, plain_number, tidy};
 use jiff::civil::Date;
 use std::borrow::Cow;
 
@@ -31,7 +31,7 @@ const SHORT_MONTHS: [&str; 12] =
     ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 
 /// A cell in the form that all its spellings share. `format` is that of the mapping's days, and `own` the row's day.
-pub(super) fn plain_cell<'r>(cell: &'r str, format: &str, own: Date) -> Cow<'r, str> {
+pub(super) fn normalize_cell<'r>(cell: &'r str, format: &str, row_date: Date) -> Cow<'r, str> {
     if cell.contains('\r') {
         let lines = cell.replace("\r\n", "\n").replace('\r', "\n");
         return Cow::Owned(tidy(&lines).into_owned());
@@ -41,44 +41,44 @@ pub(super) fn plain_cell<'r>(cell: &'r str, format: &str, own: Date) -> Cow<'r, 
     if cell.len() > LENGTH_MAX || !cell.bytes().any(|byte| byte.is_ascii_digit()) {
         return tidy(cell);
     }
-    let number = whole_number(cell).or_else(|| plain_time(cell).map(Cow::Owned));
-    let day = || moment(cell, format, own).or_else(|| day_of_month(cell)).map(Cow::Owned);
+    let number = normalize_integer(cell).or_else(|| normalize_time(cell).map(Cow::Owned));
+    let day = || normalize_datetime(cell, format, row_date).or_else(|| day_of_month(cell)).map(Cow::Owned);
     number.or_else(day).unwrap_or_else(|| tidy(cell))
 }
 
 /// `4711` of `4711.0`, `4,711` and `4,711.00`.
-fn whole_number(cell: &str) -> Option<Cow<'_, str>> {
+fn normalize_integer(cell: &str) -> Option<Cow<'_, str>> {
     if let Some((digits, _)) = plain_number(cell) {
         return Some(digits);
     }
-    let (whole, sign) = [".00", ".0", ",00", ",0"]
+    let (integer, separator) = [".00", ".0", ",00", ",0"]
         .into_iter()
-        .find_map(|end| cell.strip_suffix(end).map(|whole| (whole, end.chars().next())))?;
-    match plain_number(whole)? {
-        (digits, Spelling::Grouped(group)) if Some(group) != sign => Some(digits),
+        .find_map(|end| cell.strip_suffix(end).map(|integer| (integer, end.chars().next())))?;
+    match plain_number(integer)? {
+        (digits, IntegerFormat::Grouped(group)) if Some(group) != separator => Some(digits),
         _ => None,
     }
 }
 
 /// `9:05` and `09:05:00` as `09:05`; seconds stay.
-pub(super) fn plain_time(cell: &str) -> Option<String> {
-    let (clock, half) = match cell.rsplit_once(' ') {
-        Some((clock, half)) if half.eq_ignore_ascii_case("am") => (clock, Some(0)),
-        Some((clock, half)) if half.eq_ignore_ascii_case("pm") => (clock, Some(12)),
+pub(super) fn normalize_time(cell: &str) -> Option<String> {
+    let (clock, meridiem) = match cell.rsplit_once(' ') {
+        Some((clock, meridiem)) if meridiem.eq_ignore_ascii_case("am") => (clock, Some(0)),
+        Some((clock, meridiem)) if meridiem.eq_ignore_ascii_case("pm") => (clock, Some(12)),
         _ => (cell, None),
     };
     let mut parts = clock.split(':');
-    let mut part = |most: u8| {
+    let mut part = |max: u8| {
         let text = parts.next()?;
         let is_part = (1..=2).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
-        text.parse::<u8>().ok().filter(|number| is_part && *number <= most)
+        text.parse::<u8>().ok().filter(|number| is_part && *number <= max)
     };
     let (hour, minute) = (part(23)?, part(59)?);
     let second = if clock.matches(':').count() == 2 { part(59)? } else { 0 };
     if clock.matches(':').count() > 2 {
         return None;
     }
-    let hour = half.map_or(hour, |half| hour % 12 + half);
+    let hour = meridiem.map_or(hour, |meridiem| hour % 12 + meridiem);
     Some(if second > 0 {
         format!("{hour:02}:{minute:02}:{second:02}")
     } else {
@@ -87,30 +87,30 @@ pub(super) fn plain_time(cell: &str) -> Option<String> {
 }
 
 /// A day, and the time behind it where there is one but midnight.
-fn moment(cell: &str, format: &str, own: Date) -> Option<String> {
-    if let Some(day) = day(cell, format, own) {
-        return Some(written(day, format));
+fn normalize_datetime(cell: &str, format: &str, row_date: Date) -> Option<String> {
+    if let Some(day) = parse_date(cell, format, row_date) {
+        return Some(format_date(day, format));
     }
     let (date, time) = cell.split_at(cell.find(':').and_then(|colon| cell[..colon].rfind([' ', 'T']))?);
-    let time = plain_time(time[1..].trim())?;
-    let day = written(day(date.trim(), format, own)?, format);
+    let time = normalize_time(time[1..].trim())?;
+    let day = format_date(parse_date(date.trim(), format, row_date)?, format);
     Some(if time == "00:00" { day } else { format!("{day} {time}") })
 }
 
 /// As the mapping writes days, or where that form has a time or spaces in it, with the year first.
-fn written(day: Date, format: &str) -> String {
+fn format_date(day: Date, format: &str) -> String {
     let format = if format.contains([' ', 'T']) { "%Y-%m-%d" } else { format };
     jiff::fmt::strtime::format(format, day).unwrap_or_else(|_| day.to_string())
 }
 
 /// `02.03.26`, `2/3/2026`, `2026年3月2日` and `02-Mar-26`.
-fn day(text: &str, format: &str, own: Date) -> Option<Date> {
-    let mut signs = text.chars().filter(|letter| !letter.is_alphanumeric());
-    let (sign, is_one_sign) = (signs.next(), text.contains('年'));
-    let is_one_sign = is_one_sign
-        || sign.is_some_and(|sign| ".-/".contains(sign)) && signs.next() == sign && signs.next().is_none();
-    let is_between = |letter: char| !letter.is_alphanumeric() || matches!(letter, '年' | '月' | '日');
-    let mut parts = text.split(is_between).filter(|part| !part.is_empty());
+fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
+    let mut separators = text.chars().filter(|character| !character.is_alphanumeric());
+    let (separator, has_uniform_separator) = (separators.next(), text.contains('年'));
+    let has_uniform_separator = has_uniform_separator
+        || separator.is_some_and(|separator| ".-/".contains(separator)) && separators.next() == separator && separators.next().is_none();
+    let is_separator = |character: char| !character.is_alphanumeric() || matches!(character, '年' | '月' | '日');
+    let mut parts = text.split(is_separator).filter(|part| !part.is_empty());
     let (Some(one), Some(two), Some(three), None) = (parts.next(), parts.next(), parts.next(), parts.next())
     else {
         return None;
@@ -119,22 +119,22 @@ fn day(text: &str, format: &str, own: Date) -> Option<Date> {
         let is_number = matches!(text.len(), 1 | 2 | 4) && text.bytes().all(|byte| byte.is_ascii_digit());
         text.parse().ok().filter(|_| is_number)
     };
-    let date = |year: &str, month: i16, day: &str| {
-        let (stated, day) = (number(year)?, number(day)?);
-        let of = |year: i16| Date::new(year, i8::try_from(month).ok()?, i8::try_from(day).ok()?).ok();
+    let date = |year: &str, month: i16, parse_date: &str| {
+        let (year_value, parse_date) = (number(year)?, number(parse_date)?);
+        let with_year = |year: i16| Date::new(year, i8::try_from(month).ok()?, i8::try_from(parse_date).ok()?).ok();
         if year.len() == 4 {
-            return of(stated);
+            return with_year(year_value);
         }
         [2_000, 1_900]
             .into_iter()
-            .filter_map(|century| of(century + stated))
-            .min_by_key(|date| apart(*date, own))
+            .filter_map(|century| with_year(century + year_value))
+            .min_by_key(|date| days_between(*date, row_date))
     };
     if let Some(month) = month(two) {
         return date(three, month, one)
-            .filter(|date| three.len() == 4 || apart(*date, own) <= DAYS_APART_MAX);
+            .filter(|date| three.len() == 4 || days_between(*date, row_date) <= DAYS_APART_MAX);
     }
-    if !is_one_sign {
+    if !has_uniform_separator {
         return None;
     }
     let year_first = || date(one, number(two)?, three);
@@ -144,22 +144,22 @@ fn day(text: &str, format: &str, own: Date) -> Option<Date> {
         return year_first();
     }
     // Another sign than the mapping's may mean another order: then the day that lies nearer is meant.
-    let is_own_sign = sign.is_some_and(|sign| format.contains(sign));
-    let order = format.split('%').find_map(|part| part.chars().next()).filter(|_| is_own_sign);
+    let is_mapping_separator = separator.is_some_and(|separator| format.contains(separator));
+    let order = format.split('%').find_map(|part| part.chars().next()).filter(|_| is_mapping_separator);
     let found = match order {
         Some('d' | 'e') => day_first().or_else(month_first),
         Some('m') => month_first().or_else(day_first),
         Some('y') => year_first(),
-        _ if sign == Some('.') => day_first(),
+        _ if separator == Some('.') => day_first(),
         _ => {
-            let ways = [day_first(), month_first(), year_first().filter(|_| three.len() < 4)];
-            ways.into_iter().flatten().min_by_key(|date| apart(*date, own))
+            let candidates = [day_first(), month_first(), year_first().filter(|_| three.len() < 4)];
+            candidates.into_iter().flatten().min_by_key(|date| days_between(*date, row_date))
         }
     };
-    found.filter(|date| three.len() == 4 || apart(*date, own) <= DAYS_APART_MAX)
+    found.filter(|date| three.len() == 4 || days_between(*date, row_date) <= DAYS_APART_MAX)
 }
 
-fn apart(one: Date, other: Date) -> i32 {
+fn days_between(one: Date, other: Date) -> i32 {
     one.since(other).map_or(i32::MAX, |span| span.get_days().abs())
 }
 
@@ -173,11 +173,11 @@ fn month(text: &str) -> Option<i16> {
 
 /// `OCT-1`, which a spreadsheet takes for a day and writes as `01-Oct`.
 fn day_of_month(cell: &str) -> Option<String> {
-    let is_between = |letter: char| matches!(letter, '-' | ' ' | '.' | '/');
-    let digits = cell.trim_matches(|letter: char| !letter.is_ascii_digit());
+    let is_separator = |character: char| matches!(character, '-' | ' ' | '.' | '/');
+    let digits = cell.trim_matches(|character: char| !character.is_ascii_digit());
     let is_number = matches!(digits.len(), 1 | 2 | 4) && digits.bytes().all(|byte| byte.is_ascii_digit());
     let name = match (cell.strip_prefix(digits), cell.strip_suffix(digits)) {
-        (Some(name), _) | (_, Some(name)) if is_number => name.trim_matches(is_between),
+        (Some(name), _) | (_, Some(name)) if is_number => name.trim_matches(is_separator),
         _ => return None,
     };
     let number = digits.parse::<u16>().ok()? % 100;
@@ -187,9 +187,9 @@ fn day_of_month(cell: &str) -> Option<String> {
 
 /// A number with the zeros behind its point taken away or, where it has none, filled up to two: `12.50` and `12.5`.
 pub(super) fn other_decimals(cell: &str) -> Option<String> {
-    let (whole, decimals) = cell.split_once(['.', ','])?;
+    let (integer, decimals) = cell.split_once(['.', ','])?;
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    if !is_digits(whole.strip_prefix('-').unwrap_or(whole)) || !is_digits(decimals) {
+    if !is_digits(integer.strip_prefix('-').unwrap_or(integer)) || !is_digits(decimals) {
         return None;
     }
     match decimals.len() {
@@ -202,12 +202,12 @@ pub(super) fn other_decimals(cell: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn plain(cell: &str, format: &str) -> String {
-        plain_cell(cell, format, Date::constant(2026, 3, 4)).into_owned()
+    fn normalized(cell: &str, format: &str) -> String {
+        normalize_cell(cell, format, Date::constant(2026, 3, 4)).into_owned()
     }
 
     #[test]
-    fn what_a_spreadsheet_writes_anew_has_one_form() {
+    fn reformatted_values_normalize_identically() {
         for spellings in [
             &["Rent\r\nMarch", "Rent\nMarch", "Rent\rMarch"][..],
             &[
@@ -227,16 +227,16 @@ mod tests {
             &["1017", "1,017.00", "=\"1017\"", "1017.0", "1.017,00"],
         ] {
             for format in ["%Y-%m-%d", "%d.%m.%Y", "%d.%m.%y"] {
-                let one = plain(spellings[0], format);
+                let one = normalized(spellings[0], format);
                 for other in spellings {
-                    assert_eq!(plain(other, format), one, "{other} by {format}");
+                    assert_eq!(normalized(other, format), one, "{other} by {format}");
                 }
             }
         }
     }
 
     #[test]
-    fn what_the_bank_writes_stays_as_it_is() {
+    fn original_bank_values_are_unchanged() {
         for text in [
             "02.03.2026",
             "OCT-1",
@@ -255,15 +255,15 @@ mod tests {
             "Mayer 5",
             "12.5.1x",
         ] {
-            assert_eq!(plain(text, "%d.%m.%Y"), text);
+            assert_eq!(normalized(text, "%d.%m.%Y"), text);
         }
-        assert_eq!(plain("03/04/2026", "%m/%d/%Y"), "03/04/2026");
-        assert_eq!(plain("3/4/2026", "%d.%m.%Y"), "04.03.2026", "the nearer day");
-        assert_eq!(plain("26年3月2日", "%Y-%m-%d"), "2026-03-02");
+        assert_eq!(normalized("03/04/2026", "%m/%d/%Y"), "03/04/2026");
+        assert_eq!(normalized("3/4/2026", "%d.%m.%Y"), "04.03.2026", "the nearer day");
+        assert_eq!(normalized("26年3月2日", "%Y-%m-%d"), "2026-03-02");
     }
 
     #[test]
-    fn zeros_behind_a_point_come_and_go() {
+    fn trailing_decimal_zeros_are_added_and_stripped() {
         let other = |cell: &str| other_decimals(cell);
         assert_eq!((other("12.50").as_deref(), other("12,5").as_deref()), (Some("12.5"), Some("12,50")));
         assert_eq!((other("12.25"), other("1.2.3"), other("x.5"), other("12")), (None, None, None, None));

@@ -1,6 +1,6 @@
 //! The mapping of a list of loans, in TOML. Every key that is not known is refused.
 
-use super::super::mapping::{ContraRule, FileForm};
+use super::super::mapping::{ContraRule, FileFormat};
 use crate::exit::Failure;
 use fen_tabular::{Table, from_toml};
 use serde::Deserialize;
@@ -33,7 +33,7 @@ pub(crate) struct LoanMapping {
     pub(crate) account_code: u16,
     /// The file's outer form.
     #[serde(default)]
-    pub(crate) file: FileForm,
+    pub(crate) file: FileFormat,
     /// What stands where.
     columns: Columns,
     /// The bank's own account that takes principal over and pays what was repaid.
@@ -55,7 +55,7 @@ struct Columns {
 }
 
 /// Where the columns are.
-pub(super) struct Places {
+pub(super) struct ColumnIndexes {
     pub(super) id: usize,
     pub(super) account: usize,
     pub(super) date: usize,
@@ -67,7 +67,7 @@ pub(super) struct Places {
 }
 
 /// Whether a mapping says that rows are loans.
-pub(crate) fn is_of_loans(text: &str) -> bool {
+pub(crate) fn is_loan_mapping(text: &str) -> bool {
     let table: Option<toml::Table> = toml::from_str(text).ok();
     table.is_some_and(|table| table.get("records").and_then(toml::Value::as_str) == Some("loans"))
 }
@@ -75,14 +75,14 @@ pub(crate) fn is_of_loans(text: &str) -> bool {
 impl LoanMapping {
     /// Reads a mapping file.
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, Failure> {
-        let wrong = |what: String| Failure::usage(format!("{}: {what}", path.display()));
+        let invalid = |message: String| Failure::usage(format!("{}: {message}", path.display()));
         let mapping: Self = from_toml(text)
-            .map_err(|error| wrong(error).help("docs/import.md explains every key of a mapping"))?;
+            .map_err(|error| invalid(error).help("docs/import.md explains every key of a mapping"))?;
         if super::read_date(&mapping.as_of, "%Y-%m-%d").is_err() {
-            return Err(wrong(format!("as_of: invalid date '{}': use YYYY-MM-DD", mapping.as_of)));
+            return Err(invalid(format!("as_of: invalid date '{}': use YYYY-MM-DD", mapping.as_of)));
         }
         if mapping.account_code == 0 || mapping.contra.code == 0 || mapping.contra.number == 0 {
-            return Err(wrong("account_code, contra: codes and numbers must not be 0".to_owned()));
+            return Err(invalid("account_code, contra: codes and numbers must not be 0".to_owned()));
         }
         Ok(mapping)
     }
@@ -95,28 +95,28 @@ impl LoanMapping {
     pub(super) fn column_names(&self) -> Vec<String> {
         let Columns { id, account, paid_out_on, principal, paid, annual_rate, periods, first_due_on } =
             &self.columns;
-        let open = [paid, annual_rate, periods, first_due_on].into_iter().flatten();
-        [id, account, paid_out_on, principal].into_iter().chain(open).cloned().collect()
+        let optional = [paid, annual_rate, periods, first_due_on].into_iter().flatten();
+        [id, account, paid_out_on, principal].into_iter().chain(optional).cloned().collect()
     }
 }
 
-impl Places {
+impl ColumnIndexes {
     pub(super) fn find<R: Read>(mapping: &LoanMapping, table: &Table<R>) -> Result<Self, String> {
-        let place = |name: &String| {
-            let found = table.column(name).map_err(|fault| fault.to_string())?;
+        let index_of = |name: &String| {
+            let found = table.column(name).map_err(|error| error.to_string())?;
             found.ok_or_else(|| format!("columns: there is no column \"{name}\""))
         };
-        let maybe = |name: &Option<String>| name.as_ref().map(place).transpose();
+        let optional_index = |name: &Option<String>| name.as_ref().map(index_of).transpose();
         let columns = &mapping.columns;
         Ok(Self {
-            id: place(&columns.id)?,
-            account: place(&columns.account)?,
-            date: place(&columns.paid_out_on)?,
-            amount: place(&columns.principal)?,
-            paid: maybe(&columns.paid)?,
-            annual_rate: maybe(&columns.annual_rate)?,
-            periods: maybe(&columns.periods)?,
-            first_due_on: maybe(&columns.first_due_on)?,
+            id: index_of(&columns.id)?,
+            account: index_of(&columns.account)?,
+            date: index_of(&columns.paid_out_on)?,
+            amount: index_of(&columns.principal)?,
+            paid: optional_index(&columns.paid)?,
+            annual_rate: optional_index(&columns.annual_rate)?,
+            periods: optional_index(&columns.periods)?,
+            first_due_on: optional_index(&columns.first_due_on)?,
         })
     }
 }

@@ -9,20 +9,20 @@ use fen_terms::Day;
 
 impl Book {
     /// Looks at no more than `room` deposits that may be dormant when a day begins, and says at how many.
-    pub(super) fn find_dormant(&mut self, begins: Day, room: usize) -> usize {
+    pub(super) fn find_dormant(&mut self, next_day: Day, budget: usize) -> usize {
         let mut count = 0_usize;
-        while count < room {
-            let Some(at) = self.deposits.next_look(begins) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(at));
+        while count < budget {
+            let Some(index) = self.deposits.next_dormancy_check(next_day) else { break };
+            self.day_end_item = Some(DayEndItem::Deposit(index));
             count = count.saturating_add(1);
-            let would_be = self.deposits.would_be_dormant_on(at);
-            if would_be.is_some_and(|on| on <= begins) {
-                let record = self.deposits.record_mut(at);
-                (record.state, record.dormant_on) = (record.state | DORMANT, begins.number());
+            let dormancy_date = self.deposits.would_be_dormant_on(index);
+            if dormancy_date.is_some_and(|date| date <= next_day) {
+                let record = self.deposits.record_mut(index);
+                (record.state, record.dormant_on) = (record.state | DORMANT, next_day.number());
                 let slot = record.account;
-                self.agree(slot, |_standing| ());
+                self.update_agreements(slot, |_state| ());
             } else {
-                self.deposits.look_on(at, would_be);
+                self.deposits.set_dormancy_check(index, dormancy_date);
             }
         }
         count
@@ -31,16 +31,16 @@ impl Book {
     /// The customer of a dormant account has shown up.
     pub(crate) fn reactivate(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let is_open = |at: &u32| self.deposits.record(*at).is_open();
-        let Some(at) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
+        let is_open = |index: &u32| self.deposits.record(*index).is_open();
+        let Some(index) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
         if !self.deposits.is_dormant(slot) {
             return Status::Exists;
         }
         let today = self.loans.today().number();
-        let record = self.deposits.record_mut(at);
-        (record.state, record.dormant_on, record.moved_on) = (record.state & !DORMANT, 0, today);
-        self.deposits.watch(at);
-        self.agree(slot, |_standing| ());
+        let record = self.deposits.record_mut(index);
+        (record.state, record.dormant_on, record.last_activity_on) = (record.state & !DORMANT, 0, today);
+        self.deposits.schedule_dormancy_check(index);
+        self.update_agreements(slot, |_state| ());
         Status::Created
     }
 }

@@ -11,11 +11,11 @@ use crate::deposit::product::{DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, day};
 use crate::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Amount, Code, Stamp};
+use crate::quantity::{AccountId, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
-    Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PeriodEnd, What,
+    Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PeriodEnd, PostingKind,
     interest_on_principal, interest_on_principal_before_fifth,
 };
 use fen_terms::Day;
@@ -29,42 +29,42 @@ pub(crate) struct Due {
     pub(crate) tax: i128,
     pub(crate) penalty: i128,
     /// Whether it changes interest that was posted before.
-    pub(crate) corrects: bool,
+    pub(crate) is_correction: bool,
 }
 
 impl Due {
     pub(super) fn net(self) -> i128 {
-        self.all_interest().saturating_add(self.tax).saturating_add(self.penalty)
+        self.total_interest().saturating_add(self.tax).saturating_add(self.penalty)
     }
 
     /// Interest on both sides of zero.
-    pub(crate) fn all_interest(self) -> i128 {
+    pub(crate) fn total_interest(self) -> i128 {
         self.interest.saturating_add(self.on_overdraft)
     }
 
     /// Both together.
-    pub(super) fn and(self, other: Self) -> Self {
+    pub(super) fn plus(self, other: Self) -> Self {
         Self {
             interest: self.interest.saturating_add(other.interest),
             on_overdraft: self.on_overdraft.saturating_add(other.on_overdraft),
             tax: self.tax.saturating_add(other.tax),
             penalty: self.penalty.saturating_add(other.penalty),
-            corrects: self.corrects || other.corrects,
+            is_correction: self.is_correction || other.is_correction,
         }
     }
 
     /// What the lines come to, less what was posted before.
-    fn of(lines: &[InterestPosting], record: &DepositRecord) -> Self {
-        let sum = |what: What| {
-            let lines = lines.iter().filter(|line| line.what == what);
+    fn from_postings(lines: &[InterestPosting], record: &DepositRecord) -> Self {
+        let sum = |kind: PostingKind| {
+            let lines = lines.iter().filter(|line| line.what == kind);
             lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()))
         };
         Self {
-            interest: sum(What::Interest)
-                .saturating_add(sum(What::TakenBack))
+            interest: sum(PostingKind::Interest)
+                .saturating_add(sum(PostingKind::TakenBack))
                 .saturating_sub(record.interest),
-            tax: sum(What::Tax).saturating_add(record.tax),
-            penalty: sum(What::Penalty),
+            tax: sum(PostingKind::Tax).saturating_add(record.tax),
+            penalty: sum(PostingKind::Penalty),
             ..Self::default()
         }
     }
@@ -73,34 +73,34 @@ impl Due {
 impl Book {
     /// Takes what an account costs, as far as it goes, less what was charged for payments that were taken back since. What is more of that is
     /// paid to the account.
-    pub(super) fn charge(&mut self, at: u32, costs: Amount, stamp: &mut Stamp, prefetch: &Prefetch) {
-        let record = *self.deposits.record(at);
-        self.deposits.record_mut(at).payments = 0;
+    pub(super) fn charge(&mut self, index: u32, charges: Amount, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+        let record = *self.deposits.record(index);
+        self.deposits.record_mut(index).payments = 0;
         let account_id = self.accounts.get(record.account).id;
         let customer = self.purposes.customers.whose(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
         let product = self.deposits.version(record.version);
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
-        let taken_back = if is_fifth { record.charged_payments().1 } else { 0 };
-        let back = Amount::new(product.charges.payment.get().saturating_mul(u128::from(taken_back)));
-        let (costs, back) = (costs.saturating_sub(back), back.saturating_sub(costs));
-        if costs.is_zero() && back.is_zero() || is_closed && is_fifth {
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let reversed_payments = if is_version_5 { record.charged_payments().1 } else { 0 };
+        let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
+        let (charges, refund) = (charges.saturating_sub(refund), refund.saturating_sub(charges));
+        if charges.is_zero() && refund.is_zero() || is_closed && is_version_5 {
             return;
         }
         let may_overdraw = product.charges.may_overdraw;
-        let room = if may_overdraw { Amount::new(self.can_be_debited(record.account)) } else { Amount::MAX };
-        let amount = if back.is_zero() { costs.min(room) } else { back };
+        let available = if may_overdraw { Amount::new(self.debit_capacity(record.account)) } else { Amount::MAX };
+        let amount = if refund.is_zero() { charges.min(available) } else { refund };
         let (product_id, ledger) = (product.id, product.ledger);
         if amount.is_zero() {
             return;
         }
-        let income = deposit_control_account(product_id, DepositRole::FeeIncome);
+        let interest_role = deposit_control_account(product_id, DepositRole::FeeIncome);
         let (debit_account_id, credit_account_id) =
-            if back.is_zero() { (account_id, income) } else { (income, account_id) };
-        let is_balancing = back.is_zero() && !may_overdraw;
-        *stamp = Stamp::new(stamp.get().saturating_add(1));
+            if refund.is_zero() { (account_id, interest_role) } else { (interest_role, account_id) };
+        let is_balancing = refund.is_zero() && !may_overdraw;
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let transfer = Transfer {
-            id: bank_id(*stamp),
+            id: bank_id(*timestamp),
             debit_account_id,
             credit_account_id,
             amount,
@@ -110,17 +110,17 @@ impl Book {
             flags: if is_balancing { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE },
             ..Transfer::default()
         };
-        run::<PostingBatch>(self, &[transfer], *stamp, prefetch);
+        run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
     }
 
     /// The whole life of a term deposit, up to a day.
-    pub(crate) fn term_life(&self, at: u32, through: Day) -> Deposit {
-        let record = self.deposits.record(at);
+    pub(crate) fn term_deposit_history(&self, index: u32, through: Day) -> Deposit {
+        let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
-        let mut before = 0_i128;
-        let movements = self.deposit_balances(at).into_iter().map(|(on, balance)| {
-            let amount = balance.saturating_sub(before);
-            before = balance;
+        let mut previous_balance = 0_i128;
+        let movements = self.deposit_balances(index).into_iter().map(|(on, balance)| {
+            let amount = balance.saturating_sub(previous_balance);
+            previous_balance = balance;
             Movement { on: on.max(opened_on), amount, booked_on: None }
         });
         let terms = self.deposits.version(record.version).terms.clone();
@@ -128,8 +128,8 @@ impl Book {
     }
 
     /// The lines of a term deposit that is kept until it matures, and the day that it does.
-    fn term_plan(&self, at: u32) -> Option<(Vec<InterestPosting>, Day)> {
-        let deposit = self.term_life(at, Day::MAX);
+    fn postings_to_maturity(&self, index: u32) -> Option<(Vec<InterestPosting>, Day)> {
+        let deposit = self.term_deposit_history(index, Day::MAX);
         let matures_on = deposit.matures_on()?;
         let lines = self.term_interest(&Deposit { through: matures_on, ..deposit }).ok()?;
         Some((lines, matures_on))
@@ -145,29 +145,29 @@ impl Book {
     }
 
     /// What of these lines is to be posted, each once, whatever is posted later.
-    fn due_of(&self, at: u32, lines: &[InterestPosting]) -> Due {
-        let due = Due::of(lines, self.deposits.record(at));
+    fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> Due {
+        let due = Due::from_postings(lines, self.deposits.record(index));
         if self.behaviour() < Behaviour::FIFTH {
             return due;
         }
         let details = &self.deposits.details;
-        let is_known = |line: &&InterestPosting| {
-            line.what == What::Penalty && details.penalties_from.is_none_or(|from| line.on >= from)
+        let is_tracked = |line: &&InterestPosting| {
+            line.what == PostingKind::Penalty && details.penalties_from.is_none_or(|from| line.on >= from)
         };
-        let lines = lines.iter().filter(is_known);
+        let lines = lines.iter().filter(is_tracked);
         let penalty = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
-        let taken = details.penalties.get(&at).copied().unwrap_or_default();
-        Due { penalty: penalty.saturating_add(taken), ..due }
+        let penalties_charged = details.penalties.get(&index).copied().unwrap_or_default();
+        Due { penalty: penalty.saturating_add(penalties_charged), ..due }
     }
 
     /// The day at whose beginning something is to be posted next; for a term deposit, of what is booked on `from` or later.
-    pub(super) fn next_posting(&self, at: u32, from: Day) -> Option<Day> {
-        if !self.deposits.is_term(at) && self.behaviour() >= Behaviour::FIFTH {
-            let period = self.open_period(at, day(self.deposits.record(at).from), None);
+    pub(super) fn next_posting(&self, index: u32, from: Day) -> Option<Day> {
+        if !self.deposits.is_term(index) && self.behaviour() >= Behaviour::FIFTH {
+            let period = self.open_period(index, day(self.deposits.record(index).from), None);
             return period?.end?.booked_on.plus_days(1);
         }
-        let mut booked = self.periods(at).map(|end| end.booked_on);
-        let next = match self.deposits.matures_on(at) {
+        let mut booked = self.periods(index).map(|end| end.booked_on);
+        let next = match self.deposits.matures_on(index) {
             // Savings post one period after the other, however late.
             None => booked.next(),
             Some(matures_on) => {
@@ -178,10 +178,10 @@ impl Book {
     }
 
     /// The ends of a deposit's periods by its terms, from the one that is open on.
-    fn periods(&self, at: u32) -> impl Iterator<Item = PeriodEnd> {
-        let record = self.deposits.record(at);
-        let running = self.running(&self.deposits.version(record.version).terms, day(record.opened_on));
-        let first = running.end_after(self.deposits.accrues_from(at));
+    fn periods(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
+        let record = self.deposits.record(index);
+        let running = self.running_deposit(&self.deposits.version(record.version).terms, day(record.opened_on));
+        let first = running.end_after(self.deposits.accrues_from(index));
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
 
@@ -189,151 +189,151 @@ impl Book {
     /// many it looked at.
     pub(crate) fn settle_deposits(
         &mut self,
-        begins: Day,
-        room: usize,
-        stamp: &mut Stamp,
+        next_day: Day,
+        budget: usize,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let Some(yesterday) = begins.plus_days(-1) else { return 0 };
-        let mut count = self.sweep_deposits(begins, room, stamp, prefetch);
-        let mut near = 0_usize;
-        while count < room {
-            if near == 0 {
-                near = self.look_ahead_to_deposits(begins);
+        let Some(yesterday) = next_day.plus_days(-1) else { return 0 };
+        let mut count = self.sweep_deposits(next_day, budget, timestamp, prefetch);
+        let mut prefetched = 0_usize;
+        while count < budget {
+            if prefetched == 0 {
+                prefetched = self.prefetch_deposits(next_day);
             }
-            let Some(at) = self.deposits.wake(begins) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(at));
-            near = near.saturating_sub(1);
+            let Some(index) = self.deposits.wake(next_day) else { break };
+            self.day_end_item = Some(DayEndItem::Deposit(index));
+            prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
-            let owner = self.accounts.get(self.deposits.record(at).account).id;
+            let owner = self.accounts.get(self.deposits.record(index).account).id;
             if !self.accounts.serves(owner) {
                 // Another shard has it now.
                 continue;
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
-            self.leave_accruals(at);
-            let is_term = self.deposits.is_term(at);
+            self.remove_from_accruals(index);
+            let is_term = self.deposits.is_term(index);
             let is_posted = if is_term {
-                self.settle_term(at, yesterday, stamp, prefetch)
+                self.settle_term(index, yesterday, timestamp, prefetch)
             } else {
-                self.settle_period(at, begins, stamp, prefetch)
+                self.settle_period(index, next_day, timestamp, prefetch)
             };
-            let tomorrow = begins.plus_days(1);
-            let next = if is_posted { self.next_posting(at, begins) } else { tomorrow };
+            let tomorrow = next_day.plus_days(1);
+            let next = if is_posted { self.next_posting(index, next_day) } else { tomorrow };
             // Of savings, periods that were over for long are posted on the same day.
-            let is_soon = is_posted && !is_term && self.behaviour() >= Behaviour::FIFTH;
-            let earliest = if is_soon { Some(begins) } else { tomorrow };
-            self.deposits.wake_on(at, next.map(|next| next.max(earliest.unwrap_or(next))));
+            let may_post_same_day = is_posted && !is_term && self.behaviour() >= Behaviour::FIFTH;
+            let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
+            self.deposits.wake_on(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
-        count.saturating_add(self.find_dormant(begins, room.saturating_sub(count)))
+        count.saturating_add(self.find_dormant(next_day, budget.saturating_sub(count)))
     }
 
     /// A term deposit has interest to be paid, or matures. False where the account does not take it.
-    fn settle_term(&mut self, at: u32, today: Day, stamp: &mut Stamp, prefetch: &Prefetch) -> bool {
-        let Some((mut lines, matures_on)) = self.term_plan(at) else {
+    fn settle_term(&mut self, index: u32, today: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+        let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
             return self.behaviour() < Behaviour::FIFTH;
         };
         lines.retain(|line| line.on <= today);
-        let due = self.due_of(at, &lines);
-        if !self.post_due(at, due, stamp, prefetch) {
+        let due = self.amounts_due(index, &lines);
+        if !self.post_due(index, due, timestamp, prefetch) {
             return false;
         }
         // What was taken out early has a day of its own; what still is there goes on in its period.
-        let regular = self.periods(at).map(|end| end.booked_on).take_while(|on| *on <= today).last();
+        let regular = self.periods(index).map(|end| end.booked_on).take_while(|on| *on <= today).last();
         let posted_on = if today >= matures_on { Some(today) } else { regular };
-        self.add_idle(at, due.net());
+        self.add_uncompounded_interest(index, due.net());
         if let Some(next) = posted_on.and_then(|on| on.plus_days(1)) {
-            self.deposits.record_mut(at).from = next.number();
+            self.deposits.record_mut(index).from = next.number();
         }
-        if today >= matures_on && self.deposits.record(at).renews() {
-            self.renew(at, matures_on);
+        if today >= matures_on && self.deposits.record(index).renews() {
+            self.renew(index, matures_on);
         }
         true
     }
 
     /// Whether who withdraws money takes interest first that a deposit was paid and that earns nothing.
-    pub(crate) fn pays_interest_first(&self, at: u32) -> bool {
-        let terms = &self.deposits.version(self.deposits.record(at).version).terms;
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
+    pub(crate) fn pays_interest_first(&self, index: u32) -> bool {
+        let terms = &self.deposits.version(self.deposits.record(index).version).terms;
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
-            && self.deposits.matures_on(at).is_some_and(|matures_on| matures_on <= self.loans.today());
-        terms.compounding == Compounding::None && !(is_fifth && is_earning)
+            && self.deposits.matures_on(index).is_some_and(|matures_on| matures_on <= self.loans.today());
+        terms.compounding == Compounding::None && !(is_version_5 && is_earning)
     }
 
     /// A deposit pays out: at first the interest that it was paid and that earns nothing. What goes beyond that is, of a certificate, a
     /// part taken out early, settled at the end of the day.
-    pub(crate) fn take_out(&mut self, at: u32, amount: Amount) {
+    pub(crate) fn record_withdrawal(&mut self, index: u32, amount: Amount) {
         let today = self.loans.today();
-        let idle = self.deposits.record(at).idle;
+        let idle = self.deposits.record(index).idle;
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
         if self.behaviour() >= Behaviour::FIFTH {
-            self.follow_paid_interest(at, self.counted_balance(at).saturating_add(amount));
-            self.follow_idle(at);
-        } else if idle > 0 && self.pays_interest_first(at) {
-            self.deposits.record_mut(at).idle = idle.saturating_sub(idle.min(amount));
+            self.track_paid_interest(index, self.value_dated_balance(index).saturating_add(amount));
+            self.refresh_uncompounded_interest(index);
+        } else if idle > 0 && self.pays_interest_first(index) {
+            self.deposits.record_mut(index).idle = idle.saturating_sub(idle.min(amount));
         }
-        let record = self.deposits.record(at);
+        let record = self.deposits.record(index);
         let terms = &self.deposits.version(record.version).terms;
         let is_settled_early =
-            terms.term.is_some() && terms.early.is_some() && self.deposits.earns_on(at, today);
+            terms.term.is_some() && terms.early.is_some() && self.deposits.earns_on(index, today);
         if idle.saturating_sub(record.idle) < amount && is_settled_early {
-            self.leave_accruals(at);
-            self.deposits.wake_on(at, today.plus_days(1));
+            self.remove_from_accruals(index);
+            self.deposits.wake_on(index, today.plus_days(1));
         }
     }
 
     /// A term deposit begins anew with all that is there, by its product's terms of today.
-    fn renew(&mut self, at: u32, from: Day) {
-        let id = self.deposits.version(self.deposits.record(at).version).id;
+    fn renew(&mut self, index: u32, from: Day) {
+        let id = self.deposits.version(self.deposits.record(index).version).id;
         let (version, _) = self.deposits.product(id).expect("a deposit's product is kept");
-        self.deposits.forget_before(at, Day::MAX);
-        self.deposits.details.penalties.remove(&at);
-        self.deposits.forget_paid_interest(at);
-        self.deposits.accruals.enter(at);
-        let record = self.deposits.record_mut(at);
+        self.deposits.prune_steps_before(index, Day::MAX);
+        self.deposits.details.penalties.remove(&index);
+        self.deposits.remove_paid_interest(index);
+        self.deposits.accruals.enqueue(index);
+        let record = self.deposits.record_mut(index);
         (record.version, record.opened_on, record.from) = (version, from.number(), from.number());
         (record.interest, record.tax, record.idle, record.since) = (0, 0, 0, from.number());
-        self.follow_paid_interest(at, self.counted_balance(at));
+        self.track_paid_interest(index, self.value_dated_balance(index));
     }
 
     /// Posts what is due when a deposit is closed.
     pub(super) fn settle_at_close(
         &mut self,
-        at: u32,
+        index: u32,
         today: Day,
-        stamp: &mut Stamp,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> Result<(), Status> {
-        let record = *self.deposits.record(at);
+        let record = *self.deposits.record(index);
         if today <= day(record.opened_on) {
-            self.note_closing(record.account);
+            self.record_closing_balance(record.account);
             return Ok(());
         }
-        if !self.deposits.is_term(at) {
-            return self.settle_savings_at_close(at, today, stamp, prefetch);
+        if !self.deposits.is_term(index) {
+            return self.settle_savings_at_close(index, today, timestamp, prefetch);
         }
-        let life = self.term_life(at, today);
-        let is_early = life.matures_on().is_some_and(|matures_on| today < matures_on);
-        let deposit = Deposit { closed_on: is_early.then_some(today), ..life };
-        let due = self.due_of(at, &self.term_interest(&deposit).map_err(Status::Terms)?);
-        if self.post_due(at, due, stamp, prefetch) { Ok(()) } else { Err(Status::InterestRefused) }
+        let history = self.term_deposit_history(index, today);
+        let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
+        let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
+        let due = self.amounts_due(index, &self.term_interest(&deposit).map_err(Status::Terms)?);
+        if self.post_due(index, due, timestamp, prefetch) { Ok(()) } else { Err(Status::InterestRefused) }
     }
 
     /// Posts interest, tax and penalty as one chain. False where the account does not take them; then nothing is posted.
-    pub(super) fn post_due(&mut self, at: u32, due: Due, stamp: &mut Stamp, prefetch: &Prefetch) -> bool {
-        let record = *self.deposits.record(at);
+    pub(super) fn post_due(&mut self, index: u32, due: Due, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+        let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
         let product = self.deposits.version(record.version).id;
-        self.note_closing(record.account);
+        self.record_closing_balance(record.account);
         // What is taken back of interest was an expense, and what is given back of costs was income.
-        let corrects = (due.corrects || self.deposits.is_term(at)) && self.behaviour() >= Behaviour::FIFTH;
-        let income = |amount: i128| {
-            let of = if corrects && record.interest != 0 { record.interest } else { amount };
-            if of > 0 { DepositRole::InterestExpense } else { DepositRole::InterestIncome }
+        let is_correction = (due.is_correction || self.deposits.is_term(index)) && self.behaviour() >= Behaviour::FIFTH;
+        let interest_role = |amount: i128| {
+            let basis = if is_correction && record.interest != 0 { record.interest } else { amount };
+            if basis > 0 { DepositRole::InterestExpense } else { DepositRole::InterestIncome }
         };
         let parts = [
-            (INTEREST_CODE, due.interest, income(due.interest)),
-            (INTEREST_CODE, due.on_overdraft, income(due.on_overdraft)),
+            (INTEREST_CODE, due.interest, interest_role(due.interest)),
+            (INTEREST_CODE, due.on_overdraft, interest_role(due.on_overdraft)),
             (TAX_CODE, due.tax, DepositRole::TaxPayable),
             (PENALTY_CODE, due.penalty, DepositRole::InterestIncome),
         ];
@@ -341,10 +341,10 @@ impl Book {
         let mut transfers: Vec<Transfer> = parts
             .zip(1_u64..)
             .map(|((code, amount, role), number)| {
-                let own: AccountId = deposit_control_account(product, role);
-                let (debit, credit) = if amount > 0 { (own, account.id) } else { (account.id, own) };
+                let control_account: AccountId = deposit_control_account(product, role);
+                let (debit, credit) = if amount > 0 { (control_account, account.id) } else { (account.id, control_account) };
                 Transfer {
-                    id: bank_id(Stamp::new(stamp.get().saturating_add(number))),
+                    id: bank_id(Timestamp::new(timestamp.get().saturating_add(number))),
                     debit_account_id: debit,
                     credit_account_id: credit,
                     amount: Amount::new(amount.unsigned_abs()),
@@ -358,16 +358,16 @@ impl Book {
             .collect();
         let Some(last) = transfers.last_mut() else { return true };
         last.flags = TransferFlags::NONE;
-        *stamp = Stamp::new(stamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)));
-        let outcomes = run::<PostingBatch>(self, &transfers, *stamp, prefetch);
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)));
+        let outcomes = run::<PostingBatch>(self, &transfers, *timestamp, prefetch);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {
-            let record = self.deposits.record_mut(at);
-            record.interest = record.interest.saturating_add(due.all_interest());
+            let record = self.deposits.record_mut(index);
+            record.interest = record.interest.saturating_add(due.total_interest());
             record.tax = record.tax.saturating_sub(due.tax);
             if due.penalty != 0 && self.behaviour() >= Behaviour::FIFTH {
-                let taken = self.deposits.details.penalties.entry(at).or_default();
-                *taken = taken.saturating_sub(due.penalty);
+                let penalties_charged = self.deposits.details.penalties.entry(index).or_default();
+                *penalties_charged = penalties_charged.saturating_sub(due.penalty);
             }
         }
         is_posted

@@ -3,7 +3,7 @@
 mod accruals;
 mod dormant;
 mod interest;
-mod look_ahead;
+mod cache_prefetch;
 mod paid_interest;
 mod periods;
 mod sweeps;
@@ -19,13 +19,13 @@ use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, NEVER, OPEN, RENEWS};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountSlot, Code, Stamp};
+use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use fen_deposits::{DepositStatus, Term};
 use fen_terms::Day;
 
 /// A deposit that can be opened.
-struct Opening {
+struct OpeningPlan {
     slot: AccountSlot,
     version: u32,
     on: Day,
@@ -36,7 +36,7 @@ impl Book {
     pub(crate) fn put_deposit_product(
         &mut self,
         product: DepositProduct,
-        last: Stamp,
+        last: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
         if let Some(status) = product.first_contradiction() {
@@ -54,8 +54,8 @@ impl Book {
             ..Account::default()
         });
         match self.deposits.product(product.id) {
-            Some((_, known)) if *known == product => return Status::Exists,
-            Some((_, known)) if known.ledger != product.ledger => return Status::LedgerMustNotChange,
+            Some((_, existing)) if *existing == product => return Status::Exists,
+            Some((_, existing)) if existing.ledger != product.ledger => return Status::LedgerMustNotChange,
             // Nobody tells the books which withdrawal from savings had notice.
             None if self.behaviour() >= Behaviour::FIFTH
                 && product.terms.early.is_some()
@@ -74,46 +74,46 @@ impl Book {
         if self.deposits.product(product.id).is_none() {
             run::<AccountBatch>(self, &accounts, last, prefetch);
         }
-        self.tell_deposit_product(&product, last);
-        self.deposits.accrue_by(&product, self.loans.today());
-        let known = self.deposits.product(product.id).map(|(_, known)| known.terms.posting);
+        self.record_deposit_product(&product, last);
+        self.deposits.prepare_product_change(&product, self.loans.today());
+        let existing = self.deposits.product(product.id).map(|(_, existing)| existing.terms.posting);
         let (id, posting) = (product.id, product.terms.posting);
         self.deposits.put(product);
         if self.behaviour() >= Behaviour::FIFTH {
-            self.begin_version(id, known.is_some_and(|known| known != posting));
+            self.begin_version(id, existing.is_some_and(|existing| existing != posting));
         }
         Status::Created
     }
 
     /// Notes since when a product's newest version is in force. Where it posts interest on other days, all savings under it do.
-    fn begin_version(&mut self, id: u128, posts_on_other_days: bool) {
+    fn begin_version(&mut self, id: u128, posting_dates_changed: bool) {
         let Some((version, _)) = self.deposits.product(id) else { return };
         if let Some(today) = self.loans.business_date {
-            self.deposits.details.put(version, today);
+            self.deposits.details.set_effective_on(version, today);
         }
-        let savings = if posts_on_other_days { self.deposits.savings_under(id) } else { Vec::new() };
-        for at in savings {
-            let next = self.next_posting(at, self.loans.today());
-            self.deposits.wake_on(at, next);
+        let savings = if posting_dates_changed { self.deposits.savings_under(id) } else { Vec::new() };
+        for index in savings {
+            let next = self.next_posting(index, self.loans.today());
+            self.deposits.wake_on(index, next);
         }
     }
 
     pub(crate) fn open_deposit(
         &mut self,
-        order: &AgreementOrder,
+        operation: &AgreementOrder,
         product_id: u128,
         renews: bool,
-        before: Stamp,
+        previous_timestamp: Timestamp,
     ) -> Status {
-        let opening = match self.plan_opening(order, product_id, renews) {
+        let opening = match self.plan_opening(operation, product_id, renews) {
             Ok(opening) => opening,
             Err(status) => return status,
         };
-        let Opening { slot, version, on, renews } = opening;
-        self.begin_day(on, self.loans.days.begun_by_event(on, before));
+        let OpeningPlan { slot, version, on, renews } = opening;
+        self.begin_day(on, self.loans.days.start_boundary(on, previous_timestamp));
         self.loans.business_date = Some(on);
         let terms = &self.deposits.version(version).terms;
-        let from = self.running(terms, on).first_day();
+        let from = self.running_deposit(terms, on).first_day();
         let record = DepositRecord {
             account: slot,
             version,
@@ -125,11 +125,11 @@ impl Book {
             ..DepositRecord::default()
         };
         self.deposits.open(record);
-        let at = self.deposits.of_account(slot).expect("a deposit that was opened has a record");
-        self.follow_paid_interest(at, self.counted_balance(at));
-        let wakes_on = self.next_posting(at, on);
-        self.deposits.wake_on(at, wakes_on);
-        self.deposits.watch(at);
+        let index = self.deposits.of_account(slot).expect("a deposit that was opened has a record");
+        self.track_paid_interest(index, self.value_dated_balance(index));
+        let wakes_on = self.next_posting(index, on);
+        self.deposits.wake_on(index, wakes_on);
+        self.deposits.schedule_dormancy_check(index);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::EARNS);
         Status::Created
@@ -137,12 +137,12 @@ impl Book {
 
     fn plan_opening(
         &self,
-        order: &AgreementOrder,
+        operation: &AgreementOrder,
         product_id: u128,
         renews: bool,
-    ) -> Result<Opening, Status> {
+    ) -> Result<OpeningPlan, Status> {
         let (version, product) = self.deposits.product(product_id).ok_or(Status::ProductNotFound)?;
-        let slot = self.accounts.slot_of(order.account_id).ok_or(Status::AccountNotFound)?;
+        let slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
         let account = self.accounts.get(slot);
         if account.ledger != product.ledger {
             return Err(Status::AccountMustHaveTheProductsLedger);
@@ -150,14 +150,14 @@ impl Book {
         if account.flags.contains(AccountFlags::CLOSED) {
             return Err(Status::AccountAlreadyClosed);
         }
-        let on = self.deposit_day(order);
-        if let Some(at) = self.deposits.of_account(slot).filter(|at| self.deposits.record(*at).is_open()) {
-            let record = self.deposits.record(at);
-            let is_this = self.deposits.version(record.version).id == product_id
+        let on = self.deposit_day(operation);
+        if let Some(index) = self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open()) {
+            let record = self.deposits.record(index);
+            let is_identical = self.deposits.version(record.version).id == product_id
                 && on.is_ok_and(|on| on.number() == record.opened_on);
-            return Err(if is_this { Status::Exists } else { Status::AccountIsADeposit });
+            return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
-        if self.behaviour() >= Behaviour::FIFTH && self.purposes.customers.is_closed(order.account_id) {
+        if self.behaviour() >= Behaviour::FIFTH && self.purposes.customers.is_closed(operation.account_id) {
             return Err(Status::Payment(CreateTransferStatus::CustomerIsClosed));
         }
         let on = on?;
@@ -169,15 +169,15 @@ impl Book {
         if !matures {
             return Err(Status::Terms(DepositStatus::TermMustNotBeZero));
         }
-        Ok(Opening { slot, version, on, renews: renews && product.terms.term.is_some() })
+        Ok(OpeningPlan { slot, version, on, renews: renews && product.terms.term.is_some() })
     }
 
     /// The day of an order: the bank's own, which the first order of a bank begins.
-    fn deposit_day(&self, order: &AgreementOrder) -> Result<Day, Status> {
-        let stated = Some(order.effective_on.get()).filter(|number| *number != 0);
-        let stated =
-            stated.map(|number| Day::from_number(number).ok_or(Status::DateOutOfRange)).transpose()?;
-        match (self.loans.business_date, stated) {
+    fn deposit_day(&self, operation: &AgreementOrder) -> Result<Day, Status> {
+        let requested = Some(operation.effective_on.get()).filter(|number| *number != 0);
+        let requested =
+            requested.map(|number| Day::from_number(number).ok_or(Status::DateOutOfRange)).transpose()?;
+        match (self.loans.business_date, requested) {
             (Some(today), None) => Ok(today),
             (Some(today), Some(on)) if on == today => Ok(today),
             (None, Some(on)) => Ok(on),
@@ -187,37 +187,37 @@ impl Book {
 
     pub(crate) fn close_deposit(
         &mut self,
-        order: &AgreementOrder,
-        before: Stamp,
+        operation: &AgreementOrder,
+        previous_timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        let Some(slot) = self.accounts.slot_of(order.account_id) else { return Status::AccountNotFound };
-        let Some(at) = self.deposits.of_account(slot) else { return Status::DepositNotFound };
-        if !self.deposits.record(at).is_open() {
+        let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
+        let Some(index) = self.deposits.of_account(slot) else { return Status::DepositNotFound };
+        if !self.deposits.record(index).is_open() {
             return Status::Exists;
         }
         if self.deposits.is_dormant(slot) {
             return Status::DepositIsDormant;
         }
-        let today = match self.deposit_day(order) {
+        let today = match self.deposit_day(operation) {
             Ok(today) => today,
             Err(status) => return status,
         };
-        self.leave_accruals(at);
-        let mut stamp = before;
-        match self.settle_at_close(at, today, &mut stamp, prefetch) {
+        self.remove_from_accruals(index);
+        let mut timestamp = previous_timestamp;
+        match self.settle_at_close(index, today, &mut timestamp, prefetch) {
             Ok(()) => {}
             Err(status) => return status,
         }
-        self.deposits.wake_on(at, None);
-        self.deposits.look_on(at, None);
-        self.forget_sweep(at);
-        self.deposits.forget_before(at, Day::MAX);
-        self.deposits.details.forget(at);
-        self.deposits.forget_paid_interest(at);
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
-        let state = if is_fifth { self.month_charged_at_close(at, today) } else { 0 };
-        let record = self.deposits.record_mut(at);
+        self.deposits.wake_on(index, None);
+        self.deposits.set_dormancy_check(index, None);
+        self.remove_sweep(index);
+        self.deposits.prune_steps_before(index, Day::MAX);
+        self.deposits.details.clear_deposit(index);
+        self.deposits.remove_paid_interest(index);
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let state = if is_version_5 { self.month_charged_at_close(index, today) } else { 0 };
+        let record = self.deposits.record_mut(index);
         record.state = state;
         record.from = today.number();
         let account = self.accounts.get_mut(slot);

@@ -10,7 +10,7 @@ use crate::book::Book;
 use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, month};
 use crate::deposit::register::{DepositRecord, MONTH_CHARGED, day};
 use crate::prefetch::Prefetch;
-use crate::quantity::{Amount, Stamp};
+use crate::quantity::{Amount, Timestamp};
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
 use fen_terms::{Day, Money};
 
@@ -28,12 +28,12 @@ pub(crate) struct OpenPeriod {
 
 /// Adds an amount to what stands from a day on.
 fn add_from(balances: &mut Vec<(Day, i128)>, from: Day, amount: i128) {
-    let place = balances.partition_point(|(on, _)| *on < from);
-    if balances.get(place).is_none_or(|(on, _)| *on > from) {
-        let before = place.checked_sub(1).and_then(|before| balances.get(before));
-        balances.insert(place, (from, before.map_or(0, |(_, balance)| *balance)));
+    let position = balances.partition_point(|(on, _)| *on < from);
+    if balances.get(position).is_none_or(|(on, _)| *on > from) {
+        let before = position.checked_sub(1).and_then(|before| balances.get(before));
+        balances.insert(position, (from, before.map_or(0, |(_, balance)| *balance)));
     }
-    for (_, balance) in balances.iter_mut().skip(place) {
+    for (_, balance) in balances.iter_mut().skip(position) {
         *balance = balance.saturating_add(amount);
     }
 }
@@ -52,42 +52,42 @@ impl DepositRecord {
 
 impl Book {
     /// The period of savings that begins on a day, up to a day on which they end.
-    pub(crate) fn open_period(&self, at: u32, from: Day, ends_on: Option<Day>) -> Option<OpenPeriod> {
-        let id = self.deposits.version(self.deposits.record(at).version).id;
+    pub(crate) fn open_period(&self, index: u32, from: Day, ends_on: Option<Day>) -> Option<OpenPeriod> {
+        let id = self.deposits.version(self.deposits.record(index).version).id;
         let (newest, _) = self.deposits.product(id)?;
-        let put_on = |version| self.deposits.details.put_on(version);
-        if self.behaviour() < Behaviour::FIFTH || put_on(newest) <= from {
-            return self.period_by(newest, at, from, ends_on).0;
+        let in_force_since = |version| self.deposits.details.effective_on(version);
+        if self.behaviour() < Behaviour::FIFTH || in_force_since(newest) <= from {
+            return self.period_under_version(newest, index, from, ends_on).0;
         }
         let savings = self.deposits.versions_of(id).filter(|(_, product)| product.terms.term.is_none());
         let versions: Vec<u32> = savings.map(|(version, _)| version).collect();
         let (mut period, mut last) = (None, Day::MAX);
         for version in versions.into_iter().rev() {
             // A version holds for the whole period in which it comes into force, and for none before.
-            if put_on(version) > last.max(from) {
+            if in_force_since(version) > last.max(from) {
                 break;
             }
-            (period, last) = self.period_by(version, at, from, ends_on);
+            (period, last) = self.period_under_version(version, index, from, ends_on);
         }
         period
     }
 
     /// The same by one version of the product, and the last day on which a further one changes it.
-    fn period_by(&self, version: u32, at: u32, from: Day, ends_on: Option<Day>) -> (Option<OpenPeriod>, Day) {
+    fn period_under_version(&self, version: u32, index: u32, from: Day, ends_on: Option<Day>) -> (Option<OpenPeriod>, Day) {
         let terms = &self.deposits.version(version).terms;
-        let end = self.running(terms, day(self.deposits.record(at).opened_on)).end_after(from);
+        let end = self.running_deposit(terms, day(self.deposits.record(index).opened_on)).end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
         let Some(to) = end.map(|end| end.to).or(ends_on) else { return (None, Day::MAX) };
         // The rate of the day on which an account is closed counts for all of the period, where one rate does.
-        let is_by_closing_day = end.is_none() && terms.change_rule == ChangeRule::RateOfPostingDay;
-        let last = if is_by_closing_day { to } else { day_before(to) };
+        let uses_closing_day_rate = end.is_none() && terms.change_rule == ChangeRule::RateOfPostingDay;
+        let last = if uses_closing_day_rate { to } else { day_before(to) };
         (Some(OpenPeriod { version, from, to, end }), last)
     }
 
     /// What savings bore in a period, and what they cost beside the overdrawn days that were charged for.
-    pub(crate) fn borne(
+    pub(crate) fn interest_and_charges(
         &self,
-        at: u32,
+        index: u32,
         period: &OpenPeriod,
         balances: &[(Day, i128)],
         charged: &mut OverdrawnDays,
@@ -95,169 +95,169 @@ impl Book {
         let product = self.deposits.version(period.version);
         let (from, to) = (period.from, period.to);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
-        let overdrawn = product.charges.of_overdraft(free, balances, (from, to), charged);
-        let costs = self.costs(at, product, (from, to)).saturating_add(overdrawn);
-        let running = self.running(&product.terms, day(self.deposits.record(at).opened_on));
-        let is_whole = period.end.is_some();
+        let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
+        let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
+        let running = self.running_deposit(&product.terms, day(self.deposits.record(index).opened_on));
+        let is_complete = period.end.is_some();
         let due = if self.behaviour() >= Behaviour::FIFTH {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
-                running.earned_apart(from, to, is_whole, balances)?;
+                running.earned_apart(from, to, is_complete, balances)?;
             Due { interest: on_credit, on_overdraft, tax: tax.saturating_neg(), ..Due::default() }
         } else {
-            let bore = running.earned(from, to, is_whole, balances)?;
-            Due { interest: bore.interest, tax: bore.tax.saturating_neg(), ..Due::default() }
+            let earned = running.earned(from, to, is_complete, balances)?;
+            Due { interest: earned.interest, tax: earned.tax.saturating_neg(), ..Due::default() }
         };
-        Ok((due, costs))
+        Ok((due, periodic_charges))
     }
 
     /// What an account costs by the month and the payment.
-    fn costs(&self, at: u32, product: &DepositProduct, (from, to): (Day, Day)) -> Amount {
-        let record = self.deposits.record(at);
+    fn periodic_charges(&self, index: u32, product: &DepositProduct, (from, to): (Day, Day)) -> Amount {
+        let record = self.deposits.record(index);
         if product.charges == Charges::default() {
             return Amount::ZERO;
         }
         let opened_on = day(record.opened_on);
         let is_first = from <= opened_on;
         // Each month that begins in the period counts, and the rest of the one in which it was opened, unless that was charged before.
-        let begun = month(day_before(to)).saturating_sub(month(day_before(from.max(opened_on))));
-        let rest = is_first && opened_on.ymd().2 > 1 && record.state & MONTH_CHARGED == 0;
-        let begun = u32::try_from(begun).unwrap_or(0).saturating_add(u32::from(rest));
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
+        let months = month(day_before(to)).saturating_sub(month(day_before(from.max(opened_on))));
+        let has_partial_first_month = is_first && opened_on.ymd().2 > 1 && record.state & MONTH_CHARGED == 0;
+        let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
         let payments = if from > day(record.from) {
             0
-        } else if is_fifth {
+        } else if is_version_5 {
             record.charged_payments().0
         } else {
-            product.charges.not_free(begun, record.payments)
+            product.charges.chargeable_payments(months, record.payments)
         };
-        product.charges.of(is_first, begun, payments)
+        product.charges.for_period(is_first, months, payments)
     }
 
     /// A period of savings is over. False where the account does not take what is due.
     pub(super) fn settle_period(
         &mut self,
-        at: u32,
-        begins: Day,
-        stamp: &mut Stamp,
+        index: u32,
+        next_day: Day,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
-        let period = self.open_period(at, day(self.deposits.record(at).from), None);
+        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let period = self.open_period(index, day(self.deposits.record(index).from), None);
         let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
-        if is_fifth && end.booked_on >= begins {
+        if is_version_5 && end.booked_on >= next_day {
             // By the terms of today it ends later than by those of its first day.
             return true;
         }
-        let balances = self.deposit_balances(at);
+        let balances = self.deposit_balances(index);
         // Books before behaviour version 5 have none of this.
-        let mut charged = self.deposits.details.overdrawn(at);
-        let (due, costs) = match self.borne(at, &period, &balances, &mut charged) {
-            Ok(borne) => borne,
-            Err(_) if is_fifth => return false,
-            Err(_) => self.costs_alone(at, &period, &balances),
+        let mut charged = self.deposits.details.overdrawn(index);
+        let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged) {
+            Ok(interest_and_charges) => interest_and_charges,
+            Err(_) if is_version_5 => return false,
+            Err(_) => self.charges_only(index, &period, &balances),
         };
-        if !self.post_due(at, due, stamp, prefetch) {
+        if !self.post_due(index, due, timestamp, prefetch) {
             return false;
         }
-        if is_fifth {
-            self.deposits.details.note_overdrawn(at, charged);
+        if is_version_5 {
+            self.deposits.details.record_overdrawn(index, charged);
         }
-        let needed_from = self.needed_from(period.version, end.to);
-        let (idle, net) = (self.deposits.record(at).idle, due.net());
-        if is_fifth && end.compounds {
+        let first_needed_day = self.first_needed_day(period.version, end.to);
+        let (uncompounded, net) = (self.deposits.record(index).idle, due.net());
+        if is_version_5 && end.compounds {
             // However late it is booked, it earns from the next period's first day on.
             let today = self.loans.today();
-            self.deposits.shift(at, (needed_from, today), idle.saturating_add(net));
+            self.deposits.shift(index, (first_needed_day, today), uncompounded.saturating_add(net));
         }
-        let record = self.deposits.record_mut(at);
+        let record = self.deposits.record_mut(index);
         (record.version, record.from) = (period.version, end.to.number());
         // Charges are taken behind the interest of the last day, and before that of the next one.
-        let is_paid_first = !is_fifth || end.booked_on < end.to;
+        let is_paid_first = !is_version_5 || end.booked_on < end.to;
         if end.compounds {
-            self.deposits.record_mut(at).idle = 0;
-            self.follow_paid_interest(at, 0);
+            self.deposits.record_mut(index).idle = 0;
+            self.track_paid_interest(index, 0);
         } else if is_paid_first {
-            self.add_idle(at, net);
+            self.add_uncompounded_interest(index, net);
         } else {
-            self.follow_paid_interest(at, self.counted_balance(at).saturating_sub(net));
+            self.track_paid_interest(index, self.value_dated_balance(index).saturating_sub(net));
         }
-        self.charge(at, costs, stamp, prefetch);
+        self.charge(index, periodic_charges, timestamp, prefetch);
         if !is_paid_first && !end.compounds {
-            self.add_idle(at, net);
+            self.add_uncompounded_interest(index, net);
         }
-        self.bound_idle(at);
-        self.deposits.watch(at);
-        self.deposits.forget_before(at, needed_from);
+        self.clamp_uncompounded_interest(index);
+        self.deposits.schedule_dormancy_check(index);
+        self.deposits.prune_steps_before(index, first_needed_day);
         true
     }
 
     /// The first day whose balance the period that begins on a day needs: a half month counts with what stood on its eve.
-    fn needed_from(&self, version: u32, begins: Day) -> Day {
-        let counts_eve = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
-        if counts_eve && self.behaviour() >= Behaviour::FOURTH { day_before(begins) } else { begins }
+    fn first_needed_day(&self, version: u32, period_start: Day) -> Day {
+        let uses_previous_day = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
+        if uses_previous_day && self.behaviour() >= Behaviour::FOURTH { day_before(period_start) } else { period_start }
     }
 
     /// By the older rules a balance that is too large earns nothing, and is charged all the same.
-    fn costs_alone(&self, at: u32, period: &OpenPeriod, balances: &[(Day, i128)]) -> (Due, Amount) {
+    fn charges_only(&self, index: u32, period: &OpenPeriod, balances: &[(Day, i128)]) -> (Due, Amount) {
         let product = self.deposits.version(period.version);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let days = (period.from, period.to);
-        let overdrawn = product.charges.of_overdraft(free, balances, days, &mut OverdrawnDays::default());
-        (Due::default(), self.costs(at, product, days).saturating_add(overdrawn))
+        let overdrawn = product.charges.overdraft_charges(free, balances, days, &mut OverdrawnDays::default());
+        (Due::default(), self.periodic_charges(index, product, days).saturating_add(overdrawn))
     }
 
     /// Savings are closed: each period that is over is settled as such, and the open one as if it ended that day.
     pub(super) fn settle_savings_at_close(
         &mut self,
-        at: u32,
+        index: u32,
         today: Day,
-        stamp: &mut Stamp,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> Result<(), Status> {
-        self.follow_idle(at);
-        let (record, mut balances) = (*self.deposits.record(at), self.deposit_balances(at));
-        let (mut due, mut costs, mut from) = (Due::default(), Amount::ZERO, day(record.from));
-        let (mut charged, mut waits) = (self.deposits.details.overdrawn(at), record.idle);
+        self.refresh_uncompounded_interest(index);
+        let (record, mut balances) = (*self.deposits.record(index), self.deposit_balances(index));
+        let (mut due, mut periodic_charges, mut from) = (Due::default(), Amount::ZERO, day(record.from));
+        let (mut charged, mut awaiting_compounding) = (self.deposits.details.overdrawn(index), record.idle);
         let version = loop {
-            let period = self.last_period(at, from, today);
-            let (more, cost) = self.borne(at, &period, &balances, &mut charged).map_err(Status::Terms)?;
-            (due, costs) = (due.and(more), costs.saturating_add(cost));
-            waits = waits.saturating_add(more.net());
+            let period = self.closing_period(index, from, today);
+            let (period_due, period_charges) = self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
+            (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
+            awaiting_compounding = awaiting_compounding.saturating_add(period_due.net());
             if period.end.is_some_and(|end| end.compounds) && self.behaviour() >= Behaviour::FIFTH {
                 // Interest that there was no room for earns, or costs, since its period ended.
-                let since = self.needed_from(period.version, period.to);
-                add_from(&mut balances, since, core::mem::take(&mut waits));
+                let since = self.first_needed_day(period.version, period.to);
+                add_from(&mut balances, since, core::mem::take(&mut awaiting_compounding));
             }
             from = period.to;
             if from >= today {
                 break period.version;
             }
         };
-        if !self.post_due(at, due, stamp, prefetch) {
+        if !self.post_due(index, due, timestamp, prefetch) {
             return Err(Status::InterestRefused);
         }
         if self.behaviour() >= Behaviour::FOURTH {
-            self.deposits.record_mut(at).version = version;
-            self.charge(at, costs, stamp, prefetch);
+            self.deposits.record_mut(index).version = version;
+            self.charge(index, periodic_charges, timestamp, prefetch);
         }
         Ok(())
     }
 
     /// The next period of savings that end on a day.
-    pub(crate) fn last_period(&self, at: u32, from: Day, today: Day) -> OpenPeriod {
-        let version = self.deposits.record(at).version;
-        let rest = OpenPeriod { version, from, to: today, end: None };
+    pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> OpenPeriod {
+        let version = self.deposits.record(index).version;
+        let remainder = OpenPeriod { version, from, to: today, end: None };
         if self.behaviour() >= Behaviour::FIFTH {
-            return self.open_period(at, from, Some(today)).unwrap_or(rest);
+            return self.open_period(index, from, Some(today)).unwrap_or(remainder);
         }
         let newest = self.deposits.product(self.deposits.version(version).id);
         let newest = newest.filter(|_| self.behaviour() >= Behaviour::FOURTH);
-        OpenPeriod { version: newest.map_or(version, |(newest, _)| newest), ..rest }
+        OpenPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 
     /// Whether the month of a deposit's last day is paid for, as [`MONTH_CHARGED`] has it.
-    pub(super) fn month_charged_at_close(&self, at: u32, today: Day) -> u32 {
-        let record = self.deposits.record(at);
+    pub(super) fn month_charged_at_close(&self, index: u32, today: Day) -> u32 {
+        let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
         let is_charged = !self.deposits.version(record.version).charges.monthly.is_zero();
         let is_opening_month = month(day_before(today)) <= month(opened_on);
@@ -272,7 +272,7 @@ impl Book {
 
     /// Whether another product charged an account for the month in which it becomes a deposit again.
     pub(super) fn month_charged_before(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
-        let before = self.deposits.of_account(slot).and_then(|at| self.deposits.record(at).charged_month());
+        let before = self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
         if before == Some(month(on)) { MONTH_CHARGED } else { 0 }
     }
 }

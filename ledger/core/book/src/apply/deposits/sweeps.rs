@@ -6,11 +6,11 @@ use crate::bank_ids::bank_id;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{PostingBatch, run};
-use crate::customer::{CustomerState, free, signed};
+use crate::customer::{CustomerState, available_balance, signed};
 use crate::day_end_item::DayEndItem;
-use crate::deposit::sweep::{Agreed, SWEEP_CODE, Sweep};
+use crate::deposit::sweep::{SweepEntry, SWEEP_CODE, Sweep};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, AccountSlot, Amount, Code, Stamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
@@ -18,130 +18,130 @@ use fen_terms::Day;
 impl Book {
     pub(crate) fn set_sweep(&mut self, account_id: AccountId, sweep: Sweep) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let is_open = |at: &u32| self.deposits.record(*at).is_open();
-        let Some(at) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
-        if sweep.contradicts_itself() {
+        let is_open = |deposit_index: &u32| self.deposits.record(*deposit_index).is_open();
+        let Some(deposit_index) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
+        if sweep.is_invalid() {
             return Status::SweepContradictsItself;
         }
         let ledger = self.accounts.get(slot).ledger;
         let other =
             self.accounts.slot_of(sweep.to).filter(|other| self.accounts.get(*other).ledger == ledger);
-        let other = other.and_then(|other| self.deposits.sweeps_with(other)).filter(|other| *other != at);
+        let other = other.and_then(|other| self.deposits.sweepable_deposit(other)).filter(|other| *other != deposit_index);
         let sweeps = &self.deposits.sweeps;
-        let gives_only = self.deposits.sweeps_with(slot).is_some() && !sweeps.taking.contains_key(&at);
-        let Some(to) = other.filter(|other| gives_only && sweeps.get(*other).is_none()) else {
+        let is_source_only = self.deposits.sweepable_deposit(slot).is_some() && !sweeps.inbound_counts.contains_key(&deposit_index);
+        let Some(to) = other.filter(|other| is_source_only && sweeps.get(*other).is_none()) else {
             return Status::SweepAccountNotAllowed;
         };
-        if sweeps.get(at) == Some(&sweep) {
+        if sweeps.get(deposit_index) == Some(&sweep) {
             return Status::Exists;
         }
         let today = self.loans.today();
-        self.deposits.sweeps.insert(at, Agreed { sweep, to, looks_on: None });
-        self.deposits.sweeps.note(at, today);
+        self.deposits.sweeps.insert(deposit_index, SweepEntry { sweep, to, check_on: None });
+        self.deposits.sweeps.mark_changed(deposit_index, today);
         Status::Created
     }
 
     pub(crate) fn end_sweep(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let known = self.deposits.of_account(slot).filter(|at| self.deposits.sweeps.get(*at).is_some());
-        let Some(at) = known else { return Status::SweepNotFound };
-        self.deposits.sweeps.remove(at);
+        let swept_deposit = self.deposits.of_account(slot).filter(|deposit_index| self.deposits.sweeps.get(*deposit_index).is_some());
+        let Some(deposit_index) = swept_deposit else { return Status::SweepNotFound };
+        self.deposits.sweeps.remove(deposit_index);
         Status::Created
     }
 
     /// A deposit earns no more.
-    pub(super) fn forget_sweep(&mut self, at: u32) {
-        self.deposits.sweeps.remove(at);
+    pub(super) fn remove_sweep(&mut self, deposit_index: u32) {
+        self.deposits.sweeps.remove(deposit_index);
     }
 
     /// Sweeps at most `room` accounts before a day begins, and says how many it looked at.
     pub(super) fn sweep_deposits(
         &mut self,
-        begins: Day,
-        room: usize,
-        stamp: &mut Stamp,
+        starting_day: Day,
+        budget: usize,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
         let mut count = 0_usize;
-        while count < room {
-            let Some((at, agreed)) = self.deposits.sweeps.next(begins) else {
+        while count < budget {
+            let Some((deposit_index, agreement)) = self.deposits.sweeps.pop_due(starting_day) else {
                 if !self.deposits.sweeps.is_empty() {
-                    self.deposits.sweeps.through = Some(begins);
+                    self.deposits.sweeps.through = Some(starting_day);
                 }
                 break;
             };
             count = count.saturating_add(1);
-            self.day_end_item = Some(DayEndItem::Deposit(at));
+            self.day_end_item = Some(DayEndItem::Deposit(deposit_index));
             self.loans.business_date =
-                begins.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
-            if !self.deposits.record(agreed.to).is_open() {
-                self.deposits.sweeps.remove(at);
-            } else if self.sweep(at, &agreed, stamp, prefetch) {
-                self.deposits.sweeps.note(at, begins);
+                starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
+            if !self.deposits.record(agreement.to).is_open() {
+                self.deposits.sweeps.remove(deposit_index);
+            } else if self.sweep(deposit_index, &agreement, timestamp, prefetch) {
+                self.deposits.sweeps.mark_changed(deposit_index, starting_day);
             }
         }
         count
     }
 
     /// What of an account's money may be swept.
-    fn free_to_sweep(&self, slot: AccountSlot) -> i128 {
+    fn sweepable_amount(&self, slot: AccountSlot) -> i128 {
         let account = self.accounts.get(slot);
-        let standing = self.purposes.get(slot);
+        let agreements = self.purposes.get(slot);
         let customer = self.purposes.customers.whose(account.id);
         let is_dormant = self.deposits.is_dormant(slot) && self.behaviour() >= Behaviour::FIFTH;
-        let stays = is_dormant
+        let is_blocked = is_dormant
             || account.flags.contains(AccountFlags::CLOSED)
-            || standing.is_some_and(|standing| standing.rule.is_some())
+            || agreements.is_some_and(|agreements| agreements.rule.is_some())
             || customer.is_some_and(|customer| customer.record.state != CustomerState::Active);
-        if stays {
+        if is_blocked {
             return 0;
         }
-        let holds = standing.into_iter().flat_map(|standing| standing.holds.values());
+        let holds = agreements.into_iter().flat_map(|agreements| agreements.holds.values());
         let held = holds.map(|held| signed(held.amount)).fold(0, i128::saturating_add);
-        free(account).saturating_sub(held).max(0)
+        available_balance(account).saturating_sub(held).max(0)
     }
 
     /// Sweeps one account. Says whether it is below its floor all the same: the savings may have more tomorrow.
-    fn sweep(&mut self, at: u32, agreed: &Agreed, stamp: &mut Stamp, prefetch: &Prefetch) -> bool {
-        let slots = [at, agreed.to].map(|at| self.deposits.record(at).account);
-        let [own, other] = slots.map(|slot| *self.accounts.get(slot));
-        if !self.accounts.serves(own.id) || !self.accounts.serves(other.id) {
+    fn sweep(&mut self, deposit_index: u32, agreement: &SweepEntry, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+        let slots = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).account);
+        let [source, other] = slots.map(|slot| *self.accounts.get(slot));
+        if !self.accounts.serves(source.id) || !self.accounts.serves(other.id) {
             return false;
         }
-        let there = free(&own);
-        let above = agreed.sweep.ceiling.map_or(0, |ceiling| there.saturating_sub(signed(ceiling)));
-        let below = agreed.sweep.floor.map_or(0, |floor| signed(floor).saturating_sub(there));
-        let (debit, credit, amount) = if above > 0 {
-            (own.id, other.id, above.min(self.free_to_sweep(slots[0])))
+        let available = available_balance(&source);
+        let excess = agreement.sweep.ceiling.map_or(0, |ceiling| available.saturating_sub(signed(ceiling)));
+        let shortfall = agreement.sweep.floor.map_or(0, |floor| signed(floor).saturating_sub(available));
+        let (debit, credit, amount) = if excess > 0 {
+            (source.id, other.id, excess.min(self.sweepable_amount(slots[0])))
         } else {
-            (other.id, own.id, below.min(self.free_to_sweep(slots[1])))
+            (other.id, source.id, shortfall.min(self.sweepable_amount(slots[1])))
         };
         if amount <= 0 {
-            return below > 0;
+            return shortfall > 0;
         }
-        *stamp = Stamp::new(stamp.get().saturating_add(1));
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let transfer = Transfer {
-            id: bank_id(*stamp),
+            id: bank_id(*timestamp),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(amount.unsigned_abs()),
-            ledger: own.ledger,
+            ledger: source.ledger,
             code: Code::new(SWEEP_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<PostingBatch>(self, &[transfer], *stamp, prefetch);
+        let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // A customer who uses one of the two accounts knows of the other.
-        let moved_on = [at, agreed.to].map(|at| self.deposits.record(at).moved_on).into_iter().max();
-        for at in [at, agreed.to] {
-            self.deposits.record_mut(at).moved_on = moved_on.unwrap_or_default();
+        let last_activity_on = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).last_activity_on).into_iter().max();
+        for deposit_index in [deposit_index, agreement.to] {
+            self.deposits.record_mut(deposit_index).last_activity_on = last_activity_on.unwrap_or_default();
         }
-        below > 0 && (!is_swept || amount < below)
+        shortfall > 0 && (!is_swept || amount < shortfall)
     }
 
     /// What is agreed on an account's money at the end of a day.
     pub fn sweep_of(&self, account_id: AccountId) -> Option<Sweep> {
-        let at = self.deposits.of_account(self.accounts.slot_of(account_id)?)?;
-        self.deposits.sweeps.get(at).copied()
+        let deposit_index = self.deposits.of_account(self.accounts.slot_of(account_id)?)?;
+        self.deposits.sweeps.get(deposit_index).copied()
     }
 }

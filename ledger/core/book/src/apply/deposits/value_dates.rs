@@ -24,11 +24,11 @@ use crate::clearing::{POSTING_STEPS, step_id};
 use crate::deposit::paid_interest::{PaidInterest, ValueDateChange};
 use crate::deposit::register::{balance, day};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Stamp, TransferId};
+use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::reversal::returned_payment;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
-    BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, What,
+    BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, PostingKind,
     interest_on_balance,
 };
 use fen_terms::Day;
@@ -45,8 +45,8 @@ fn is_linear(terms: &DepositTerms) -> bool {
 }
 
 /// What a deposit's transfer brought it, the day from which that counts, and the one from which it is to count.
-struct ValueChange {
-    at: u32,
+struct ValueDateMove {
+    deposit_index: u32,
     /// Its id; of what took a payment back, that payment's, and that it did.
     payment: (u128, bool),
     amount: i128,
@@ -54,22 +54,22 @@ struct ValueChange {
     to: Day,
 }
 
-impl ValueChange {
+impl ValueDateMove {
     /// How much more stood there at the ends of the days from one to another.
-    fn more(&self) -> (i128, (Day, Day)) {
-        let more = if self.to < self.from { self.amount } else { self.amount.saturating_neg() };
-        (more, (self.to.min(self.from), self.to.max(self.from)))
+    fn balance_delta(&self) -> (i128, (Day, Day)) {
+        let balance_delta = if self.to < self.from { self.amount } else { self.amount.saturating_neg() };
+        (balance_delta, (self.to.min(self.from), self.to.max(self.from)))
     }
 
     /// What that changes of what is known of a deposit's days.
-    fn of(&self, paid: &PaidInterest, today: Day) -> ValueDateChange {
+    fn to_change(&self, paid: &PaidInterest, today: Day) -> ValueDateChange {
         paid.revalued(self.payment, self.amount, (self.from, self.to), today)
     }
 }
 
 impl Book {
     /// What a transfer that was posted brought an account, or below zero took from it; and its record there.
-    fn moved_by(
+    fn posted_movement(
         &self,
         account_id: AccountId,
         transfer_id: TransferId,
@@ -80,33 +80,33 @@ impl Book {
         let steps = if is_fifth { &POSTING_STEPS[..] } else { &[] };
         let voids = if is_fifth { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
         let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
-        let mut found = ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.record(id)));
-        let found = found.find(|found| {
-            let is_its = [found.credit_account_id, found.debit_account_id].contains(&account_id);
-            is_its && !found.flags.intersects(TransferFlags::PENDING.with(voids))
+        let mut transfer_record = ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.record(id)));
+        let transfer_record = transfer_record.find(|transfer_record| {
+            let involves_account = [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
+            involves_account && !transfer_record.flags.intersects(TransferFlags::PENDING.with(voids))
         })?;
-        let amount = i128::try_from(found.amount.get()).unwrap_or(i128::MAX);
-        let amount = if found.credit_account_id == account_id { amount } else { amount.saturating_neg() };
-        Some((amount, *found))
+        let amount = i128::try_from(transfer_record.amount.get()).unwrap_or(i128::MAX);
+        let amount = if transfer_record.credit_account_id == account_id { amount } else { amount.saturating_neg() };
+        Some((amount, *transfer_record))
     }
 
     /// Lets a transfer of a deposit count from a day.
     pub(crate) fn value_transfer(
         &mut self,
-        order: &AgreementOrder,
+        operation: &AgreementOrder,
         (transfer_id, value_on, correction): (TransferId, Day, Option<Correction>),
-        before: Stamp,
+        before: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        let Some(slot) = self.accounts.slot_of(order.account_id) else { return Status::AccountNotFound };
-        let open = self.deposits.of_account(slot).filter(|at| self.deposits.record(*at).is_open());
-        let Some(at) = open else { return Status::DepositNotFound };
-        let moved = self.moved_by(order.account_id, transfer_id, prefetch);
-        let Some((amount, found)) = moved else {
+        let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
+        let open = self.deposits.of_account(slot).filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
+        let Some(deposit_index) = open else { return Status::DepositNotFound };
+        let movement_change = self.posted_movement(operation.account_id, transfer_id, prefetch);
+        let Some((amount, transfer_record)) = movement_change else {
             return Status::TransferNotFound;
         };
-        let transfer_id = found.id;
-        let record = *self.deposits.record(at);
+        let transfer_id = transfer_record.id;
+        let record = *self.deposits.record(deposit_index);
         let (opened_on, from) = (day(record.opened_on), day(record.from));
         let (today, is_fifth) = (self.loans.today(), self.behaviour() >= Behaviour::FIFTH);
         if is_fifth && is_bank_id(transfer_id.get()) {
@@ -118,107 +118,107 @@ impl Book {
         if self.purposes.closed_through >= Some(value_on) {
             return Status::PeriodIsClosed;
         }
-        let booked_on = Day::from_number(self.loans.days.day_of(found.timestamp).get()).unwrap_or(value_on);
-        let counts_from = self.deposits.valued(at, transfer_id).unwrap_or(booked_on).max(opened_on);
-        if counts_from == value_on {
+        let booked_on = Day::from_number(self.loans.days.day_of(transfer_record.timestamp).get()).unwrap_or(value_on);
+        let current_value_on = self.deposits.specified_value_date(deposit_index, transfer_id).unwrap_or(booked_on).max(opened_on);
+        if current_value_on == value_on {
             return Status::Exists;
         }
-        let returned = returned_payment(&found);
+        let returned = returned_payment(&transfer_record);
         let payment = (returned.unwrap_or(transfer_id).get(), returned.is_some());
-        let moved = ValueChange { at, payment, amount, from: counts_from, to: value_on };
-        let (due, posted) = match self.lacking(&moved, correction) {
-            Ok(lacking) => lacking,
+        let movement_change = ValueDateMove { deposit_index, payment, amount, from: current_value_on, to: value_on };
+        let (due, posted) = match self.interest_correction(&movement_change, correction) {
+            Ok(calculated) => calculated,
             Err(status) => return status,
         };
-        self.leave_accruals(at);
-        let mut stamp = before;
-        if !self.post_due(at, due, &mut stamp, prefetch) {
+        self.remove_from_accruals(deposit_index);
+        let mut timestamp = before;
+        if !self.post_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
         }
         if self.deposits.version(record.version).terms.compounding != Compounding::None {
             // What was posted too much, or too little, earned interest itself since then.
-            self.deposits.shift(at, (from, today), due.net());
-        } else if let Some(paid) = self.deposits.paid_interest(at) {
+            self.deposits.shift(deposit_index, (from, today), due.net());
+        } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
             // What of the balance is interest follows anew from what counts from each day.
-            let more = self.correct_paid_interest(at, &moved.of(&paid, today), &posted);
-            let ends = more.iter().skip(1).map(|(on, _)| *on).chain([today]);
-            for ((begins, more), ends) in more.iter().zip(ends) {
-                self.deposits.shift(at, (*begins, ends), *more);
+            let delta = self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
+            let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
+            for ((start, delta), end_dates) in delta.iter().zip(end_dates) {
+                self.deposits.shift(deposit_index, (*start, end_dates), *delta);
             }
         } else {
-            let record = self.deposits.record_mut(at);
+            let record = self.deposits.record_mut(deposit_index);
             record.idle = record.idle.saturating_add(due.net());
         }
-        let (more, days) = moved.more();
-        self.deposits.shift(at, days, more);
-        self.deposits.value(at, transfer_id, value_on);
+        let (delta, days) = movement_change.balance_delta();
+        self.deposits.shift(deposit_index, days, delta);
+        self.deposits.set_value_date(deposit_index, transfer_id, value_on);
         if is_fifth {
-            let later = (value_on > today).then_some((value_on, amount));
-            self.deposits.details.await_transfer(at, transfer_id.get(), later);
-            self.follow_idle(at);
+            let future_value = (value_on > today).then_some((value_on, amount));
+            self.deposits.details.set_future_value_date(deposit_index, transfer_id.get(), future_value);
+            self.refresh_uncompounded_interest(deposit_index);
         }
         Status::Created
     }
 
     /// What interest that is posted lacks if a transfer counts from another day; and the days from which that is there, less its tax.
-    fn lacking(
+    fn interest_correction(
         &self,
-        moved: &ValueChange,
-        stated: Option<Correction>,
+        movement_change: &ValueDateMove,
+        specified: Option<Correction>,
     ) -> Result<(Due, Vec<(Day, i128)>), Status> {
-        let record = self.deposits.record(moved.at);
+        let record = self.deposits.record(movement_change.deposit_index);
         let (terms, from) = (&self.deposits.version(record.version).terms, day(record.from));
-        let (_, (first, _)) = moved.more();
+        let (_, (first, _)) = movement_change.balance_delta();
         if terms.term.is_some() || first >= from {
             return Ok((Due::default(), Vec::new()));
         }
         // Who knows the account's history knows the difference to the cent.
-        let stated = stated.filter(|_| self.behaviour() >= Behaviour::FIFTH || !is_linear(terms));
-        let followed = self.deposits.paid_interest(moved.at).filter(|_| terms.overdraft.is_none());
-        let lines = match (&followed, stated) {
-            (Some(paid), None) => self.lacking_by_days(terms, from, (moved, paid)).map_err(Status::Terms)?,
-            (Some(paid), Some(_)) => self.lacking_by_days(terms, from, (moved, paid)).unwrap_or_default(),
+        let specified = specified.filter(|_| self.behaviour() >= Behaviour::FIFTH || !is_linear(terms));
+        let tracked = self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
+        let lines = match (&tracked, specified) {
+            (Some(paid), None) => self.correction_by_value_days(terms, from, (movement_change, paid)).map_err(Status::Terms)?,
+            (Some(paid), Some(_)) => self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default(),
             (None, None) if is_linear(terms) => {
-                self.earned_before(terms, from, moved).map_err(Status::Terms)?
+                self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?
             }
             (None, None) => return Err(Status::InterestIsPosted),
             (None, Some(_)) => Vec::new(),
         };
         let mut posted: Vec<(Day, i128)> = lines.iter().map(|line| (line.on, line.signed())).collect();
-        let Some(Correction { interest, tax }) = stated else {
-            let sum = |what| {
-                let lines = lines.iter().filter(|line| line.what == what);
+        let Some(Correction { interest, tax }) = specified else {
+            let sum = |kind| {
+                let lines = lines.iter().filter(|line| line.what == kind);
                 lines.fold(0_i128, |sum, line| sum.saturating_add(line.amount))
             };
-            let (interest, tax) = (sum(What::Interest), sum(What::Tax).saturating_neg());
-            return Ok((Due { interest, tax, corrects: true, ..Due::default() }, posted));
+            let (interest, tax) = (sum(PostingKind::Interest), sum(PostingKind::Tax).saturating_neg());
+            return Ok((Due { interest, tax, is_correction: true, ..Due::default() }, posted));
         };
-        let due = Due { interest, tax: tax.saturating_neg(), corrects: true, ..Due::default() };
-        let known = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
+        let due = Due { interest, tax: tax.saturating_neg(), is_correction: true, ..Due::default() };
+        let calculated_net = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         // What else is stated belongs to the last posting.
-        let last = self.running(terms, day(record.opened_on)).end_after(day_before(from));
-        posted.push((last.map_or(from, |end| end.booked_on), due.net().saturating_sub(known)));
+        let last = self.running_deposit(terms, day(record.opened_on)).end_after(day_before(from));
+        posted.push((last.map_or(from, |end| end.booked_on), due.net().saturating_sub(calculated_net)));
         Ok((due, posted))
     }
 
     /// The same by posting, of a deposit whose value days are remembered: what they come to with the transfer on its new day, less what
     /// they came to before.
-    fn lacking_by_days(
+    fn correction_by_value_days(
         &self,
         terms: &DepositTerms,
         from: Day,
-        (moved, paid): (&ValueChange, &PaidInterest),
+        (movement_change, paid): (&ValueDateMove, &PaidInterest),
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
-        let balance = self.counted_balance(moved.at);
-        let opened_on = day(self.deposits.record(moved.at).opened_on);
+        let balance = self.value_dated_balance(movement_change.deposit_index);
+        let opened_on = day(self.deposits.record(movement_change.deposit_index).opened_on);
         let lines = |paid: &PaidInterest| {
             let movements = paid.movements(balance).filter(|movement| movement.on < from).collect();
             // Nobody tells the books which withdrawal from savings had notice.
             let terms = DepositTerms { early: None, ..terms.clone() };
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
-            interest_on_balance(&deposit, &paid.taken_back())
+            interest_on_balance(&deposit, &paid.reversals())
         };
-        let (corrected, _) = paid.corrected(balance, &moved.of(paid, self.loans.today()), &[]);
+        let (corrected, _) = paid.corrected(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();
@@ -228,29 +228,29 @@ impl Book {
     }
 
     /// What was to count from a later day does when that begins, and all of the day before is posted.
-    pub(crate) fn count_awaited(&mut self, begins: Day) {
-        while let Some((at, transfer)) = self.deposits.details.next_awaited(begins) {
-            self.leave_accruals(at);
-            let balance = balance(self.accounts.get(self.deposits.record(at).account));
-            self.deposits.note_closing(at, balance, begins);
-            self.deposits.details.await_transfer(at, transfer, None);
+    pub(crate) fn activate_future_dated(&mut self, start: Day) {
+        while let Some((deposit_index, transfer)) = self.deposits.details.next_future_valued(start) {
+            self.remove_from_accruals(deposit_index);
+            let balance = balance(self.accounts.get(self.deposits.record(deposit_index).account));
+            self.deposits.record_closing_balance(deposit_index, balance, start);
+            self.deposits.details.set_future_value_date(deposit_index, transfer, None);
         }
     }
 
     /// What an amount earned on the days on which it stands there more or less, up to those whose interest is not posted yet.
-    fn earned_before(
+    fn interest_on_moved_amount(
         &self,
         terms: &DepositTerms,
         from: Day,
-        moved: &ValueChange,
+        movement_change: &ValueDateMove,
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
         // Reckoned as a deposit of its own, and with its sign at the end: a single rate bears the same on either side.
-        let (amount, (first, end)) = moved.more();
-        let size = amount.saturating_abs();
+        let (amount, (first, end)) = movement_change.balance_delta();
+        let magnitude = amount.saturating_abs();
         let movement = |on, amount| Movement { on, amount, booked_on: None };
-        let mut movements = vec![movement(first, size)];
+        let mut movements = vec![movement(first, magnitude)];
         if end < from {
-            movements.push(movement(end, size.saturating_neg()));
+            movements.push(movement(end, magnitude.saturating_neg()));
         }
         let deposit =
             Deposit { opened_on: first, through: from, closed_on: None, movements, terms: terms.clone() };

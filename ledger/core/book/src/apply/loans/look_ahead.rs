@@ -6,59 +6,59 @@
 
 use crate::accounts::Accounts;
 use crate::book::Book;
-use crate::loan::order::{LoanAct, LoanOrder, Opening};
+use crate::loan::order::{LoanAction, LoanOrder, Opening};
 use crate::loan::register::{Borrower, LoanSlot, customer};
 use crate::quantity::{AccountSlot, TransferId};
 use crate::slots::hash_of;
 
 /// How many loans are looked at together.
-pub(super) const GROUP: usize = 32;
+pub(super) const PREFETCH_GROUP: usize = 32;
 
 impl Book {
     /// Brings near what the next orders will read.
-    pub(super) fn look_ahead_to(&self, orders: &[LoanOrder]) {
+    pub(super) fn prefetch_operations(&self, operations: &[LoanOrder]) {
         let Self { loans, accounts, tail, .. } = self;
         let register = &loans.register;
-        let mut hashes = [(0_u32, 0_u32); GROUP];
-        let mut seen = 0_u64;
-        for (order, hashes) in orders.iter().zip(&mut hashes) {
-            hashes.0 = hash_of(order.loan_id);
-            seen ^= register.peek(hashes.0)
-                ^ register.events.peek(order.id)
-                ^ tail.peek(TransferId::new(order.id));
-            if let LoanAct::Disburse(opening) = &order.act {
+        let mut hashes = [(0_u32, 0_u32); PREFETCH_GROUP];
+        let mut sink = 0_u64;
+        for (operation, hashes) in operations.iter().zip(&mut hashes) {
+            hashes.0 = hash_of(operation.loan_id);
+            sink ^= register.peek(hashes.0)
+                ^ register.events.peek(operation.id)
+                ^ tail.peek(TransferId::new(operation.id));
+            if let LoanAction::Disburse(opening) = &operation.act {
                 let Opening { product_id, account_id, .. } = **opening;
-                seen ^= register.borrowers.peek(Borrower { product_id, customer: customer(account_id) });
+                sink ^= register.borrowers.peek(Borrower { product_id, customer: customer(account_id) });
                 hashes.1 = hash_of(account_id.get());
-                seen ^= accounts.peek(hashes.1);
+                sink ^= accounts.peek(hashes.1);
             }
         }
-        core::hint::black_box(seen);
-        let mut slots = [AccountSlot::ZERO; GROUP];
-        for ((order, hashes), slot) in orders.iter().zip(&hashes).zip(&mut slots) {
-            if matches!(order.act, LoanAct::Disburse(_)) {
-                seen ^= accounts.peek_account(accounts.candidate(hashes.1));
+        core::hint::black_box(sink);
+        let mut slots = [AccountSlot::ZERO; PREFETCH_GROUP];
+        for ((operation, hashes), slot) in operations.iter().zip(&hashes).zip(&mut slots) {
+            if matches!(operation.act, LoanAction::Disburse(_)) {
+                sink ^= accounts.peek_account(accounts.candidate(hashes.1));
             } else if let Some(loan) = register.peek_record(hashes.0) {
                 *slot = loan;
             }
         }
-        look_at(accounts, seen, &slots);
+        prefetch_accounts(accounts, sink, &slots);
     }
 
     /// Brings near what the next loans of a day-end will read.
-    pub(super) fn look_ahead_at(&self, loans: &[LoanSlot]) {
-        let mut slots = [AccountSlot::ZERO; GROUP];
+    pub(super) fn prefetch_loans(&self, loans: &[LoanSlot]) {
+        let mut slots = [AccountSlot::ZERO; PREFETCH_GROUP];
         for (loan, slot) in loans.iter().zip(&mut slots) {
             *slot = self.loans.register.record(*loan).account;
         }
-        look_at(&self.accounts, 0, &slots);
+        prefetch_accounts(&self.accounts, 0, &slots);
     }
 }
 
-fn look_at(accounts: &Accounts, mut seen: u64, slots: &[AccountSlot]) {
+fn prefetch_accounts(accounts: &Accounts, mut sink: u64, slots: &[AccountSlot]) {
     for slot in slots.iter().filter(|slot| !slot.is_zero()) {
         let account = accounts.get(*slot);
-        seen ^= u64::from(account.reserved) ^ u64::from(account.debits_posted.is_zero());
+        sink ^= u64::from(account.reserved) ^ u64::from(account.debits_posted.is_zero());
     }
-    core::hint::black_box(seen);
+    core::hint::black_box(sink);
 }

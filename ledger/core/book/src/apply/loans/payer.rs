@@ -5,23 +5,23 @@
 //! `user_data_64` how much counted: when the event is taken back, it was never spent.
 
 use crate::account::AccountFlags;
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::loan::codes::CONTROL_CODE;
 use crate::loan::control::{Role, control_account};
-use crate::loan::order::{LoanAct, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::register::customer;
 use crate::plan::loan::LoanPlan;
-use crate::plan::{JudgedPayment, View};
+use crate::plan::{PaymentCheck, View};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, AccountSlot, Amount, Code, Stamp, TransferId};
+use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus;
 
 /// See the module.
 #[derive(Clone, Copy)]
-pub(super) struct OwnPayment {
+pub(super) struct VoluntaryPayment {
     payer: AccountSlot,
     /// The loan's principal.
     payee: AccountId,
@@ -32,37 +32,37 @@ pub(super) struct OwnPayment {
 
 impl Book {
     /// What of an order is the payer's own payment, where anything is agreed with him.
-    pub(super) fn own_payment(&self, order: &LoanOrder, plan: &LoanPlan, asker: Asker) -> Option<OwnPayment> {
+    pub(super) fn voluntary_payment(&self, operation: &LoanOrder, plan: &LoanPlan, initiator: Originator) -> Option<VoluntaryPayment> {
         let repays =
-            matches!(order.act, LoanAct::Repay { .. } | LoanAct::Prepay { .. } | LoanAct::Recover { .. });
-        let (payer, moved) = plan.outside.filter(|_| repays && asker == Asker::Client)?;
+            matches!(operation.act, LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. });
+        let (payer, moved) = plan.external.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);
-        let is_judged = account.flags.contains(AccountFlags::AGREED)
+        let is_restricted = account.flags.contains(AccountFlags::AGREED)
             || self.purposes.customers.restriction(account.id).is_some();
-        if !is_judged || self.behaviour() < Behaviour::FIFTH {
+        if !is_restricted || self.behaviour() < Behaviour::FIFTH {
             return None;
         }
-        let loan = self.loans.register.slot_of(order.loan_id)?;
+        let loan = self.loans.register.slot_of(operation.loan_id)?;
         let borrower = self.accounts.get(self.loans.register.account(loan)).id;
         let is_for_own_loan = customer(borrower) == customer(account.id);
-        let own = if !is_for_own_loan {
+        let voluntary = if !is_for_own_loan {
             moved
-        } else if matches!(order.act, LoanAct::Recover { .. }) {
+        } else if matches!(operation.act, LoanAction::Recover { .. }) {
             // All of a loan that was given up is owed.
             return None;
         } else {
             (moved - self.due_through(loan, plan.today)).or_zero()
         };
         let payee = control_account(plan.product_id, Role::Principal);
-        own.is_positive().then(|| OwnPayment { payer, payee, amount: own.to_amount(), is_for_own_loan })
+        voluntary.is_positive().then(|| VoluntaryPayment { payer, payee, amount: voluntary.to_amount(), is_for_own_loan })
     }
 
     /// Why a payer may not repay so much.
-    pub(super) fn keeps_from_repaying(
+    pub(super) fn repayment_rejection(
         &self,
         id: u128,
-        own: &OwnPayment,
-        stamp: Stamp,
+        voluntary: &VoluntaryPayment,
+        timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Option<CreateTransferStatus> {
         let view = View { book: self, prefetch, overlay: None };
@@ -71,23 +71,23 @@ impl Book {
             return None;
         }
         let code = Code::new(CONTROL_CODE.saturating_add(u16::from(Role::Principal.number())));
-        view.broken_by(&JudgedPayment {
-            payer: (own.payer, self.accounts.get(own.payer)),
-            payee: (own.payee, Some(code)),
-            amount: own.amount,
-            today: self.spending_day(stamp),
-            owes_as_before: own.is_for_own_loan,
+        view.first_violation(&PaymentCheck {
+            payer: (voluntary.payer, self.accounts.get(voluntary.payer)),
+            payee: (voluntary.payee, Some(code)),
+            amount: voluntary.amount,
+            today: self.spending_day(timestamp),
+            repays_own_debt: voluntary.is_for_own_loan,
         })
     }
 
     /// Counts it as spent.
-    pub(super) fn count_own_payment(&mut self, own: &OwnPayment, stamp: Stamp) {
-        self.count_payment_by_order((own.payer, own.payee), own.amount, stamp);
+    pub(super) fn count_voluntary_payment(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
+        self.count_operation_payment((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
     }
 
     /// What a repayment that is taken back had counted was never spent.
-    pub(super) fn uncount_own_payment(&mut self, order: &LoanOrder, stamp: Stamp, prefetch: &Prefetch) {
-        let LoanAct::Reverse { event_id } = order.act else { return };
+    pub(super) fn uncount_voluntary_payment(&mut self, operation: &LoanOrder, timestamp: Timestamp, prefetch: &Prefetch) {
+        let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = View { book: self, prefetch, overlay: None };
         let Some(paid) = view.record(TransferId::new(event_id)).copied() else { return };
         let Some(slot) = self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
@@ -99,10 +99,10 @@ impl Book {
             slot,
             ledger: paid.ledger,
             is_to_others: true,
-            today: self.spending_day(stamp),
-            pays: None,
-            back: u128::from(paid.user_data_64),
-            ends: true,
+            today: self.spending_day(timestamp),
+            paid: None,
+            returned: u128::from(paid.user_data_64),
+            is_fully_returned: true,
             counted_at: paid.timestamp,
             counted_on: self.spending_day(paid.timestamp),
         });

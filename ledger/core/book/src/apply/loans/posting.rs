@@ -11,31 +11,31 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_id;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, plan_whole, run};
-use crate::loan::control::{Leg, Position, legs, legs_before_fifth, legs_by_role};
+use crate::command_batch::{PostingBatch, plan_as_one_chain, run};
+use crate::loan::control::{Leg, Position, legs, legs_before_v5, legs_by_role};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::status::LoanStatus;
 use crate::plan::{Effect, Spending, TransferPlan, View};
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Stamp, TransferId};
+use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 
 /// Sums below this have room for anything that a posting adds.
-const ROOM: Amount = Amount::new(1 << 120);
+const SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);
 
 /// What asks for a closer look than the straight way takes.
-const LIMITING: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
+const LIMITING_FLAGS: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
     .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
     .with(AccountFlags::CLOSED);
 
 /// What all transfers of a posting bear.
-pub(super) struct Marks {
+pub(super) struct PostingTags {
     /// The id of the first one, if the client chose it.
     pub(super) first_id: Option<u128>,
     /// What the first one says of the payer's own payment; see `payer.rs`.
-    pub(super) counted: u64,
+    pub(super) counted_spending: u64,
     pub(super) loan_id: u128,
     pub(super) code: u16,
     pub(super) day: i32,
@@ -47,17 +47,17 @@ pub(super) struct Posting<'a> {
     /// Of the product's control accounts.
     pub(super) change: &'a Position,
     /// The outside account and what it is debited (positive) or credited.
-    pub(super) outside: Option<(AccountSlot, Money)>,
-    pub(super) marks: &'a Marks,
+    pub(super) external: Option<(AccountSlot, Money)>,
+    pub(super) tags: &'a PostingTags,
 }
 
 /// Which stamps the transfers bear, one after the other.
 #[derive(Clone, Copy)]
-pub(super) enum LastStamp {
+pub(super) enum LastTimestamp {
     /// This one is the last.
-    Of(Stamp),
+    Of(Timestamp),
     /// They come right after this one.
-    After(Stamp),
+    After(Timestamp),
 }
 
 impl Book {
@@ -65,52 +65,52 @@ impl Book {
     pub(super) fn post_change(
         &mut self,
         posting: &Posting<'_>,
-        stamp: LastStamp,
+        timestamp: LastTimestamp,
         prefetch: &Prefetch,
-    ) -> Result<Stamp, LoanStatus> {
-        let shelf = self.loans.products.get(&posting.product_id).expect("a plan knows the product");
-        let ledger = shelf.current().ledger;
-        let mut kept = core::mem::take(&mut self.kept_legs);
-        let pair = match self.loans.behaviour {
+    ) -> Result<Timestamp, LoanStatus> {
+        let versions = self.loans.products.get(&posting.product_id).expect("a plan knows the product");
+        let ledger = versions.current().ledger;
+        let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
+        let build_legs = match self.loans.behaviour {
             Behaviour::FIRST => legs_by_role,
-            before if before < Behaviour::FIFTH => legs_before_fifth,
+            before if before < Behaviour::FIFTH => legs_before_v5,
             _newest => legs,
         };
-        pair(&shelf.controls, posting.change, posting.outside, &mut kept);
-        let count = u64::try_from(kept.len()).unwrap_or(u64::MAX);
-        let (first, last) = match stamp {
-            LastStamp::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),
-            LastStamp::After(before) => {
-                (before.get().saturating_add(1), Stamp::new(before.get().saturating_add(count)))
+        build_legs(&versions.controls, posting.change, posting.external, &mut leg_buffer);
+        let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
+        let (first, last) = match timestamp {
+            LastTimestamp::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),
+            LastTimestamp::After(before) => {
+                (before.get().saturating_add(1), Timestamp::new(before.get().saturating_add(count)))
             }
         };
-        let chain = Chain { legs: &kept, marks: posting.marks, ledger, first };
-        let posted = if self.is_free(&chain, posting.outside, prefetch) {
-            self.post_straight(&chain, last, prefetch);
+        let chain = Chain { legs: &leg_buffer, tags: posting.tags, ledger, first };
+        let posted = if self.can_post_directly(&chain, posting.external, prefetch) {
+            self.post_directly(&chain, last, prefetch);
             Ok(last)
         } else {
             self.post_chain(&chain, last, prefetch).map(|()| last)
         };
-        self.kept_legs = kept;
+        self.leg_buffer = leg_buffer;
         posted
     }
 
     /// Whether nothing can refuse any of the transfers: only a moment's balances and a taken id do, and only of accounts
     /// with limits or near the end of 128 bits.
-    fn is_free(&self, chain: &Chain<'_>, outside: Option<(AccountSlot, Money)>, prefetch: &Prefetch) -> bool {
-        let own = outside.map(|(slot, _)| slot);
-        let takes = |slot: AccountSlot| {
+    fn can_post_directly(&self, chain: &Chain<'_>, external: Option<(AccountSlot, Money)>, prefetch: &Prefetch) -> bool {
+        let external_slot = external.map(|(slot, _)| slot);
+        let accepts = |slot: AccountSlot| {
             let account = self.accounts.get(slot);
-            has_room(account) && (own == Some(slot) || !account.flags.intersects(LIMITING))
+            has_headroom(account) && (external_slot == Some(slot) || !account.flags.intersects(LIMITING_FLAGS))
         };
-        if !chain.legs.iter().all(|leg| takes(leg.debit) && takes(leg.credit)) {
+        if !chain.legs.iter().all(|leg| accepts(leg.debit) && accepts(leg.credit)) {
             return false;
         }
         let view = View { book: self, prefetch, overlay: None };
-        if chain.marks.first_id.is_some_and(|id| view.record(TransferId::new(id)).is_some()) {
+        if chain.tags.first_id.is_some_and(|id| view.record(TransferId::new(id)).is_some()) {
             return false;
         }
-        outside.is_none_or(|(slot, money)| self.may_move(slot, money))
+        external.is_none_or(|(slot, money)| self.may_move(slot, money))
     }
 
     /// Whether an account may be debited (positive) or credited so much.
@@ -138,46 +138,46 @@ impl Book {
         }
     }
 
-    fn post_straight(&mut self, chain: &Chain<'_>, last: Stamp, prefetch: &Prefetch) {
+    fn post_directly(&mut self, chain: &Chain<'_>, last: Timestamp, prefetch: &Prefetch) {
         if cfg!(debug_assertions) {
             let transfers = chain.transfers(self);
-            let planned = plan_whole::<PostingBatch>(self, &transfers, last, prefetch);
-            let planned = planned.map(|plans| plans.iter().map(written).collect());
-            let straight: Vec<_> =
-                (0..chain.legs.len()).map(|place| written(&chain.plan(self, place))).collect();
-            assert_eq!(Some(straight), planned, "a posting goes the same way straight and as a chain");
+            let planned = plan_as_one_chain::<PostingBatch>(self, &transfers, last, prefetch);
+            let planned = planned.map(|plans| plans.iter().map(compared_fields).collect());
+            let direct: Vec<_> =
+                (0..chain.legs.len()).map(|index| compared_fields(&chain.plan(self, index))).collect();
+            assert_eq!(Some(direct), planned, "a posting goes the same way straight and as a chain");
         }
-        for place in 0..chain.legs.len() {
-            let plan = chain.plan(self, place);
+        for index in 0..chain.legs.len() {
+            let plan = chain.plan(self, index);
             self.post(&plan);
         }
     }
 
-    fn post_chain(&mut self, chain: &Chain<'_>, last: Stamp, prefetch: &Prefetch) -> Result<(), LoanStatus> {
+    fn post_chain(&mut self, chain: &Chain<'_>, last: Timestamp, prefetch: &Prefetch) -> Result<(), LoanStatus> {
         let transfers = chain.transfers(self);
         let outcomes = run::<PostingBatch>(self, &transfers, last, prefetch);
-        let refusal = outcomes.iter().map(|outcome| outcome.status).find(|status| {
+        let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
         });
-        refusal.map_or(Ok(()), |status| Err(of_transfer(status)))
+        rejection.map_or(Ok(()), |status| Err(loan_status_of(status)))
     }
 }
 
-fn has_room(account: &Account) -> bool {
+fn has_headroom(account: &Account) -> bool {
     let sums =
         [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending];
-    sums.iter().all(|sum| *sum < ROOM)
+    sums.iter().all(|sum| *sum < SAFE_TOTAL_MAX)
 }
 
 /// What of a plan differs between two ways of posting, if anything does.
-fn written(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) {
+fn compared_fields(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) {
     (plan.record, plan.debit, plan.credit)
 }
 
 /// The transfers of a posting.
 struct Chain<'a> {
     legs: &'a [Leg],
-    marks: &'a Marks,
+    tags: &'a PostingTags,
     ledger: LedgerCode,
     /// The stamp of the first.
     first: u64,
@@ -185,51 +185,51 @@ struct Chain<'a> {
 
 impl Chain<'_> {
     /// One of the transfers, without a stamp.
-    fn transfer(&self, book: &Book, place: usize) -> Transfer {
-        let Self { legs, marks, ledger, .. } = *self;
-        let leg = &legs[place];
-        let own_id = bank_id(self.stamp(place));
-        let is_last = place.saturating_add(1) == legs.len();
+    fn transfer(&self, book: &Book, index: usize) -> Transfer {
+        let Self { legs, tags, ledger, .. } = *self;
+        let leg = &legs[index];
+        let generated_id = bank_id(self.timestamp(index));
+        let is_last = index.saturating_add(1) == legs.len();
         Transfer {
-            id: marks.first_id.filter(|_| place == 0).map_or(own_id, TransferId::new),
+            id: tags.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
             debit_account_id: book.accounts.get(leg.debit).id,
             credit_account_id: book.accounts.get(leg.credit).id,
             amount: leg.amount.to_amount(),
-            user_data_128: marks.loan_id,
-            user_data_64: if place == 0 { marks.counted } else { 0 },
-            user_data_32: marks.day.cast_unsigned(),
+            user_data_128: tags.loan_id,
+            user_data_64: if index == 0 { tags.counted_spending } else { 0 },
+            user_data_32: tags.day.cast_unsigned(),
             ledger,
-            code: Code::new(marks.code),
+            code: Code::new(tags.code),
             flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
             ..Transfer::default()
         }
     }
 
-    fn stamp(&self, place: usize) -> Stamp {
-        Stamp::new(self.first.saturating_add(u64::try_from(place).unwrap_or(u64::MAX)))
+    fn timestamp(&self, index: usize) -> Timestamp {
+        Timestamp::new(self.first.saturating_add(u64::try_from(index).unwrap_or(u64::MAX)))
     }
 
     fn transfers(&self, book: &Book) -> Vec<Transfer> {
-        (0..self.legs.len()).map(|place| self.transfer(book, place)).collect()
+        (0..self.legs.len()).map(|index| self.transfer(book, index)).collect()
     }
 
     /// What posting one of the transfers writes.
-    fn plan(&self, book: &Book, place: usize) -> TransferPlan {
-        let leg = &self.legs[place];
+    fn plan(&self, book: &Book, index: usize) -> TransferPlan {
+        let leg = &self.legs[index];
         TransferPlan {
-            record: Transfer { timestamp: self.stamp(place), ..self.transfer(book, place) },
+            record: Transfer { timestamp: self.timestamp(index), ..self.transfer(book, index) },
             debit: leg.debit,
             credit: leg.credit,
-            chain: self.stamp(0),
+            chain: self.timestamp(0),
             effect: Effect::Post,
-            spending: Spending::Free(Stamp::ZERO),
+            spending: Spending::Exempt(Timestamp::ZERO),
         }
     }
 }
 
 /// What a transfer's refusal means for the loan event it belongs to: only a moment's balances and a taken id refuse
 /// what a plan has checked, since nobody but the bank moves control accounts or gives ids of the bank's own.
-const REFUSALS: [(CreateTransferStatus, LoanStatus); 23] = {
+const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
     use CreateTransferStatus as Transfer;
     use LoanStatus as Event;
     [
@@ -259,7 +259,7 @@ const REFUSALS: [(CreateTransferStatus, LoanStatus); 23] = {
     ]
 };
 
-fn of_transfer(status: CreateTransferStatus) -> LoanStatus {
-    let refusal = REFUSALS.iter().find(|(transfer, _)| *transfer == status);
-    refusal.map(|(_, event)| *event).expect("a planned posting is refused only for what a moment decides")
+fn loan_status_of(status: CreateTransferStatus) -> LoanStatus {
+    let rejection = REJECTIONS.iter().find(|(transfer, _)| *transfer == status);
+    rejection.map(|(_, event)| *event).expect("a planned posting is refused only for what a moment decides")
 }

@@ -4,9 +4,9 @@ use crate::account::Account;
 use crate::bank_ids::bank_id;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, PostingBatch, run};
-use crate::loan::day_end::PRODUCTS_A_UNIT;
+use crate::loan::day_end::PRODUCTS_PER_UNIT;
 use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, Amount, Code, LedgerCode, Stamp};
+use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
 use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
@@ -17,24 +17,24 @@ impl Book {
     /// any. Says how much of a chunk's room that takes.
     pub(crate) fn accrue_discounts(
         &mut self,
-        begins: Day,
-        (stamp, last): (&mut Stamp, Stamp),
+        starting_day: Day,
+        (timestamp, last): (&mut Timestamp, Timestamp),
         prefetch: &Prefetch,
     ) -> usize {
-        let day = begins.number();
+        let day = starting_day.number();
         let earned = self.receivables.discounts.iter();
         let due: Vec<(AccountId, i128)> =
             earned.map(|(holder, earned)| (*holder, earned.to_post(day))).collect();
         for (holder, amount) in &due {
             // Two stamps at most; what has no room is posted with the next day's.
-            if last.get().saturating_sub(stamp.get()) < 2 {
+            if last.get().saturating_sub(timestamp.get()) < 2 {
                 break;
             }
-            if *amount == 0 || self.post_discount(*holder, *amount, stamp, prefetch) {
-                self.receivables.note_posted(*holder, day);
+            if *amount == 0 || self.post_discount(*holder, *amount, timestamp, prefetch) {
+                self.receivables.mark_posted(*holder, day);
             }
         }
-        due.len() / PRODUCTS_A_UNIT
+        due.len() / PRODUCTS_PER_UNIT
     }
 
     /// False where the account is another shard's by now, or takes nothing: it is tried again at each day-end.
@@ -42,19 +42,19 @@ impl Book {
         &mut self,
         holder: AccountId,
         amount: i128,
-        stamp: &mut Stamp,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
         let Some(slot) = self.accounts.slot_of(holder) else { return false };
         let ledger = self.accounts.get(slot).ledger;
         let income = discount_income(ledger);
         if self.accounts.slot_of(income).is_none() {
-            self.open_discount_income(income, ledger, stamp, prefetch);
+            self.open_discount_income(income, ledger, timestamp, prefetch);
         }
-        *stamp = Stamp::new(stamp.get().saturating_add(1));
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
         let transfer = Transfer {
-            id: bank_id(*stamp),
+            id: bank_id(*timestamp),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(amount.unsigned_abs()),
@@ -62,7 +62,7 @@ impl Book {
             code: Code::new(DISCOUNT_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<PostingBatch>(self, &[transfer], *stamp, prefetch);
+        let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 
@@ -70,11 +70,11 @@ impl Book {
         &mut self,
         id: AccountId,
         ledger: LedgerCode,
-        stamp: &mut Stamp,
+        timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) {
-        *stamp = Stamp::new(stamp.get().saturating_add(1));
+        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let account = Account { id, ledger, code: Code::new(DISCOUNT_INCOME_CODE), ..Account::default() };
-        run::<AccountBatch>(self, &[account], *stamp, prefetch);
+        run::<AccountBatch>(self, &[account], *timestamp, prefetch);
     }
 }

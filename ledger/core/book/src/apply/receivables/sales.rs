@@ -3,32 +3,32 @@
 //! **Invariant.** What pays for a sale that takes another one back names the payment that it takes back, as every reversal does. So it is
 //! the bank's act: no limit, rule, hold or state keeps it back, and what the buyer had paid was never spent.
 
-use crate::agreement::command::{AgreementAct, AgreementCommand};
+use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command::Command;
 use crate::quantity::{Amount, Code, TransferId};
 use crate::receivables::SALE_CODE;
-use crate::receivables::order::ReceivableAct;
-use crate::receivables::tables::Handover;
+use crate::receivables::order::ReceivableAction;
+use crate::receivables::tables::Assignment;
 use crate::reversal::takes_back;
 use crate::transfer::Transfer;
 
 impl Book {
     /// What pays for a part that is sold.
-    pub(crate) fn payment_of_sale(&self, sale: &Handover) -> Transfer {
+    pub(crate) fn sale_payment(&self, sale: &Assignment) -> Transfer {
         let claim = self.receivables.claim(sale.claim);
-        let is_known = self.behaviour() >= Behaviour::FIFTH;
-        let taken_back = if is_known { self.receivables.sale_taken_back(sale) } else { None };
-        let (reference, refused) =
-            taken_back.map_or((claim.id, 0), |(payment, refused)| (payment.get(), refused));
+        let tracks_reversals = self.behaviour() >= Behaviour::FIFTH;
+        let reversed = if tracks_reversals { self.receivables.reversed_sale(sale) } else { None };
+        let (reference, rejected) =
+            reversed.map_or((claim.id, 0), |(payment, rejected)| (payment.get(), rejected));
         Transfer {
             id: TransferId::new(sale.id),
             debit_account_id: sale.to,
             credit_account_id: sale.from,
             amount: Amount::new(sale.price),
             user_data_128: reference,
-            user_data_64: refused,
+            user_data_64: rejected,
             ledger: claim.ledger,
             code: Code::new(SALE_CODE),
             ..Transfer::default()
@@ -43,10 +43,10 @@ impl Book {
         }
         let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(body) else { return Vec::new() };
         let payments = orders.iter().filter_map(|order| {
-            let AgreementAct::Receivable(order) = &order.act else { return None };
-            let ReceivableAct::Sell { passing, price } = &order.act else { return None };
+            let AgreementAction::Receivable(order) = &order.act else { return None };
+            let ReceivableAction::Sell { passing, price } = &order.act else { return None };
             let claim = self.receivables.find(order.receivable_id)?;
-            Some(self.payment_of_sale(&Handover::of_sale(claim, passing, *price)))
+            Some(self.sale_payment(&Assignment::for_sale(claim, passing, *price)))
         });
         payments.filter(|payment| takes_back(payment).is_some()).collect()
     }

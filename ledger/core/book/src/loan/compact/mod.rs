@@ -13,21 +13,21 @@
 //! 2^46 minor units. **Deliberately absent.** Everything else that can happen to a loan: it is folded.
 //! Tested against the fold, event by event, in `tests/compact.rs`.
 
-mod glance;
-mod of_life;
-mod ordinary;
+mod summary;
+mod from_lifecycle;
+mod eligibility;
 mod rows;
 
-pub(crate) use glance::Glance;
-pub(crate) use ordinary::Ordinary;
+pub(crate) use summary::CompactSummary;
+pub(crate) use eligibility::CompactTerms;
 
 use super::accrual;
 use super::allocation::{Age, InAdvance};
 use super::control::{Position, Role};
 use super::money::{Component, Money, Parts};
-use super::unbilled::{Running, Unbilled};
+use super::unbilled::{AccruingBalance, Unbilled};
 use fen_terms::{Day, Instalment};
-use rows::{Line, Rows};
+use rows::{CompactRow, Rows};
 
 /// How far a loan has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -41,11 +41,11 @@ pub(crate) struct CompactState {
     /// All interest paid.
     pub(crate) interest_paid: Money,
     /// Interest for lateness of the instalments that are settled; all of it is paid.
-    pub(crate) late_settled: Money,
+    pub(crate) settled_penalty_interest: Money,
     /// What of the running instalment's interest for lateness is paid.
-    pub(crate) late_paid: Money,
+    pub(crate) current_penalty_paid: Money,
     /// Its overdue principal times the days overdue, summed up to `as_of`.
-    pub(crate) late_days: u128,
+    pub(crate) overdue_principal_days: u128,
     /// How many instalments are settled: the next one is running.
     pub(crate) settled: u16,
     /// The day all of this is as of.
@@ -60,9 +60,9 @@ impl CompactState {
             principal,
             owed: principal,
             interest_paid: Money::ZERO,
-            late_settled: Money::ZERO,
-            late_paid: Money::ZERO,
-            late_days: 0,
+            settled_penalty_interest: Money::ZERO,
+            current_penalty_paid: Money::ZERO,
+            overdue_principal_days: 0,
             settled: 0,
             as_of: disbursed_on,
         }
@@ -71,9 +71,9 @@ impl CompactState {
 
 /// A compact state with its instalments, to be carried on.
 #[derive(Clone)]
-pub(crate) struct Run<'a> {
+pub(crate) struct CompactLoan<'a> {
     pub(crate) compact: CompactState,
-    ordinary: &'a Ordinary,
+    compact_terms: &'a CompactTerms,
     /// Known are the running one and the one behind it, and all up to the first that is due after `as_of`.
     rows: Rows<'a>,
     /// Principal and interest of the instalments that are settled.
@@ -81,11 +81,11 @@ pub(crate) struct Run<'a> {
 }
 
 fn principal_of(row: &Instalment) -> Money {
-    super::life::from_terms(row.principal)
+    super::lifecycle::from_terms(row.principal)
 }
 
 fn interest_of(row: &Instalment) -> Money {
-    super::life::from_terms(row.interest)
+    super::lifecycle::from_terms(row.interest)
 }
 
 /// Principal times days.
@@ -94,81 +94,81 @@ fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
     principal.or_zero().to_amount().get().saturating_mul(days)
 }
 
-impl<'a> Run<'a> {
+impl<'a> CompactLoan<'a> {
     /// Takes up a compact state.
-    pub(crate) fn of(compact: CompactState, ordinary: &'a Ordinary) -> Self {
-        let mut rows = Rows::of(ordinary, compact.principal, compact.disbursed_on);
+    pub(crate) fn load(compact: CompactState, compact_terms: &'a CompactTerms) -> Self {
+        let mut rows = Rows::of(compact_terms, compact.principal, compact.disbursed_on);
         let settled = usize::from(compact.settled);
-        rows.reach(settled.saturating_add(1), compact.as_of);
+        rows.calculate_through(settled.saturating_add(1), compact.as_of);
         let mut sums = (Money::ZERO, Money::ZERO);
         for row in rows.iter().take(settled) {
             sums.0 += row.principal;
             sums.1 += row.interest;
         }
-        let mut run = Self { compact, ordinary, rows, settled: sums };
-        run.pass_settled();
+        let mut run = Self { compact, compact_terms, rows, settled: sums };
+        run.skip_settled();
         run
     }
 
     /// The instalment that the money has come to; none once all are settled.
-    fn running(&self) -> Option<&Line> {
+    fn current_instalment(&self) -> Option<&CompactRow> {
         self.rows.get(usize::from(self.compact.settled))
     }
 
     /// Those from the running one on, as far as they are known.
-    fn open(&self) -> impl Iterator<Item = &Line> {
+    fn unsettled(&self) -> impl Iterator<Item = &CompactRow> {
         self.rows.iter().skip(usize::from(self.compact.settled))
     }
 
     /// What is outstanding of the running instalment.
-    fn outstanding(&self, row: &Line) -> Parts {
+    fn outstanding(&self, row: &CompactRow) -> Parts {
         let compact = &self.compact;
         Parts {
             principal: row.principal + self.settled.0 - (compact.principal - compact.owed),
             interest: row.interest + self.settled.1 - compact.interest_paid,
             fees: Money::ZERO,
-            penalties: self.charged(compact.late_days) - compact.late_paid,
+            penalties: self.penalty_interest(compact.overdue_principal_days) - compact.current_penalty_paid,
         }
     }
 
     /// Interest for lateness on principal-days, rounded by the product's rule.
-    fn charged(&self, days: u128) -> Money {
-        let Some(late) = self.ordinary.late else { return Money::ZERO };
-        let rounding = &self.ordinary.rounding;
-        let exact = days.checked_mul(late.numerator);
-        let money = exact.and_then(|exact| rounding.mode.divide(exact, late.denominator, rounding.to));
-        super::life::from_terms(money.expect("lateness of bounded principal is bounded"))
+    fn penalty_interest(&self, days: u128) -> Money {
+        let Some(penalty_rate) = self.compact_terms.penalty_rate else { return Money::ZERO };
+        let rounding = &self.compact_terms.rounding;
+        let exact = days.checked_mul(penalty_rate.numerator);
+        let money = exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
+        super::lifecycle::from_terms(money.expect("lateness of bounded principal is bounded"))
     }
 
     /// Lets the days up to one pass.
-    pub(crate) fn age_to(&mut self, to: Day) {
+    pub(crate) fn advance_to(&mut self, to: Day) {
         if to <= self.compact.as_of {
             return;
         }
-        if let Some(row) = self.running()
-            && self.ordinary.bears_lateness()
+        if let Some(row) = self.current_instalment()
+            && self.compact_terms.has_penalty_interest()
         {
             let from = row.due.max(self.compact.as_of);
             let days = principal_days(self.outstanding(row).principal, from, to);
-            self.compact.late_days = self.compact.late_days.saturating_add(days);
+            self.compact.overdue_principal_days = self.compact.overdue_principal_days.saturating_add(days);
         }
         self.compact.as_of = to;
-        self.rows.reach(0, to);
+        self.rows.calculate_through(0, to);
     }
 
     /// Moves on past what is settled.
-    fn pass_settled(&mut self) {
-        while let Some(&row) = self.running()
+    fn skip_settled(&mut self) {
+        while let Some(&row) = self.current_instalment()
             && self.outstanding(&row).total().is_zero()
         {
             self.settled.0 += row.principal;
             self.settled.1 += row.interest;
-            self.compact.late_settled += self.compact.late_paid;
-            self.compact.late_paid = Money::ZERO;
+            self.compact.settled_penalty_interest += self.compact.current_penalty_paid;
+            self.compact.current_penalty_paid = Money::ZERO;
             self.compact.settled = self.compact.settled.saturating_add(1);
-            self.rows.reach(usize::from(self.compact.settled).saturating_add(1), self.compact.as_of);
-            self.compact.late_days = match self.running() {
-                Some(next) if self.ordinary.bears_lateness() => {
+            self.rows.calculate_through(usize::from(self.compact.settled).saturating_add(1), self.compact.as_of);
+            self.compact.overdue_principal_days = match self.current_instalment() {
+                Some(next) if self.compact_terms.has_penalty_interest() => {
                     principal_days(next.principal, next.due, self.compact.as_of)
                 }
                 Some(_) | None => 0,
@@ -179,10 +179,10 @@ impl<'a> Run<'a> {
     /// Takes a repayment on the day that the compact state is as of. `None` where the money goes another way than the
     /// ordinary one: past all that is owed, or in advance to other instalments than the next.
     pub(crate) fn pay(&mut self, amount: Money, in_advance: Option<InAdvance>) -> Option<()> {
-        let in_advance = in_advance.unwrap_or(self.ordinary.in_advance);
+        let in_advance = in_advance.unwrap_or(self.compact_terms.in_advance);
         let mut rest = amount;
         while rest.is_positive() {
-            let row = *self.running()?;
+            let row = *self.current_instalment()?;
             let age = match row.due.cmp(&self.compact.as_of) {
                 core::cmp::Ordering::Less => Age::PastDue,
                 core::cmp::Ordering::Equal => Age::Due,
@@ -190,62 +190,62 @@ impl<'a> Run<'a> {
                 core::cmp::Ordering::Greater => Age::InAdvance,
             };
             let outstanding = self.outstanding(&row);
-            for component in self.ordinary.components(age) {
+            for component in self.compact_terms.components(age) {
                 let part = outstanding[component].min(rest);
                 rest -= part;
                 match component {
                     Component::Principal => self.compact.owed -= part,
                     Component::Interest => self.compact.interest_paid += part,
-                    Component::Penalty => self.compact.late_paid += part,
+                    Component::Penalty => self.compact.current_penalty_paid += part,
                     Component::Fee => {}
                 }
             }
-            self.pass_settled();
+            self.skip_settled();
         }
         Some(())
     }
 
     /// What is due up to a day and not paid.
     pub(crate) fn due_through(&mut self, day: Day) -> Money {
-        self.rows.reach(0, day);
+        self.rows.calculate_through(0, day);
         let mut sum = Money::ZERO;
-        for (place, row) in self.open().take_while(|row| row.due <= day).enumerate() {
-            sum += if place == 0 {
+        for (index, row) in self.unsettled().take_while(|row| row.due <= day).enumerate() {
+            sum += if index == 0 {
                 self.outstanding(row).total()
             } else {
-                row.principal + row.interest + self.charged_behind(row)
+                row.principal + row.interest + self.later_penalty_interest(row)
             };
         }
         sum
     }
 
     /// Interest for lateness of an instalment behind the running one.
-    fn charged_behind(&self, row: &Line) -> Money {
-        self.charged(principal_days(row.principal, row.due, self.compact.as_of))
+    fn later_penalty_interest(&self, row: &CompactRow) -> Money {
+        self.penalty_interest(principal_days(row.principal, row.due, self.compact.as_of))
     }
 
     /// Whether nothing is owed.
     pub(crate) fn is_closed(&self) -> bool {
-        self.running().is_none()
+        self.current_instalment().is_none()
     }
 
     /// The due day of the running instalment, if it was due before a day.
     pub(crate) fn overdue_since(&self, as_of: Day) -> Option<Day> {
-        self.running().map(|row| row.due).filter(|due| *due < as_of)
+        self.current_instalment().map(|row| row.due).filter(|due| *due < as_of)
     }
 
     /// Days past due of the running instalment.
     fn days_past_due(&self) -> u32 {
-        let days = self.running().map_or(0, |row| row.due.days_until(self.compact.as_of));
+        let days = self.current_instalment().map_or(0, |row| row.due.days_until(self.compact.as_of));
         days.max(0).unsigned_abs()
     }
 
     /// All interest for lateness charged.
-    fn late_charged(&self) -> Money {
-        let mut sum = self.compact.late_settled + self.charged(self.compact.late_days);
-        if self.ordinary.bears_lateness() {
-            for row in self.open().skip(1).take_while(|row| row.due < self.compact.as_of) {
-                sum += self.charged_behind(row);
+    fn total_penalty_interest(&self) -> Money {
+        let mut sum = self.compact.settled_penalty_interest + self.penalty_interest(self.compact.overdue_principal_days);
+        if self.compact_terms.has_penalty_interest() {
+            for row in self.unsettled().skip(1).take_while(|row| row.due < self.compact.as_of) {
+                sum += self.later_penalty_interest(row);
             }
         }
         sum
@@ -261,22 +261,22 @@ impl<'a> Run<'a> {
             .map(|row| row.interest)
             .sum::<Money>();
         let interest = (billed - compact.interest_paid).or_zero();
-        let charged = self.late_charged();
-        let penalties = charged - compact.late_settled - compact.late_paid;
+        let penalty_interest = self.total_penalty_interest();
+        let penalties = penalty_interest - compact.settled_penalty_interest - compact.current_penalty_paid;
         let days = self.days_past_due();
         let mut position = Position::default();
         position[Role::Principal] = compact.owed;
         position[Role::InterestReceivable] = interest;
         position[Role::InterestIncome] = -billed.max(compact.interest_paid);
         position[Role::PenaltyReceivable] = penalties;
-        position[Role::PenaltyIncome] = -charged;
-        if self.ordinary.classes.is_non_accrual(days) {
+        position[Role::PenaltyIncome] = -penalty_interest;
+        if self.compact_terms.classes.is_non_accrual(days) {
             position[Role::InterestIncome] += interest;
             position[Role::PenaltyIncome] += penalties;
             position[Role::Suspense] = -(interest + penalties);
         }
-        let class = self.ordinary.classes.class(days);
-        let provision = accrual::provision(compact.owed, self.ordinary.classes.provision_of(class));
+        let class = self.compact_terms.classes.class(days);
+        let provision = accrual::provision(compact.owed, self.compact_terms.classes.provision_of(class));
         position[Role::ProvisionExpense] = provision;
         position[Role::Provision] = -provision;
         position
@@ -285,7 +285,7 @@ impl<'a> Run<'a> {
     /// What it earns before it is billed: see [`Life::unbilled`](super::life::Life::unbilled).
     pub(crate) fn unbilled(&self) -> Unbilled {
         let compact = &self.compact;
-        if self.is_closed() || self.ordinary.classes.is_non_accrual(self.days_past_due()) {
+        if self.is_closed() || self.compact_terms.classes.is_non_accrual(self.days_past_due()) {
             return Unbilled::default();
         }
         let billed = self.rows.iter().take_while(|row| row.due <= compact.as_of);
@@ -293,25 +293,25 @@ impl<'a> Run<'a> {
         let Some(current) = self.rows.iter().find(|row| row.due > compact.as_of) else {
             return Unbilled::default();
         };
-        let (rate, sum) = self.ordinary.running(&current.instalment());
-        Unbilled::of(Running { rate, sum, from: current.from }, (compact.interest_paid - billed).or_zero())
+        let (rate, sum) = self.compact_terms.accrual_basis(&current.instalment());
+        Unbilled::of(AccruingBalance { rate, sum, from: current.from }, (compact.interest_paid - billed).or_zero())
     }
 
     /// The next day on which the position changes of itself: see [`next_change`](super::position::next_change).
     pub(crate) fn next_change(&self) -> Option<Day> {
         let as_of = self.compact.as_of;
         let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);
-        let not_yet_late = self.open().map(|row| row.due).find(|due| *due >= as_of);
+        let not_yet_late = self.unsettled().map(|row| row.due).find(|due| *due >= as_of);
         let missed = not_yet_late.and_then(|due| due.plus_days(1));
         let overdue = self.overdue_since(as_of);
-        let runs_daily = overdue.is_some() && (self.ordinary.bears_lateness() || self.ordinary.collects);
-        let tomorrow = if runs_daily { as_of.plus_days(1) } else { None };
-        let aged = overdue.and_then(|since| {
+        let changes_daily = overdue.is_some() && (self.compact_terms.has_penalty_interest() || self.compact_terms.auto_debit);
+        let tomorrow = if changes_daily { as_of.plus_days(1) } else { None };
+        let next_threshold_day = overdue.and_then(|since| {
             let days = since.days_until(as_of).max(0).unsigned_abs();
-            since.plus_days(i64::from(self.ordinary.classes.next_threshold(days)?))
+            since.plus_days(i64::from(self.compact_terms.classes.next_threshold(days)?))
         });
-        let given_up = overdue.and_then(|since| since.plus_days(i64::from(self.ordinary.write_off_days?)));
-        let days = billed.into_iter().chain(missed).chain(tomorrow).chain(given_up).chain(aged);
+        let write_off_day = overdue.and_then(|since| since.plus_days(i64::from(self.compact_terms.write_off_days?)));
+        let days = billed.into_iter().chain(missed).chain(tomorrow).chain(write_off_day).chain(next_threshold_day);
         days.filter(|day| *day > as_of).min()
     }
 }

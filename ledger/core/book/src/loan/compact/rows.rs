@@ -3,17 +3,17 @@
 //! A loan of twenty instalments that is in its third needs four of them. They follow from the contract, the principal and
 //! the day, one after the other, so the rest is not reckoned.
 
-use super::super::life::{from_terms, to_terms};
+use super::super::lifecycle::{from_terms, to_terms};
 use super::super::money::Money;
-use super::ordinary::Ordinary;
+use super::eligibility::CompactTerms;
 use fen_terms::{Day, Instalment, plain::Walk};
 
 /// So many are kept in place; of longer loans near their end, the rest on the heap.
-const IN_PLACE: usize = 12;
+const INLINE_ROWS: usize = 12;
 
 /// What of an instalment the compact state looks at.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Line {
+pub(super) struct CompactRow {
     /// The first day of its period.
     pub(super) from: Day,
     pub(super) due: Day,
@@ -23,8 +23,8 @@ pub(super) struct Line {
     pub(super) outstanding: Money,
 }
 
-impl Line {
-    const NOTHING: Self = Self {
+impl CompactRow {
+    const EMPTY: Self = Self {
         from: Day::MIN,
         due: Day::MIN,
         principal: Money::ZERO,
@@ -45,7 +45,7 @@ impl Line {
     }
 }
 
-impl From<Instalment> for Line {
+impl From<Instalment> for CompactRow {
     fn from(row: Instalment) -> Self {
         Self {
             from: row.from,
@@ -61,59 +61,59 @@ impl From<Instalment> for Line {
 #[derive(Clone)]
 pub(super) struct Rows<'a> {
     walk: Walk<'a>,
-    first: [Line; IN_PLACE],
-    rest: Vec<Line>,
+    inline: [CompactRow; INLINE_ROWS],
+    spilled: Vec<CompactRow>,
     /// How many are known.
-    known: usize,
+    calculated: usize,
     /// How many there are.
     count: usize,
 }
 
 impl<'a> Rows<'a> {
     /// Those of a loan whose contract was found to have them, none of them reckoned yet.
-    pub(super) fn of(ordinary: &'a Ordinary, principal: Money, disbursed_on: Day) -> Self {
-        let walk = ordinary.plain.walk(to_terms(principal), disbursed_on);
+    pub(super) fn of(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
+        let walk = compact_terms.plain.walk(to_terms(principal), disbursed_on);
         Self {
             walk: walk.expect("the instalments of a compact state were told when it began"),
-            first: [Line::NOTHING; IN_PLACE],
-            rest: Vec::new(),
-            known: 0,
-            count: ordinary.plain.row_count(),
+            inline: [CompactRow::EMPTY; INLINE_ROWS],
+            spilled: Vec::new(),
+            calculated: 0,
+            count: compact_terms.plain.row_count(),
         }
     }
 
     /// Makes known the row of an index, and all rows up to the first that is due after a day.
-    pub(super) fn reach(&mut self, index: usize, day: Day) {
-        while self.known < self.count
-            && (self.known <= index || self.last().is_none_or(|last| last.due <= day))
+    pub(super) fn calculate_through(&mut self, index: usize, day: Day) {
+        while self.calculated < self.count
+            && (self.calculated <= index || self.last().is_none_or(|last| last.due <= day))
         {
             let row = self.walk.step().expect("the instalments of a compact state were told when it began");
-            match self.first.get_mut(self.known) {
-                Some(place) => *place = row.into(),
-                None => self.rest.push(row.into()),
+            match self.inline.get_mut(self.calculated) {
+                Some(slot) => *slot = row.into(),
+                None => self.spilled.push(row.into()),
             }
-            self.known = self.known.saturating_add(1);
+            self.calculated = self.calculated.saturating_add(1);
         }
     }
 
-    fn last(&self) -> Option<&Line> {
-        self.get(self.known.checked_sub(1)?)
+    fn last(&self) -> Option<&CompactRow> {
+        self.get(self.calculated.checked_sub(1)?)
     }
 
     /// A row that is known; none behind the last of all.
-    pub(super) fn get(&self, index: usize) -> Option<&Line> {
-        if index >= self.known {
-            assert!(self.known == self.count, "a row is made known before it is looked at");
+    pub(super) fn get(&self, index: usize) -> Option<&CompactRow> {
+        if index >= self.calculated {
+            assert!(self.calculated == self.count, "a row is made known before it is looked at");
             return None;
         }
-        match self.first.get(index) {
+        match self.inline.get(index) {
             Some(row) => Some(row),
-            None => self.rest.get(index.checked_sub(IN_PLACE)?),
+            None => self.spilled.get(index.checked_sub(INLINE_ROWS)?),
         }
     }
 
     /// Those known, in order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Line> {
-        self.first.iter().take(self.known).chain(&self.rest)
+    pub(super) fn iter(&self) -> impl Iterator<Item = &CompactRow> {
+        self.inline.iter().take(self.calculated).chain(&self.spilled)
     }
 }

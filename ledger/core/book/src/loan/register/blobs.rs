@@ -26,7 +26,7 @@ pub(crate) struct BlobStore {
 impl BlobStore {
     /// Writes an entry, and says where it begins.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> u32 {
-        let place = u32::try_from(self.lines.len()).expect("a blob store has fewer than 2^32 lines");
+        let position = u32::try_from(self.lines.len()).expect("a blob store has fewer than 2^32 lines");
         let len = u32::try_from(bytes.len()).expect("an entry is as short as a command");
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
@@ -36,41 +36,41 @@ impl BlobStore {
             line[..part.len()].copy_from_slice(part);
             self.lines.push(Line(line));
         }
-        place
+        position
     }
 
     /// The entry that begins at a place, and where the next one begins; `None` where none can.
-    pub(crate) fn read(&self, place: u32) -> Option<(Vec<u8>, u32)> {
-        let first = usize::try_from(place).ok()?;
+    pub(crate) fn read(&self, position: u32) -> Option<(Vec<u8>, u32)> {
+        let first = usize::try_from(position).ok()?;
         if first >= self.lines.len() {
             return None;
         }
         let (head, _) = self.lines.get(first).0.split_first_chunk::<4>()?;
         let len = usize::try_from(u32::from_le_bytes(*head)).ok()?;
-        let whole = len.checked_add(4)?;
-        let after = first.checked_add(whole.div_ceil(LINE_BYTES))?;
-        if after > self.lines.len() {
+        let total_len = len.checked_add(4)?;
+        let next_position = first.checked_add(total_len.div_ceil(LINE_BYTES))?;
+        if next_position > self.lines.len() {
             return None;
         }
-        let mut bytes = Vec::with_capacity(whole.next_multiple_of(LINE_BYTES));
-        for line in first..after {
+        let mut bytes = Vec::with_capacity(total_len.next_multiple_of(LINE_BYTES));
+        for line in first..next_position {
             bytes.extend_from_slice(&self.lines.get(line).0);
         }
-        bytes.truncate(whole);
+        bytes.truncate(total_len);
         bytes.drain(..4);
-        Some((bytes, u32::try_from(after).ok()?))
+        Some((bytes, u32::try_from(next_position).ok()?))
     }
 
     /// All entries, in the order written.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Option<Vec<u8>>> + '_ {
-        let mut place = 0_u32;
+        let mut position = 0_u32;
         let end = u32::try_from(self.lines.len()).unwrap_or(u32::MAX);
         core::iter::from_fn(move || {
-            if place >= end {
+            if position >= end {
                 return None;
             }
-            let read = self.read(place);
-            place = read.as_ref().map_or(end, |(_, after)| *after);
+            let read = self.read(position);
+            position = read.as_ref().map_or(end, |(_, next_position)| *next_position);
             Some(read.map(|(bytes, _)| bytes))
         })
     }
@@ -81,12 +81,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn entries_round_trip() {
         let mut blobs = BlobStore::default();
         let entries: Vec<Vec<u8>> = (0..200_u8).map(|len| vec![len; usize::from(len)]).collect();
-        let places: Vec<u32> = entries.iter().map(|entry| blobs.write(entry)).collect();
-        for (entry, place) in entries.iter().zip(places) {
-            assert_eq!(&blobs.read(place).unwrap().0, entry);
+        let positions: Vec<u32> = entries.iter().map(|entry| blobs.write(entry)).collect();
+        for (entry, position) in entries.iter().zip(positions) {
+            assert_eq!(&blobs.read(position).unwrap().0, entry);
         }
         let all: Vec<Vec<u8>> = blobs.entries().map(Option::unwrap).collect();
         assert_eq!(all, entries);

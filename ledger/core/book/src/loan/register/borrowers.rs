@@ -44,7 +44,7 @@ impl Default for Borrowers {
     }
 }
 
-fn wide(slot: LoanSlot) -> usize {
+fn to_usize(slot: LoanSlot) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
@@ -53,17 +53,17 @@ impl Borrowers {
     pub(crate) fn restore(
         loans: usize,
         open: impl Iterator<Item = LoanSlot>,
-        of: impl Fn(LoanSlot) -> Borrower,
+        borrower_of: impl Fn(LoanSlot) -> Borrower,
     ) -> (Self, Vec<LoanSlot>) {
         let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: vec![NONE; loans] };
-        let (mut further, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
-        open.for_each(|slot| hashed.push(of(slot).hash(), slot));
+        let (mut additional, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
+        open.for_each(|slot| hashed.push(borrower_of(slot).hash(), slot));
         for (hash, slot) in hashed.entries() {
-            if !borrowers.add_hashed(hash, slot, &of) {
-                further.push(slot);
+            if !borrowers.add_hashed(hash, slot, &borrower_of) {
+                additional.push(slot);
             }
         }
-        (borrowers, further)
+        (borrowers, additional)
     }
 
     /// Looks ahead: the entry at a borrower's home in the index.
@@ -75,28 +75,28 @@ impl Borrowers {
     pub(crate) fn loans(
         &self,
         borrower: Borrower,
-        of: impl Fn(LoanSlot) -> Borrower,
+        borrower_of: impl Fn(LoanSlot) -> Borrower,
     ) -> impl Iterator<Item = LoanSlot> + '_ {
-        let mut at = self.first.find(borrower.hash(), |slot| of(slot) == borrower).unwrap_or(NONE);
+        let mut cursor = self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(NONE);
         core::iter::from_fn(move || {
-            let slot = at;
-            at = self.next.get(wide(slot)).copied().unwrap_or(NONE);
+            let slot = cursor;
+            cursor = self.next.get(to_usize(slot)).copied().unwrap_or(NONE);
             (slot != NONE).then_some(slot)
         })
     }
 
     /// Puts a loan on its borrower's list; true where it is the first one there.
-    pub(crate) fn add(&mut self, slot: LoanSlot, of: impl Fn(LoanSlot) -> Borrower) -> bool {
-        if self.next.len() <= wide(slot) {
-            self.next.resize(wide(slot).saturating_add(1), NONE);
+    pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+        if self.next.len() <= to_usize(slot) {
+            self.next.resize(to_usize(slot).saturating_add(1), NONE);
         }
-        self.add_hashed(of(slot).hash(), slot, of)
+        self.add_hashed(borrower_of(slot).hash(), slot, borrower_of)
     }
 
-    fn add_hashed(&mut self, hash: u32, slot: LoanSlot, of: impl Fn(LoanSlot) -> Borrower) -> bool {
-        let first = self.first.find(hash, |first| of(first) == of(slot));
+    fn add_hashed(&mut self, hash: u32, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+        let first = self.first.find(hash, |first| borrower_of(first) == borrower_of(slot));
         if let Some(first) = first {
-            self.next[wide(slot)] = core::mem::replace(&mut self.next[wide(first)], slot);
+            self.next[to_usize(slot)] = core::mem::replace(&mut self.next[to_usize(first)], slot);
         } else {
             self.first.insert(hash, slot);
         }
@@ -104,13 +104,13 @@ impl Borrowers {
     }
 
     /// Takes a loan off its borrower's list; true where it was the last one there.
-    pub(crate) fn remove(&mut self, slot: LoanSlot, of: impl Fn(LoanSlot) -> Borrower) -> bool {
-        let borrower = of(slot);
+    pub(crate) fn remove(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+        let borrower = borrower_of(slot);
         let hash = borrower.hash();
-        let first = self.first.find(hash, |first| of(first) == borrower);
+        let first = self.first.find(hash, |first| borrower_of(first) == borrower);
         let first = first.expect("an open loan is on its borrower's list");
-        let after = self.next[wide(slot)];
-        self.next[wide(slot)] = NONE;
+        let after = self.next[to_usize(slot)];
+        self.next[to_usize(slot)] = NONE;
         if first == slot {
             self.first.remove(hash, slot);
             if after != NONE {
@@ -119,11 +119,11 @@ impl Borrowers {
             return after == NONE;
         }
         let mut before = first;
-        while self.next[wide(before)] != slot {
-            before = self.next[wide(before)];
+        while self.next[to_usize(before)] != slot {
+            before = self.next[to_usize(before)];
             assert!(before != NONE, "an open loan is on its borrower's list");
         }
-        self.next[wide(before)] = after;
+        self.next[to_usize(before)] = after;
         false
     }
 }
@@ -133,25 +133,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_hold_what_was_put_on_them() {
-        let of = |slot: LoanSlot| Borrower { product_id: 7, customer: u128::from(slot % 3) };
+    fn lists_track_added_and_removed_loans() {
+        let borrower_of = |slot: LoanSlot| Borrower { product_id: 7, customer: u128::from(slot % 3) };
         let mut borrowers = Borrowers::default();
-        let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, of)).collect();
+        let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
-        let (restored, mut further) = Borrowers::restore(9, 0..9, of);
-        further.sort_unstable();
-        assert_eq!(further, [3, 4, 5, 6, 7, 8]);
+        let (restored, mut additional) = Borrowers::restore(9, 0..9, borrower_of);
+        additional.sort_unstable();
+        assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
         let loans = |borrowers: &Borrowers, customer| {
             let mut loans: Vec<LoanSlot> =
-                borrowers.loans(Borrower { product_id: 7, customer }, of).collect();
+                borrowers.loans(Borrower { product_id: 7, customer }, borrower_of).collect();
             loans.sort_unstable();
             loans
         };
         assert_eq!(loans(&borrowers, 1), [1, 4, 7]);
         assert_eq!(loans(&restored, 1), [1, 4, 7]);
-        assert!(!borrowers.remove(1, of) && !borrowers.remove(7, of));
+        assert!(!borrowers.remove(1, borrower_of) && !borrowers.remove(7, borrower_of));
         assert_eq!(loans(&borrowers, 1), [4]);
-        assert!(borrowers.remove(4, of));
+        assert!(borrowers.remove(4, borrower_of));
         assert!(loans(&borrowers, 1).is_empty());
         assert_eq!(loans(&borrowers, 2), [2, 5, 8]);
         assert!(loans(&borrowers, 9).is_empty());

@@ -10,25 +10,25 @@ use std::collections::BTreeMap;
 
 /// The loans of one day.
 #[derive(Default)]
-struct Page {
+struct DayBucket {
     /// Those not taken yet.
     slots: Vec<LoanSlot>,
     /// Whether they stand from the last slot to the first.
-    is_in_order: bool,
+    is_sorted: bool,
 }
 
 /// See the module's words.
 #[derive(Default)]
 pub(crate) struct Calendar {
-    days: BTreeMap<Day, Page>,
+    days: BTreeMap<Day, DayBucket>,
 }
 
 impl Calendar {
     /// Notes that a loan wakes on a day.
-    pub(crate) fn note(&mut self, day: Day, slot: LoanSlot) {
-        let page = self.days.entry(day).or_default();
-        page.slots.push(slot);
-        page.is_in_order = false;
+    pub(crate) fn schedule(&mut self, day: Day, slot: LoanSlot) {
+        let bucket = self.days.entry(day).or_default();
+        bucket.slots.push(slot);
+        bucket.is_sorted = false;
     }
 
     /// The first day on which a loan still wakes. `wakes_on` says when a loan really does.
@@ -36,12 +36,12 @@ impl Calendar {
         loop {
             let mut entry = self.days.first_entry()?;
             let day = *entry.key();
-            let page = entry.get_mut();
-            page.put_in_order();
-            while page.slots.last().is_some_and(|slot| wakes_on(*slot) != Some(day)) {
-                page.slots.pop();
+            let bucket = entry.get_mut();
+            bucket.ensure_sorted();
+            while bucket.slots.last().is_some_and(|slot| wakes_on(*slot) != Some(day)) {
+                bucket.slots.pop();
             }
-            if !page.slots.is_empty() {
+            if !bucket.slots.is_empty() {
                 return Some(day);
             }
             entry.remove();
@@ -52,14 +52,14 @@ impl Calendar {
     pub(crate) fn take(
         &mut self,
         day: Day,
-        room: usize,
+        limit: usize,
         wakes_on: impl Fn(LoanSlot) -> Option<Day>,
     ) -> Vec<LoanSlot> {
         let mut taken = Vec::new();
-        let Some(page) = self.days.get_mut(&day) else { return taken };
-        page.put_in_order();
-        while taken.len() < room
-            && let Some(slot) = page.slots.pop()
+        let Some(bucket) = self.days.get_mut(&day) else { return taken };
+        bucket.ensure_sorted();
+        while taken.len() < limit
+            && let Some(slot) = bucket.slots.pop()
         {
             if wakes_on(slot) == Some(day) && taken.last() != Some(&slot) {
                 taken.push(slot);
@@ -69,11 +69,11 @@ impl Calendar {
     }
 }
 
-impl Page {
-    fn put_in_order(&mut self) {
-        if !self.is_in_order {
+impl DayBucket {
+    fn ensure_sorted(&mut self) {
+        if !self.is_sorted {
             self.slots.sort_unstable_by(|a, b| b.cmp(a));
-            self.is_in_order = true;
+            self.is_sorted = true;
         }
     }
 }
@@ -83,14 +83,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_is_taken_in_order_of_slots_and_without_those_that_moved_on() {
+    fn loans_are_taken_in_slot_order_skipping_rescheduled_ones() {
         let day = Day::from_ymd(2026, 3, 2).unwrap();
         let later = day.plus_days(3).unwrap();
         let mut calendar = Calendar::default();
         for slot in [4, 1, 3, 1, 2] {
-            calendar.note(day, slot);
+            calendar.schedule(day, slot);
         }
-        calendar.note(later, 3);
+        calendar.schedule(later, 3);
         let wakes_on = |slot| Some(if slot == 3 { later } else { day });
         assert_eq!(calendar.first_day(wakes_on), Some(day));
         assert_eq!(calendar.take(day, 2, wakes_on), [1, 2]);

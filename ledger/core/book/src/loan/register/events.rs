@@ -2,10 +2,10 @@
 
 use super::super::allocation::InAdvance;
 use super::super::event::EventId;
-use super::super::order::{LoanAct, LoanOrder};
+use super::super::order::{LoanAction, LoanOrder};
 use super::blobs::BlobStore;
 use super::record::{EventRecord, EventTable};
-use crate::bank_ids::Highest;
+use crate::bank_ids::HighestIds;
 use crate::codec::{Reader, Writer};
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
@@ -15,7 +15,7 @@ pub(crate) struct Events {
     pub(crate) table: EventTable,
     pub(crate) blobs: BlobStore,
     index: SlotIndex,
-    highest: Highest,
+    highest: HighestIds,
 }
 
 impl Default for Events {
@@ -24,39 +24,39 @@ impl Default for Events {
             table: EventTable::new(),
             blobs: BlobStore::default(),
             index: SlotIndex::with_capacity(0),
-            highest: Highest::default(),
+            highest: HighestIds::default(),
         }
     }
 }
 
-fn wide(slot: u32) -> usize {
+fn to_usize(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
 /// An amount of a loan event, which [`MONEY_MAX`](super::super::money::MONEY_MAX) bounds.
-pub(super) fn narrow(amount: Amount) -> u64 {
+pub(super) fn to_u64(amount: Amount) -> u64 {
     u64::try_from(amount.get()).expect("an amount of a loan event is bounded")
 }
 
 /// A choice's place among all, plus one; zero for none.
-pub(super) fn place_of(in_advance: Option<InAdvance>) -> u8 {
-    let place = in_advance.and_then(|choice| InAdvance::ALL.iter().position(|other| *other == choice));
-    place.and_then(|place| u8::try_from(place.saturating_add(1)).ok()).unwrap_or(0)
+pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
+    let index = in_advance.and_then(|choice| InAdvance::ALL.iter().position(|other| *other == choice));
+    index.and_then(|index| u8::try_from(index.saturating_add(1)).ok()).unwrap_or(0)
 }
 
 /// The act of a repayment that its record holds whole.
-pub(super) fn repayment(taken: &EventRecord, own_account: AccountId) -> LoanAct {
-    let choice = usize::from(taken.in_advance).checked_sub(1);
-    LoanAct::Repay {
-        account_id: if taken.names_account == 0 { AccountId::ZERO } else { own_account },
-        amount: Amount::new(u128::from(taken.amount)),
-        in_advance: choice.and_then(|place| InAdvance::ALL.get(place).copied()),
+pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAction {
+    let choice = usize::from(event.in_advance).checked_sub(1);
+    LoanAction::Repay {
+        account_id: if event.names_account == 0 { AccountId::ZERO } else { loan_account },
+        amount: Amount::new(u128::from(event.amount)),
+        in_advance: choice.and_then(|index| InAdvance::ALL.get(index).copied()),
     }
 }
 
 impl Events {
     /// The records of a checkpoint with the index and the highest of their ids, and the blob store.
-    pub(super) fn restore(table: EventTable, index: SlotIndex, highest: Highest, blobs: BlobStore) -> Self {
+    pub(super) fn restore(table: EventTable, index: SlotIndex, highest: HighestIds, blobs: BlobStore) -> Self {
         Self { table, blobs, index, highest }
     }
 
@@ -65,7 +65,7 @@ impl Events {
         if self.highest.is_below(id) {
             return None;
         }
-        self.index.find(hash_of(id), |slot| self.table.get(wide(slot)).id == id)
+        self.index.find(hash_of(id), |slot| self.table.get(to_usize(slot)).id == id)
     }
 
     /// Looks ahead: the entry at an order's home in the index, which it will be looked for or entered at.
@@ -75,12 +75,12 @@ impl Events {
 
     /// The record of an order.
     pub(crate) fn record(&self, slot: u32) -> &EventRecord {
-        self.table.get(wide(slot))
+        self.table.get(to_usize(slot))
     }
 
     /// An order whose fields are in the blob store.
-    pub(super) fn in_blobs(&self, taken: &EventRecord) -> LoanOrder {
-        let read = u32::try_from(taken.amount).ok().and_then(|place| self.blobs.read(place));
+    pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
+        let read = u32::try_from(event.amount).ok().and_then(|index| self.blobs.read(index));
         let order = read.and_then(|(bytes, _)| Reader::new(&bytes).order());
         order.expect("what is in the blob store was written as an order")
     }
@@ -93,15 +93,15 @@ impl Events {
     }
 
     /// Adds a record.
-    pub(super) fn add(&mut self, taken: EventRecord) -> u32 {
-        let slot = u32::try_from(self.table.push(taken)).expect("a shard takes fewer than 2^32 loan orders");
-        self.index.insert(hash_of(taken.id), slot);
-        self.highest.note(taken.id);
+    pub(super) fn add(&mut self, event: EventRecord) -> u32 {
+        let slot = u32::try_from(self.table.push(event)).expect("a shard takes fewer than 2^32 loan orders");
+        self.index.insert(hash_of(event.id), slot);
+        self.highest.record(event.id);
         slot
     }
 
     /// Marks an order as taken back.
     pub(crate) fn reverse(&mut self, slot: u32) {
-        self.table.get_mut(wide(slot)).is_reversed = 1;
+        self.table.get_mut(to_usize(slot)).is_reversed = 1;
     }
 }

@@ -8,7 +8,7 @@
 //! **Invariants.** A slot is never used again. A loan is in `folded` if and only if its record has no
 //! compact state. `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
 
-mod agreed;
+mod agreements;
 mod blobs;
 mod borrowers;
 mod calendar;
@@ -17,7 +17,7 @@ mod record;
 mod snapshot;
 mod unsettled;
 
-pub(crate) use agreed::{Agreed, Agreements};
+pub(crate) use agreements::{LoanAgreement, Agreements};
 pub(crate) use blobs::BlobStore;
 pub(crate) use borrowers::{Borrower, Borrowers, customer};
 pub(crate) use calendar::Calendar;
@@ -25,13 +25,13 @@ pub(crate) use events::Events;
 pub(crate) use record::{EventRecord, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
 pub(crate) use snapshot::{LoanCounts, LoanTables};
 
-use super::compact::{CompactState, Glance, Run};
+use super::compact::{CompactState, CompactSummary, CompactLoan};
 use super::event::Event;
 use super::loans::{Loan, event_kind};
 use super::money::Money;
-use super::order::{LoanAct, LoanId, LoanOrder, Opening};
+use super::order::{LoanAction, LoanId, LoanOrder, Opening};
 use crate::accounts::Accounts;
-use crate::quantity::{AccountSlot, Amount, BusinessDate, Stamp};
+use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +72,7 @@ impl Default for Register {
 
 /// Whether a loan is a line that is drawn upon.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Line {
+pub(crate) enum CreditLine {
     /// It is none.
     None,
     /// It is one of so much.
@@ -82,13 +82,13 @@ pub(crate) enum Line {
 }
 
 /// A slot as an index.
-pub(crate) fn wide(slot: LoanSlot) -> usize {
+pub(crate) fn to_usize(slot: LoanSlot) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
 /// Whose a loan is.
 fn borrower_of(record: &LoanRecord, agreements: &Agreements, accounts: &Accounts) -> Borrower {
-    let product_id = agreements.get(record.agreed).product_id;
+    let product_id = agreements.get(record.agreement).product_id;
     Borrower { product_id, customer: customer(accounts.get(record.account).id) }
 }
 
@@ -109,10 +109,10 @@ impl Register {
     }
 
     /// Where a loan is, or was before another shard had it.
-    pub(crate) fn find(&self, id: LoanId, has_left: bool) -> Option<LoanSlot> {
+    pub(crate) fn find(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
         self.index.find(hash_of(id), |slot| {
-            let record = self.records.get(wide(slot));
-            record.id == id && record.has_left() == has_left
+            let record = self.records.get(to_usize(slot));
+            record.id == id && record.has_moved_away() == has_moved_away
         })
     }
 
@@ -128,12 +128,12 @@ impl Register {
 
     /// A loan's record.
     pub(crate) fn record(&self, slot: LoanSlot) -> &LoanRecord {
-        self.records.get(wide(slot))
+        self.records.get(to_usize(slot))
     }
 
     /// What was agreed for a loan.
-    pub(crate) fn agreed(&self, slot: LoanSlot) -> &Agreed {
-        self.agreements.get(self.record(slot).agreed)
+    pub(crate) fn agreement(&self, slot: LoanSlot) -> &LoanAgreement {
+        self.agreements.get(self.record(slot).agreement)
     }
 
     /// Adds a record for a new loan.
@@ -145,18 +145,18 @@ impl Register {
     }
 
     /// The compact state of a loan, if it has one, to be carried on.
-    pub(crate) fn run(&self, slot: LoanSlot) -> Option<Run<'_>> {
+    pub(crate) fn run(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
         let compact = self.record(slot).compact()?;
-        let ordinary = self.agreed(slot).ordinary.as_ref();
-        Some(Run::of(compact, ordinary.expect("a compact state is of an ordinary contract")))
+        let ordinary = self.agreement(slot).ordinary.as_ref();
+        Some(CompactLoan::load(compact, ordinary.expect("a compact state is of an ordinary contract")))
     }
 
     /// The compact state of a loan, if it has one, at a glance.
-    pub(crate) fn glance(&self, slot: LoanSlot, today: Day) -> Option<(CompactState, Glance)> {
+    pub(crate) fn compact_summary(&self, slot: LoanSlot, today: Day) -> Option<(CompactState, CompactSummary)> {
         let compact = self.record(slot).compact()?;
-        let ordinary = self.agreed(slot).ordinary.as_ref();
-        let glance = compact.glance(ordinary.expect("a compact state is of an ordinary contract"), today);
-        Some((compact, glance))
+        let ordinary = self.agreement(slot).ordinary.as_ref();
+        let compact_summary = compact.summary(ordinary.expect("a compact state is of an ordinary contract"), today);
+        Some((compact, compact_summary))
     }
 
     /// The account that a loan is paid out to.
@@ -184,59 +184,59 @@ impl Register {
 
     /// Enters how a loan stands in the calendar and on its borrower's list. Says how many borrowers of its product
     /// came (1) or went (-1).
-    pub(crate) fn follow(&mut self, slot: LoanSlot, before: &LoanRecord, accounts: &Accounts) -> i32 {
+    pub(crate) fn update_indexes(&mut self, slot: LoanSlot, before: &LoanRecord, accounts: &Accounts) -> i32 {
         let after = *self.record(slot);
         if let Some(day) = after.wakes_on().filter(|_| before.wakes_on() != after.wakes_on()) {
-            self.calendar.note(day, slot);
+            self.calendar.schedule(day, slot);
         }
         let Self { records, agreements, borrowers, .. } = self;
-        let of = |slot| borrower_of(records.get(wide(slot)), agreements, accounts);
+        let borrower_at = |slot| borrower_of(records.get(to_usize(slot)), agreements, accounts);
         match (before.owed().is_positive(), after.owed().is_positive()) {
-            (false, true) => i32::from(borrowers.add(slot, of)),
-            (true, false) => i32::from(borrowers.remove(slot, of)).saturating_neg(),
+            (false, true) => i32::from(borrowers.add(slot, borrower_at)),
+            (true, false) => i32::from(borrowers.remove(slot, borrower_at)).saturating_neg(),
             (true, true) | (false, false) => 0,
         }
     }
 
     /// An order that was taken, by its slot.
     pub(crate) fn order_at(&self, event: u32, accounts: &Accounts) -> LoanOrder {
-        let taken = *self.events.record(event);
-        let slot = taken.loan;
+        let event_record = *self.events.record(event);
+        let slot = event_record.loan;
         let record = self.record(slot);
         let account_id = accounts.get(record.account).id;
-        let act = match taken.form {
+        let action = match event_record.form {
             record::FORM_FIRST_DRAW => {
-                let agreed = self.agreements.get(record.agreed);
-                LoanAct::Disburse(Box::new(Opening {
-                    product_id: agreed.product_id,
+                let agreement = self.agreements.get(record.agreement);
+                LoanAction::Disburse(Box::new(Opening {
+                    product_id: agreement.product_id,
                     account_id,
-                    amount: Amount::new(u128::from(taken.amount)),
-                    terms: agreed.own.clone(),
-                    facts: (*self.facts.get(wide(slot))).into(),
+                    amount: Amount::new(u128::from(event_record.amount)),
+                    terms: agreement.loan_terms.clone(),
+                    facts: (*self.facts.get(to_usize(slot))).into(),
                 }))
             }
-            record::FORM_REPAYMENT => events::repayment(&taken, account_id),
-            _ => return self.events.in_blobs(&taken),
+            record::FORM_REPAYMENT => events::repayment(&event_record, account_id),
+            _ => return self.events.read_from_blobs(&event_record),
         };
-        let effective_on = BusinessDate::new(taken.on);
-        LoanOrder { id: taken.id, loan_id: record.id, effective_on, act }
+        let effective_on = BusinessDate::new(event_record.on);
+        LoanOrder { id: event_record.id, loan_id: record.id, effective_on, act: action }
     }
 
     /// The events of a loan in order of arrival, without those reversed.
     pub(crate) fn events_of(&self, slot: LoanSlot, accounts: &Accounts) -> Vec<Event> {
         let mut events = Vec::new();
         let mut next = self.record(slot).last_event;
-        while let Some(at) = next.checked_sub(1) {
-            let taken = *self.events.record(at);
-            next = taken.previous;
-            if taken.is_reversed != 0 {
+        while let Some(event_slot) = next.checked_sub(1) {
+            let event_record = *self.events.record(event_slot);
+            next = event_record.previous;
+            if event_record.is_reversed != 0 {
                 continue;
             }
-            let order = self.order_at(at, accounts);
+            let order = self.order_at(event_slot, accounts);
             let amount = order.act.amount().and_then(Money::from_amount).unwrap_or_default();
             if let Some(kind) = event_kind(&order.act, amount) {
-                let effective_on = Day::from_number(taken.on).unwrap_or(Day::MIN);
-                events.push(Event { id: taken.id, effective_on, sequence: taken.stamp.get(), kind });
+                let effective_on = Day::from_number(event_record.on).unwrap_or(Day::MIN);
+                events.push(Event { id: event_record.id, effective_on, sequence: event_record.timestamp.get(), kind });
             }
         }
         events.reverse();
@@ -253,53 +253,53 @@ impl Register {
     }
 
     /// The line that a loan is, where it is one: its first order opened it.
-    pub(crate) fn line_of(&self, slot: LoanSlot, accounts: &Accounts) -> Line {
-        let Some(first) = self.first_event(slot) else { return Line::None };
-        let taken = self.events.record(first);
-        if taken.form != record::FORM_BLOB {
-            return Line::None;
+    pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLine {
+        let Some(first) = self.first_event(slot) else { return CreditLine::None };
+        let event_record = self.events.record(first);
+        if event_record.form != record::FORM_BLOB {
+            return CreditLine::None;
         }
-        let is_taken_back = taken.is_reversed != 0;
-        let LoanAct::OpenLine(opening) = self.order_at(first, accounts).act else { return Line::None };
-        if is_taken_back {
-            return Line::Cancelled;
+        let is_reversed = event_record.is_reversed != 0;
+        let LoanAction::OpenLine(opening) = self.order_at(first, accounts).act else { return CreditLine::None };
+        if is_reversed {
+            return CreditLine::Cancelled;
         }
-        Money::from_amount(opening.amount).map_or(Line::None, Line::Open)
+        Money::from_amount(opening.amount).map_or(CreditLine::None, CreditLine::Open)
     }
 
     /// Keeps an order that was taken, as the newest of its loan.
-    pub(crate) fn take(&mut self, slot: LoanSlot, order: &LoanOrder, stamp: Stamp, accounts: &Accounts) {
+    pub(crate) fn append_event(&mut self, slot: LoanSlot, order: &LoanOrder, timestamp: Timestamp, accounts: &Accounts) {
         let record = self.record(slot);
-        let agreed = self.agreements.get(record.agreed);
+        let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.get(record.account).id;
-        let mut taken = EventRecord {
+        let mut event_record = EventRecord {
             id: order.id,
-            stamp,
+            timestamp,
             loan: slot,
             previous: record.last_event,
             on: order.effective_on.get(),
             ..EventRecord::default()
         };
-        if let LoanAct::Disburse(opening) = &order.act
+        if let LoanAction::Disburse(opening) = &order.act
             && record.last_event == 0
             && opening.account_id == account_id
-            && opening.product_id == agreed.product_id
-            && opening.terms == agreed.own
+            && opening.product_id == agreement.product_id
+            && opening.terms == agreement.loan_terms
         {
-            taken.form = record::FORM_FIRST_DRAW;
-            taken.amount = events::narrow(opening.amount);
-        } else if let LoanAct::Repay { account_id: named, amount, in_advance } = &order.act
-            && (named.is_zero() || *named == account_id)
+            event_record.form = record::FORM_FIRST_DRAW;
+            event_record.amount = events::to_u64(opening.amount);
+        } else if let LoanAction::Repay { account_id: specified_account, amount, in_advance } = &order.act
+            && (specified_account.is_zero() || *specified_account == account_id)
         {
-            taken.form = record::FORM_REPAYMENT;
-            taken.amount = events::narrow(*amount);
-            taken.names_account = u8::from(!named.is_zero());
-            taken.in_advance = events::place_of(*in_advance);
+            event_record.form = record::FORM_REPAYMENT;
+            event_record.amount = events::to_u64(*amount);
+            event_record.names_account = u8::from(!specified_account.is_zero());
+            event_record.in_advance = events::encode_in_advance(*in_advance);
         } else {
-            taken.amount = u64::from(self.events.write(order));
+            event_record.amount = u64::from(self.events.write(order));
         }
-        let event = self.events.add(taken);
-        let record = self.records.get_mut(wide(slot));
+        let event = self.events.add(event_record);
+        let record = self.records.get_mut(to_usize(slot));
         record.last_event = event.checked_add(1).expect("a shard takes fewer than 2^32 loan orders");
     }
 }

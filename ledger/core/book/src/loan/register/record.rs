@@ -5,7 +5,7 @@ use super::super::money::Money;
 use super::super::order::Facts;
 use crate::behaviour::Behaviour;
 use crate::pages::{PagedTable, per_page};
-use crate::quantity::{AccountSlot, Stamp};
+use crate::quantity::{AccountSlot, Timestamp};
 use fen_terms::Day;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -29,7 +29,7 @@ pub(crate) struct LoanRecord {
     /// The borrower's account.
     pub(crate) account: AccountSlot,
     /// The number of what was agreed.
-    pub(crate) agreed: u32,
+    pub(crate) agreement: u32,
     /// In the compact state.
     disbursed_on: i32,
     /// The day that the posted position is as of.
@@ -43,7 +43,7 @@ pub(crate) struct LoanRecord {
     /// Whether it has a compact state; else it is folded.
     is_compact: u16,
     /// Whether another shard has it now: here it stays as it was.
-    has_left: u32,
+    has_moved_away: u32,
 }
 
 const _: () = assert!(size_of::<LoanRecord>() == 96);
@@ -55,30 +55,30 @@ fn day(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MIN)
 }
 
-fn narrow(money: Money) -> u64 {
+fn to_u64(money: Money) -> u64 {
     u64::try_from(money.get()).expect("a record's money is bounded, and never negative")
 }
 
-fn wide(minor_units: u64) -> Money {
+fn to_money(minor_units: u64) -> Money {
     Money::new(i128::from(minor_units))
 }
 
 impl LoanRecord {
     /// A loan that nothing has happened to.
-    pub(crate) fn new(id: u128, account: AccountSlot, agreed: u32) -> Self {
-        Self { id, account, agreed, as_of: Day::MIN.number(), wakes_on: NO_DAY, ..Self::default() }
+    pub(crate) fn new(id: u128, account: AccountSlot, agreement: u32) -> Self {
+        Self { id, account, agreement, as_of: Day::MIN.number(), wakes_on: NO_DAY, ..Self::default() }
     }
 
     /// Its compact state, if it has one.
     pub(crate) fn compact(&self) -> Option<CompactState> {
         (self.is_compact != 0).then(|| CompactState {
             disbursed_on: day(self.disbursed_on),
-            principal: wide(self.principal),
-            owed: wide(self.owed),
-            interest_paid: wide(self.interest_paid),
-            late_settled: wide(self.late_settled),
-            late_paid: wide(self.late_paid),
-            late_days: u128::from(self.late_days),
+            principal: to_money(self.principal),
+            owed: to_money(self.owed),
+            interest_paid: to_money(self.interest_paid),
+            settled_penalty_interest: to_money(self.late_settled),
+            current_penalty_paid: to_money(self.late_paid),
+            overdue_principal_days: u128::from(self.late_days),
             settled: self.settled,
             as_of: day(self.as_of),
         })
@@ -88,49 +88,49 @@ impl LoanRecord {
     pub(crate) fn set_compact(&mut self, compact: &CompactState) {
         self.is_compact = 1;
         self.disbursed_on = compact.disbursed_on.number();
-        self.principal = narrow(compact.principal);
-        self.owed = narrow(compact.owed);
-        self.interest_paid = narrow(compact.interest_paid);
-        self.late_settled = narrow(compact.late_settled);
-        self.late_paid = narrow(compact.late_paid);
-        self.late_days = u64::try_from(compact.late_days).expect("bounded principal bears bounded days");
+        self.principal = to_u64(compact.principal);
+        self.owed = to_u64(compact.owed);
+        self.interest_paid = to_u64(compact.interest_paid);
+        self.late_settled = to_u64(compact.settled_penalty_interest);
+        self.late_paid = to_u64(compact.current_penalty_paid);
+        self.late_days = u64::try_from(compact.overdue_principal_days).expect("bounded principal bears bounded days");
         self.settled = compact.settled;
         self.as_of = compact.as_of.number();
     }
 
     /// Enters what is kept here of a loan that is folded.
-    pub(crate) fn set_folded(&mut self, owed: Money, as_of: Day, subsidy_room: Money, rules: Behaviour) {
-        let Self { id, account, agreed, wakes_on, last_event, has_left, .. } = *self;
-        *self = Self { id, account, agreed, wakes_on, last_event, has_left, ..Self::default() };
-        self.owed = narrow(owed.or_zero());
-        self.principal = narrow(subsidy_room);
+    pub(crate) fn set_folded(&mut self, owed: Money, as_of: Day, subsidy_allowance: Money, behaviour: Behaviour) {
+        let Self { id, account, agreement, wakes_on, last_event, has_moved_away, .. } = *self;
+        *self = Self { id, account, agreement, wakes_on, last_event, has_moved_away, ..Self::default() };
+        self.owed = to_u64(owed.or_zero());
+        self.principal = to_u64(subsidy_allowance);
         self.as_of = as_of.number();
-        self.settled = if rules >= Behaviour::FIFTH { rules.get() } else { 0 };
+        self.settled = if behaviour >= Behaviour::FIFTH { behaviour.get() } else { 0 };
     }
 
     /// The rules by which the position of a loan that is folded is posted.
-    pub(crate) fn rules(&self) -> Behaviour {
+    pub(crate) fn behaviour(&self) -> Behaviour {
         if self.is_compact == 0 { Behaviour::new(self.settled) } else { Behaviour::default() }
     }
 
     /// What it may claim of its subsidy: nothing in the compact state.
-    pub(crate) fn subsidy_room(&self) -> Money {
-        if self.is_compact == 0 { wide(self.principal) } else { Money::ZERO }
+    pub(crate) fn subsidy_allowance(&self) -> Money {
+        if self.is_compact == 0 { to_money(self.principal) } else { Money::ZERO }
     }
 
     /// Principal owed, as it counts for limits: nothing once another shard has the loan.
     pub(crate) fn owed(&self) -> Money {
-        if self.has_left() { Money::ZERO } else { wide(self.owed) }
+        if self.has_moved_away() { Money::ZERO } else { to_money(self.owed) }
     }
 
     /// Whether another shard has it.
-    pub(crate) fn has_left(&self) -> bool {
-        self.has_left != 0
+    pub(crate) fn has_moved_away(&self) -> bool {
+        self.has_moved_away != 0
     }
 
     /// Enters that another shard has it, or that this one has.
-    pub(crate) fn set_left(&mut self, has_left: bool) {
-        self.has_left = u32::from(has_left);
+    pub(crate) fn set_moved_away(&mut self, has_moved_away: bool) {
+        self.has_moved_away = u32::from(has_moved_away);
     }
 
     /// The day that the posted position is as of.
@@ -140,7 +140,7 @@ impl LoanRecord {
 
     /// The next day on which its position changes of itself here.
     pub(crate) fn wakes_on(&self) -> Option<Day> {
-        Day::from_number(self.wakes_on).filter(|_| !self.has_left())
+        Day::from_number(self.wakes_on).filter(|_| !self.has_moved_away())
     }
 
     /// Enters that day.
@@ -195,7 +195,7 @@ pub(crate) struct EventRecord {
     /// The order's id.
     pub(crate) id: u128,
     /// When it was taken.
-    pub(crate) stamp: Stamp,
+    pub(crate) timestamp: Timestamp,
     /// How much; of an order in the blob store, where it begins there.
     pub(crate) amount: u64,
     /// The loan's slot.

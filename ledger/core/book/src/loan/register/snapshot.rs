@@ -6,16 +6,16 @@ use super::super::control::{Position, Role};
 use super::super::loans::{Loan, Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
-use super::super::unbilled::{Accruals, Line};
+use super::super::unbilled::{Accruals, AccrualLine};
 use super::{
     Agreements, BlobStore, Borrowers, Calendar, EventTable, Events, FactsTable, LoanSlot, LoanTable,
-    Register, wide,
+    Register, to_usize,
 };
 use crate::accounts::Accounts;
-use crate::bank_ids::Highest;
+use crate::bank_ids::HighestIds;
 use crate::codec::{Reader, Writer};
 use crate::pages::PageCopy;
-use crate::quantity::Stamp;
+use crate::quantity::Timestamp;
 use crate::restored_index::RestoredIndex;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Clock, Day, TickRate};
@@ -44,9 +44,9 @@ pub(crate) struct LoanTables {
     pub(crate) facts: FactsTable,
     events: EventTable,
     event_ids: RestoredIndex,
-    highest_event: Highest,
+    highest_event: HighestIds,
     /// An event that names a loan which is not there, or as its predecessor one that is not before it.
-    has_stray_event: bool,
+    has_invalid_event: bool,
     pub(crate) orders: BlobStore,
     pub(crate) terms: BlobStore,
 }
@@ -60,34 +60,34 @@ impl LoanTables {
 
     pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
         self.records.restore_page(bytes);
-        self.ids.enter(self.records.restored_last().map(|(_, record)| record.id));
-        let is_there = |slot: u32| u64::from(slot) < self.counts.loans;
-        for (slot, record) in self.records.restored_last().take_while(|(slot, _)| is_there(*slot)) {
+        self.ids.add_page(self.records.last_restored_page().map(|(_, record)| record.id));
+        let exists = |slot: u32| u64::from(slot) < self.counts.loans;
+        for (slot, record) in self.records.last_restored_page().take_while(|(slot, _)| exists(*slot)) {
             if let Some(day) = record.wakes_on() {
-                self.calendar.note(day, slot);
+                self.calendar.schedule(day, slot);
             }
         }
     }
 
     pub(crate) fn restore_events(&mut self, bytes: &[u8]) {
         self.events.restore_page(bytes);
-        self.event_ids.enter(self.events.restored_last().map(|(_, event)| event.id));
-        let is_there = |slot: u32| u64::from(slot) < self.counts.events;
-        for (slot, event) in self.events.restored_last().take_while(|(slot, _)| is_there(*slot)) {
-            self.highest_event.note(event.id);
-            self.has_stray_event |= u64::from(event.loan) >= self.counts.loans || event.previous > slot;
+        self.event_ids.add_page(self.events.last_restored_page().map(|(_, event)| event.id));
+        let exists = |slot: u32| u64::from(slot) < self.counts.events;
+        for (slot, event) in self.events.last_restored_page().take_while(|(slot, _)| exists(*slot)) {
+            self.highest_event.record(event.id);
+            self.has_invalid_event |= u64::from(event.loan) >= self.counts.loans || event.previous > slot;
         }
     }
 
     /// Ends restoring; false where the pages do not hold so many records, or events are astray.
-    pub(crate) fn end(&mut self) -> bool {
+    pub(crate) fn finish(&mut self) -> bool {
         let (counts, len) = (self.counts, |count: u64| usize::try_from(count).unwrap_or(usize::MAX));
         self.records.restore_len(len(counts.loans))
             && self.facts.restore_len(len(counts.loans))
             && self.events.restore_len(len(counts.events))
             && self.orders.lines.restore_len(len(counts.order_lines))
             && self.terms.lines.restore_len(len(counts.terms_lines))
-            && !self.has_stray_event
+            && !self.has_invalid_event
     }
 }
 
@@ -137,9 +137,9 @@ impl Register {
     /// Adds pages of the last freeze until there are `pages_max`.
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         each_table!(self, table, number => {
-            let rest = pages_max.saturating_sub(pages.len());
-            let named = |copy: PageCopy| TablePage { table: number, page: copy.page, bytes: copy.bytes };
-            pages.extend(table.take_frozen(rest).into_iter().map(named));
+            let remaining = pages_max.saturating_sub(pages.len());
+            let to_page = |copy: PageCopy| TablePage { table: number, page: copy.page, bytes: copy.bytes };
+            pages.extend(table.take_frozen(remaining).into_iter().map(to_page));
         });
     }
 
@@ -153,12 +153,12 @@ impl Register {
     }
 
     /// Hands out the bytes of all tables, in one order for ever.
-    pub(crate) fn feed(&self, take: &mut dyn FnMut(&[u8])) {
-        self.records.iter().for_each(|record| take(record.as_bytes()));
-        self.facts.iter().for_each(|record| take(record.as_bytes()));
-        self.events.table.iter().for_each(|record| take(record.as_bytes()));
-        self.events.blobs.lines.iter().for_each(|line| take(line.as_bytes()));
-        self.agreements.blobs.lines.iter().for_each(|line| take(line.as_bytes()));
+    pub(crate) fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.records.iter().for_each(|record| sink(record.as_bytes()));
+        self.facts.iter().for_each(|record| sink(record.as_bytes()));
+        self.events.table.iter().for_each(|record| sink(record.as_bytes()));
+        self.events.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
+        self.agreements.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
     }
 
     /// The tables of a checkpoint with their indexes made anew, but for the loans that are folded.
@@ -175,13 +175,13 @@ impl Register {
             products.get(&product_id)?.versions.get(index)
         };
         let agreements = Agreements::restore(terms, version)?;
-        let is_within = |slot: u32, len: usize| wide(slot) < len;
-        let fits = records.iter().all(|record| {
+        let is_within = |slot: u32, len: usize| to_usize(slot) < len;
+        let is_valid = records.iter().all(|record| {
             is_within(record.account.get(), accounts.len())
-                && is_within(record.agreed, agreements.len())
+                && is_within(record.agreement, agreements.len())
                 && record.last_event.checked_sub(1).is_none_or(|event| is_within(event, events.len()))
         });
-        fits.then(|| Self {
+        is_valid.then(|| Self {
             index: ids.finish(),
             records,
             facts,
@@ -194,41 +194,41 @@ impl Register {
 }
 
 /// What follows from all loans of a register.
-struct Followed {
+struct DerivedState {
     borrowers: Borrowers,
     /// How many borrowers each product has, but for what `further` takes away.
     open: BTreeMap<u128, u32>,
     /// Open loans whose borrower had one of the same product before.
-    further: Vec<LoanSlot>,
+    additional: Vec<LoanSlot>,
     /// The loans without a compact state.
     folded: Vec<LoanSlot>,
 }
 
 impl Register {
     /// What follows from the records; nothing where one has a state that its contract cannot have.
-    fn follow_all(&self, accounts: &Accounts) -> Option<Followed> {
+    fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
         let records = || (0..).zip(self.records.iter());
         let list = || {
             let open = records().filter(|(_, record)| record.owed().is_positive()).map(|(slot, _)| slot);
             Borrowers::restore(self.records.len(), open, |slot| self.borrower(slot, accounts))
         };
         thread::scope(|scope| {
-            let listing = scope.spawn(list);
+            let list_builder = scope.spawn(list);
             let (mut open, mut folded) = (BTreeMap::new(), Vec::new());
             for (slot, record) in records() {
-                let agreed = self.agreements.get(record.agreed);
+                let agreement = self.agreements.get(record.agreement);
                 if record.owed().is_positive() {
-                    let count: &mut u32 = open.entry(agreed.product_id).or_default();
+                    let count: &mut u32 = open.entry(agreement.product_id).or_default();
                     *count = count.checked_add(1)?;
                 }
                 if record.compact().is_none() {
                     folded.push(slot);
-                } else if agreed.ordinary.is_none() {
+                } else if agreement.ordinary.is_none() {
                     return None;
                 }
             }
-            let (borrowers, further) = listing.join().unwrap_or_else(|panic| resume_unwind(panic));
-            Some(Followed { borrowers, open, further, folded })
+            let (borrowers, additional) = list_builder.join().unwrap_or_else(|panic| resume_unwind(panic));
+            Some(DerivedState { borrowers, open, additional, folded })
         })
     }
 }
@@ -251,7 +251,7 @@ impl Writer {
             self.u128(line.sum.cast_unsigned());
             self.u128(line.ticks.cast_unsigned());
         }
-        self.signed(accruals.ahead);
+        self.signed(accruals.recognised_early);
         self.signed(accruals.posted);
     }
 }
@@ -266,13 +266,13 @@ impl Reader<'_> {
         for _ in 0..self.u32()? {
             let (numerator, denominator) = (self.u128()?, self.u128()?);
             let clock = Clock::from_number(self.u8()?)?;
-            let line = Line { sum: self.u128()?.cast_signed(), ticks: self.u128()?.cast_signed() };
+            let line = AccrualLine { sum: self.u128()?.cast_signed(), ticks: self.u128()?.cast_signed() };
             if denominator == 0 {
                 return None;
             }
             accruals.lines.insert(TickRate { numerator, denominator, clock }, line);
         }
-        accruals.ahead = self.signed()?;
+        accruals.recognised_early = self.signed()?;
         accruals.posted = self.signed()?;
         Some(accruals)
     }
@@ -287,38 +287,38 @@ impl Loans {
         }
         writer.i32(self.business_date.map_or(i32::MIN, Day::number));
         writer.count(self.days.lines().len());
-        for (day, stamp) in self.days.lines() {
+        for (day, timestamp) in self.days.lines() {
             writer.i32(day.number());
-            writer.u64(stamp.get());
+            writer.u64(timestamp.get());
         }
         writer.count(self.products.len());
-        for shelf in self.products.values() {
-            writer.count(shelf.versions.len());
-            for version in &shelf.versions {
+        for product_entry in self.products.values() {
+            writer.count(product_entry.versions.len());
+            for version in &product_entry.versions {
                 writer.product(version);
             }
             for role in Role::ALL {
-                writer.signed(shelf.posted[*role]);
+                writer.signed(product_entry.posted[*role]);
             }
-            writer.signed(shelf.exposure);
-            writer.accruals(&shelf.accruals);
+            writer.signed(product_entry.exposure);
+            writer.accruals(&product_entry.accruals);
         }
-        writer.u32(u32::try_from(self.withheld.len()).unwrap_or(u32::MAX));
-        for id in &self.withheld {
+        writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
+        for id in &self.blocked_products {
             writer.u128(*id);
         }
-        let parted = self.products.iter().filter(|(_, shelf)| !shelf.accruals.apart.is_zero());
-        for (id, shelf) in parted {
+        let with_separate_accruals = self.products.iter().filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
+        for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
-            writer.signed(shelf.accruals.apart);
+            writer.signed(product_entry.accruals.posted_for_moved_loans);
         }
-        for (id, shelf) in &self.products {
-            for role in Role::ALL.iter().filter(|role| !shelf.settled[**role].is_zero()) {
+        for (id, product_entry) in &self.products {
+            for role in Role::ALL.iter().filter(|role| !product_entry.settled[**role].is_zero()) {
                 // No product has this id: what follows is what a party has settled.
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
-                writer.signed(shelf.settled[*role]);
+                writer.signed(product_entry.settled[*role]);
             }
         }
         writer.bytes
@@ -330,38 +330,38 @@ impl Loans {
             return Some(Self::default());
         }
         let mut loans = Self { business_date: Day::from_number(reader.i32()?), ..Self::default() };
-        let mut begun = Vec::new();
+        let mut day_starts = Vec::new();
         for _ in 0..reader.u32()? {
-            begun.push((Day::from_number(reader.i32()?)?, Stamp::new(reader.u64()?)));
+            day_starts.push((Day::from_number(reader.i32()?)?, Timestamp::new(reader.u64()?)));
         }
-        loans.days = BankDays::restore(begun)?;
+        loans.days = BankDays::restore(day_starts)?;
         for _ in 0..reader.u32()? {
             let mut id = None;
             for _ in 0..reader.u32()? {
                 let product = reader.product()?;
                 id = Some(product.id);
-                loans.shelve(&product, accounts)?;
+                loans.register_product(&product, accounts)?;
             }
             let mut posted = Position::default();
             for role in Role::ALL {
                 posted[*role] = reader.signed()?;
             }
-            let shelf = loans.products.get_mut(&id?)?;
-            shelf.posted = posted;
-            shelf.exposure = reader.signed()?;
-            shelf.accruals = reader.accruals()?;
+            let product_entry = loans.products.get_mut(&id?)?;
+            product_entry.posted = posted;
+            product_entry.exposure = reader.signed()?;
+            product_entry.accruals = reader.accruals()?;
         }
         for _ in 0..reader.u32()? {
-            loans.withheld.insert(reader.u128()?);
+            loans.blocked_products.insert(reader.u128()?);
         }
         while !reader.is_at_end() {
             let id = reader.u128()?;
             if id == u128::MAX {
-                let shelf = loans.products.get_mut(&reader.u128()?)?;
+                let product_entry = loans.products.get_mut(&reader.u128()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
-                shelf.settled[role] = reader.signed()?;
+                product_entry.settled[role] = reader.signed()?;
             } else {
-                loans.products.get_mut(&id)?.accruals.apart = reader.signed()?;
+                loans.products.get_mut(&id)?.accruals.posted_for_moved_loans = reader.signed()?;
             }
         }
         Some(loans)
@@ -372,44 +372,44 @@ impl Loans {
     /// # Errors
     /// In words, where bytes and tables are not those of one book.
     pub(crate) fn restore(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Result<Self, String> {
-        Self::put_together(bytes, tables, accounts)
+        Self::assemble(bytes, tables, accounts)
             .ok_or_else(|| "the loans of the checkpoint make no sense".to_owned())
     }
 
-    fn put_together(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
+    fn assemble(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
         loans.register = Register::restore(tables, &loans.products, accounts)?;
-        let Followed { borrowers, open, further, folded } = loans.register.follow_all(accounts)?;
+        let DerivedState { borrowers, open, additional, folded } = loans.register.derive_state(accounts)?;
         loans.register.borrowers = borrowers;
         for (product_id, count) in open {
             loans.products.get_mut(&product_id)?.borrowers = count;
         }
-        for slot in further {
-            let shelf = loans.products.get_mut(&loans.register.agreed(slot).product_id)?;
-            shelf.borrowers = shelf.borrowers.checked_sub(1)?;
+        for slot in additional {
+            let product_entry = loans.products.get_mut(&loans.register.agreement(slot).product_id)?;
+            product_entry.borrowers = product_entry.borrowers.checked_sub(1)?;
         }
         for slot in folded {
-            let loan = loans.folded_again(slot, accounts)?;
+            let loan = loans.rebuild_folded(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             loans.hold_subsidy(product_id, account_id, loan.subsidy_held);
-            loans.register.keep_folded(slot, loan);
+            loans.register.insert_folded(slot, loan);
         }
         Some(loans)
     }
 
     /// A folded loan, made anew from its orders.
-    fn folded_again(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
-        let mut loan = self.loan_of_record(slot, accounts);
+    fn rebuild_folded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
+        let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).as_of();
-        let outlook = self.outlook_as_posted(&loan, as_of).ok()?;
+        let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
         (loan.posted, loan.unbilled) = (outlook.position, outlook.unbilled);
         loan.subsidy_held = outlook.subsidy_held;
         Some(loan)
     }
 
     /// Hands out all that the loan side is, as bytes: equal for equal books, on every replica.
-    pub fn feed(&self, take: &mut dyn FnMut(&[u8])) {
-        take(&self.to_bytes());
-        self.register.feed(take);
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        sink(&self.to_bytes());
+        self.register.feed(sink);
     }
 }

@@ -1,14 +1,14 @@
 //! Lines and draws: whether a loan begins or grows, on which terms, and what is paid out.
 
 use super::limits::{Draw, check_amount};
-use super::{CompactLoanTarget, Entry, LoanPlan, Planner, Status};
-use crate::loan::compact::{CompactState, Run};
+use super::{CompactLoanTarget, RegisterUpdate, LoanPlan, Planner, Status};
+use crate::loan::compact::{CompactState, CompactLoan};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::loans::{Loan, Loans};
 use crate::loan::money::Money;
 use crate::loan::order::{LoanId, LoanOrder, Opening};
-use crate::loan::product::{LineKind, Product, StatedTerms};
+use crate::loan::product::{LineKind, Product, SpecifiedTerms};
 use crate::loan::unbilled::Unbilled;
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
@@ -16,90 +16,90 @@ use fen_terms::Day;
 impl Planner<'_> {
     pub(super) fn plan_line(
         &self,
-        order: &LoanOrder,
+        operation: &LoanOrder,
         opening: &Opening,
         line: Money,
         today: Day,
     ) -> Result<LoanPlan, Status> {
         let product = self.lending_product(opening.product_id)?;
-        if self.loans.register.slot_of(order.loan_id).is_some() {
+        if self.loans.register.slot_of(operation.loan_id).is_some() {
             return Err(Status::LoanExists);
         }
         self.check_account(opening.account_id, product)?;
         check_amount(product, line)?;
-        let mut loan = self.new_loan(order, opening, product)?;
+        let mut loan = self.new_loan(operation, opening, product)?;
         loan.line = Some(line);
-        self.check_terms(order, &loan, product, line)?;
-        let outlook = Loans::outlook_of(&loan, product, &[], today, self.loans.behaviour)?;
-        Ok(LoanPlan::folded(loan, &outlook, None, None, today))
+        self.check_terms(operation, &loan, product, line)?;
+        let evaluation = Loans::evaluate_with(&loan, product, &[], today, self.loans.behaviour)?;
+        Ok(LoanPlan::folded(loan, &evaluation, None, None, today))
     }
 
     /// Whether the terms of a line can be kept, were it drawn in full on the day it is opened.
     pub(super) fn check_terms(
         &self,
-        order: &LoanOrder,
+        operation: &LoanOrder,
         loan: &Loan,
         product: &Product,
         line: Money,
     ) -> Result<(), Status> {
-        let drawn = self.event(order, loan.opened_on, EventKind::Disburse { amount: line });
-        Loans::outlook_of(loan, product, &[drawn], loan.opened_on, self.loans.behaviour).map(|_| ())
+        let full_draw = self.event(operation, loan.opened_on, EventKind::Disburse { amount: line });
+        Loans::evaluate_with(loan, product, &[full_draw], loan.opened_on, self.loans.behaviour).map(|_| ())
     }
 
     pub(super) fn plan_draw(
         &self,
-        order: &LoanOrder,
+        operation: &LoanOrder,
         opening: &Opening,
         amount: Money,
         (on, today): (Day, Day),
     ) -> Result<LoanPlan, Status> {
         let product = self.lending_product(opening.product_id)?;
-        let known = self.loans.loan(order.loan_id, self.accounts);
-        let is_new = known.is_none();
-        let mut loan = if let Some(loan) = known {
+        let existing = self.loans.loan(operation.loan_id, self.accounts);
+        let is_new = existing.is_none();
+        let mut loan = if let Some(loan) = existing {
             self.check_further_draw(&loan, opening)?;
             loan.into_owned()
         } else {
             let account = self.check_account(opening.account_id, product)?;
-            if let Some(plan) = self.begin_compact((opening, account), product, amount, (on, today))? {
+            if let Some(plan) = self.plan_new_compact((opening, account), product, amount, (on, today))? {
                 return Ok(plan);
             }
-            self.new_loan(order, opening, product)?
+            self.new_loan(operation, opening, product)?
         };
         let account = self.check_account(loan.account_id, product)?;
         let product = if loan.events.is_empty() { product } else { self.loans.product_of(&loan) };
-        let exposure_before = if is_new { Money::ZERO } else { self.exposure_of(order.loan_id) };
-        loan.events.push(self.event(order, on, EventKind::Disburse { amount }));
+        let exposure_before = if is_new { Money::ZERO } else { self.exposure_of(operation.loan_id) };
+        loan.events.push(self.event(operation, on, EventKind::Disburse { amount }));
         loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
-        let outlook = self.loans.outlook_within_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         let draws = draws_of(&loan);
         let drawn = draws.iter().copied().sum();
         let used = match self.loans.product(loan.product_id).map(|product| product.line) {
             Some(LineKind::ClosedEnd) => drawn,
-            Some(LineKind::Revolving) | None => outlook.exposure,
+            Some(LineKind::Revolving) | None => evaluation.exposure,
         };
         let draw = Draw {
             on,
             amount: if loan.line.is_some() { amount } else { drawn },
             account_id: loan.account_id,
             region: loan.facts.region,
-            more: outlook.exposure - exposure_before,
+            exposure_increase: evaluation.exposure - exposure_before,
             exceeds_line: loan.line.is_some_and(|line| used > line),
             count: draws.len(),
         };
         self.check_limits(loan.product_id, &draw)?;
-        let outside = Some((account, -paid_out(&loan, amount)));
-        Ok(LoanPlan::folded(loan, &outlook, outside, None, today))
+        let external = Some((account, -net_disbursement(&loan, amount)));
+        Ok(LoanPlan::folded(loan, &evaluation, external, None, today))
     }
 
     pub(super) fn new_loan(
         &self,
-        order: &LoanOrder,
+        operation: &LoanOrder,
         opening: &Opening,
         product: &Product,
     ) -> Result<Loan, Status> {
         Ok(Loan {
-            id: order.loan_id,
+            id: operation.loan_id,
             product_id: product.id,
             product_version: self.loans.product_version(product.id).unwrap_or(0),
             account_id: opening.account_id,
@@ -107,12 +107,12 @@ impl Planner<'_> {
             facts: opening.facts,
             line: None,
             is_cancelled: false,
-            opened_on: Day::from_number(order.effective_on.get()).ok_or(Status::DateOutOfRange)?,
+            opened_on: Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?,
             events: Vec::new(),
             posted: Position::default(),
             unbilled: Unbilled::default(),
             subsidy_held: Money::ZERO,
-            rules: self.loans.behaviour,
+            behaviour: self.loans.behaviour,
         })
     }
 
@@ -123,7 +123,7 @@ impl Planner<'_> {
     }
 
     /// The plan of a loan that begins in the compact state, on terms that were agreed on before.
-    pub(super) fn begin_compact(
+    pub(super) fn plan_new_compact(
         &self,
         (opening, account): (&Opening, AccountSlot),
         product: &Product,
@@ -132,27 +132,27 @@ impl Planner<'_> {
     ) -> Result<Option<LoanPlan>, Status> {
         let register = &self.loans.register;
         let version = self.loans.product_version(product.id).unwrap_or(0);
-        let agreed = register.agreements.find(product.id, version, &opening.terms, self.loans.behaviour);
-        let Some(agreed) = agreed else { return Ok(None) };
-        let Some(ordinary) = &register.agreements.get(agreed).ordinary else { return Ok(None) };
-        let place = CompactLoanTarget::New { agreed, account };
-        if !ordinary.keeps(amount, on) {
+        let agreement_index = register.agreements.find(product.id, version, &opening.terms, self.loans.behaviour);
+        let Some(agreement_index) = agreement_index else { return Ok(None) };
+        let Some(ordinary) = &register.agreements.get(agreement_index).ordinary else { return Ok(None) };
+        let target = CompactLoanTarget::New { agreement: agreement_index, account };
+        if !ordinary.supports(amount, on) {
             return Ok(None);
         }
-        let mut run = Run::of(CompactState::new(amount, on), ordinary);
-        run.age_to(today);
+        let mut run = CompactLoan::load(CompactState::new(amount, on), ordinary);
+        run.advance_to(today);
         let (account_id, region) = (opening.account_id, opening.facts.region);
-        let draw = Draw { on, amount, account_id, region, more: amount, exceeds_line: false, count: 1 };
+        let draw = Draw { on, amount, account_id, region, exposure_increase: amount, exceeds_line: false, count: 1 };
         self.check_limits(product.id, &draw)?;
         let unbilled = (Unbilled::default(), run.unbilled());
         let entry =
-            Entry::CompactState { place, compact: run.compact, wakes_on: run.next_change(), unbilled };
-        let outside = Some((account, -amount));
+            RegisterUpdate::CompactState { target, compact: run.compact, wakes_on: run.next_change(), unbilled };
+        let external = Some((account, -amount));
         Ok(Some(LoanPlan {
             product_id: product.id,
             change: run.position(),
             accrued: Money::ZERO,
-            outside,
+            external,
             today,
             entry,
         }))
@@ -169,22 +169,22 @@ impl Planner<'_> {
         if loan.is_cancelled {
             return Err(Status::LoanClosed);
         }
-        let life = self.loans.life(loan);
-        if life.written_off_on.is_some() {
+        let state = self.loans.life(loan);
+        if state.written_off_on.is_some() {
             return Err(Status::LoanWrittenOff);
         }
-        if life.charged_off.is_some() {
+        if state.charged_off.is_some() {
             return Err(Status::LoanAlreadyChargedOff);
         }
-        if life.sold.is_some() {
+        if state.sold.is_some() {
             return Err(Status::LoanSold);
         }
-        let states_terms = opening.terms != StatedTerms::default();
-        if states_terms {
-            let made_under = loan.contract.behaviour;
-            let mut stated = self.loans.product_of(loan).contract_under(&opening.terms, made_under)?;
-            stated.subsidy_room = loan.contract.subsidy_room;
-            if stated != loan.contract {
+        let specifies_terms = opening.terms != SpecifiedTerms::default();
+        if specifies_terms {
+            let origination_behaviour = loan.contract.behaviour;
+            let mut specified = self.loans.product_of(loan).contract_under(&opening.terms, origination_behaviour)?;
+            specified.subsidy_room = loan.contract.subsidy_room;
+            if specified != loan.contract {
                 return Err(Status::TermFixedByProduct);
             }
         }
@@ -193,7 +193,7 @@ impl Planner<'_> {
 }
 
 /// What reaches the borrower of a draw.
-pub(super) fn paid_out(loan: &Loan, drawn: Money) -> Money {
+pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
     drawn - loan.contract.kept_back(drawn).total()
 }
 

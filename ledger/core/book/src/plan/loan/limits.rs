@@ -1,11 +1,11 @@
 //! The limits of a product, at the moment of disbursement: how much, where, until when, to how many and to whom.
 
 use super::Planner;
-use crate::bank_ids::Asker;
+use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::customer::CustomerState;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAct, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::register::{Borrower, customer};
 use crate::loan::status::LoanStatus as Status;
@@ -20,7 +20,7 @@ pub(super) struct Draw {
     pub(super) account_id: AccountId,
     pub(super) region: u32,
     /// By how much the principal outstanding grows.
-    pub(super) more: Money,
+    pub(super) exposure_increase: Money,
     pub(super) exceeds_line: bool,
     /// How many draws of the loan there are with it.
     pub(super) count: usize,
@@ -28,48 +28,48 @@ pub(super) struct Draw {
 
 impl Planner<'_> {
     /// Whether the bank itself makes a loan of what is owed to it already: no limit hinders that.
-    pub(super) fn is_for_a_debt_of_before(&self) -> bool {
-        self.asker == Asker::Bank && self.loans.behaviour >= Behaviour::FIFTH
+    pub(super) fn converts_existing_debt(&self) -> bool {
+        self.initiator == Originator::Bank && self.loans.behaviour >= Behaviour::FIFTH
     }
 
     /// For a customer who is closed nothing begins anew: he neither owes more nor is paid. What he gave up may still come in. A line is
     /// opened for whom a loan could be paid out to.
-    pub(super) fn check_customer(&self, order: &LoanOrder) -> Result<(), Status> {
+    pub(super) fn check_customer(&self, operation: &LoanOrder) -> Result<(), Status> {
         if self.loans.behaviour < Behaviour::FIFTH {
             return Ok(());
         }
         let customers = &self.purposes.customers;
-        let named = match &order.act {
-            LoanAct::OpenLine(opening) if customers.may_pay(opening.account_id) => return Ok(()),
-            LoanAct::OpenLine(_) => return Err(Status::CustomerMayNotBorrow),
-            LoanAct::Repay { account_id, .. }
-            | LoanAct::Prepay { account_id, .. }
-            | LoanAct::Chargeback { account_id, .. }
-            | LoanAct::Refund { account_id, .. } => *account_id,
-            LoanAct::Charge { .. } => AccountId::ZERO,
+        let specified_account = match &operation.act {
+            LoanAction::OpenLine(opening) if customers.may_pay(opening.account_id) => return Ok(()),
+            LoanAction::OpenLine(_) => return Err(Status::CustomerMayNotBorrow),
+            LoanAction::Repay { account_id, .. }
+            | LoanAction::Prepay { account_id, .. }
+            | LoanAction::Chargeback { account_id, .. }
+            | LoanAction::Refund { account_id, .. } => *account_id,
+            LoanAction::Charge { .. } => AccountId::ZERO,
             // These have rules of their own, or move nothing.
-            LoanAct::Disburse(_)
-            | LoanAct::Reverse { .. }
-            | LoanAct::Waive { .. }
-            | LoanAct::Reschedule(_)
-            | LoanAct::ChargeOff
-            | LoanAct::WriteOff
-            | LoanAct::Recover { .. }
-            | LoanAct::Sell { .. } => return Ok(()),
+            LoanAction::Disburse(_)
+            | LoanAction::Reverse { .. }
+            | LoanAction::Waive { .. }
+            | LoanAction::Reschedule(_)
+            | LoanAction::ChargeOff
+            | LoanAction::WriteOff
+            | LoanAction::Recover { .. }
+            | LoanAction::Sell { .. } => return Ok(()),
         };
-        let borrower = self.loans.register.slot_of(order.loan_id);
+        let borrower = self.loans.register.slot_of(operation.loan_id);
         let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account(slot)).id);
-        let is_gone = borrower.into_iter().chain([named]).any(|account| customers.is_closed(account));
-        if is_gone { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
+        let is_closed = borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
+        if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
     }
 
     /// The limits that hold at the moment of disbursement.
     pub(super) fn check_limits(&self, product_id: ProductId, draw: &Draw) -> Result<(), Status> {
-        if self.is_for_a_debt_of_before() {
+        if self.converts_existing_debt() {
             return Ok(());
         }
-        let shelf = self.loans.products.get(&product_id).ok_or(Status::ProductNotFound)?;
-        let product = shelf.current();
+        let versions = self.loans.products.get(&product_id).ok_or(Status::ProductNotFound)?;
+        let product = versions.current();
         check_amount(product, draw.amount)?;
         let limits = &product.limits;
         if !limits.regions.is_empty() && !limits.regions.contains(&draw.region) {
@@ -84,30 +84,30 @@ impl Planner<'_> {
         } else {
             None
         };
-        if owed.is_none() && limits.borrowers.is_some_and(|most| shelf.borrowers >= most) {
+        if owed.is_none() && limits.borrowers.is_some_and(|limit| versions.borrowers >= limit) {
             return Err(Status::ExceedsBorrowers);
         }
-        if limits.exposure.is_some_and(|most| shelf.exposure + draw.more > most) {
+        if limits.exposure.is_some_and(|limit| versions.exposure + draw.exposure_increase > limit) {
             return Err(Status::ExceedsExposure);
         }
-        if limits.exposure_per_borrower.is_some_and(|most| owed.unwrap_or_default() + draw.more > most) {
+        if limits.exposure_per_borrower.is_some_and(|limit| owed.unwrap_or_default() + draw.exposure_increase > limit) {
             return Err(Status::ExceedsExposurePerBorrower);
         }
         let customers = &self.purposes.customers;
         if !customers.is_empty() {
-            let found = customers.whose(draw.account_id);
-            if found.is_some_and(|found| found.record.state != CustomerState::Active) {
+            let entry = customers.whose(draw.account_id);
+            if entry.is_some_and(|entry| entry.record.state != CustomerState::Active) {
                 return Err(Status::CustomerMayNotBorrow);
             }
-            let (parties, more) = ((self.accounts, self.loans), draw.more.get());
-            if !customers.may_owe(parties, draw.account_id, product.ledger, more) {
+            let (parties, exposure_increase) = ((self.accounts, self.loans), draw.exposure_increase.get());
+            if !customers.may_owe(parties, draw.account_id, product.ledger, exposure_increase) {
                 return Err(Status::ExceedsCustomerOwedMax);
             }
         }
         if draw.exceeds_line {
             return Err(Status::ExceedsLine);
         }
-        if product.draws_max.is_some_and(|most| draw.count > usize::from(most)) {
+        if product.draws_max.is_some_and(|limit| draw.count > usize::from(limit)) {
             return Err(Status::ExceedsDraws);
         }
         Ok(())

@@ -7,35 +7,35 @@
 //! What does not balance is refused in every version of the rules, as posting it would fail. What did balance was taken by the first
 //! rules, and stays in their logs.
 
-use super::{Entry, LoanPlan, Planner, Status};
+use super::{RegisterUpdate, LoanPlan, Planner, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::loans::Loan;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAct, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder};
 
 impl LoanPlan {
     /// Whether what is posted to the product's control accounts is what comes from outside.
     fn is_balanced(&self) -> bool {
-        let outside = self.outside.map_or(Money::ZERO, |(_, money)| money);
-        (self.change.sum() + outside).is_zero()
+        let external = self.external.map_or(Money::ZERO, |(_, money)| money);
+        (self.change.sum() + external).is_zero()
     }
 }
 
 impl Planner<'_> {
     /// Refuses a plan whose events contradict each other, or that does not balance.
-    pub(super) fn check_replay(&self, order: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
+    pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
-        let is_reversal = matches!(order.act, LoanAct::Reverse { .. });
+        let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
         if is_balanced && self.loans.behaviour < Behaviour::FIFTH {
             return Ok(());
         }
-        if let Entry::Folded { loan, .. } = &plan.entry
-            && let Err(status) = agree(&loan.events)
-            && self.agreed_before(order, loan)
+        if let RegisterUpdate::Folded { loan, .. } = &plan.entry
+            && let Err(status) = check_consistency(&loan.events)
+            && self.was_consistent(operation, loan)
         {
-            let is_told = is_reversal && self.loans.behaviour >= Behaviour::FIFTH;
-            return Err(if is_told { Status::LaterEventsRestOnIt } else { status });
+            let reports_dependency = is_reversal && self.loans.behaviour >= Behaviour::FIFTH;
+            return Err(if reports_dependency { Status::LaterEventsRestOnIt } else { status });
         }
         if is_balanced {
             return Ok(());
@@ -45,30 +45,30 @@ impl Planner<'_> {
     }
 
     /// Whether the events agreed before this order: what older rules took is no reason to refuse all that follows.
-    fn agreed_before(&self, order: &LoanOrder, loan: &Loan) -> bool {
-        let known = self.loans.loan(order.loan_id, self.accounts);
-        known.is_none_or(|known| known.events.len() != loan.events.len() && agree(&known.events).is_ok())
+    fn was_consistent(&self, operation: &LoanOrder, loan: &Loan) -> bool {
+        let existing = self.loans.loan(operation.loan_id, self.accounts);
+        existing.is_none_or(|existing| existing.events.len() != loan.events.len() && check_consistency(&existing.events).is_ok())
     }
 }
 
 /// What has become of a loan by one of its events.
 #[derive(Default)]
-struct Standing {
+struct ReplayState {
     is_charged_off: bool,
     is_written_off: bool,
     is_sold: bool,
 }
 
-fn agree(events: &[Event]) -> Result<(), Status> {
+fn check_consistency(events: &[Event]) -> Result<(), Status> {
     let mut ordered: Vec<&Event> = events.iter().collect();
     ordered.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
-    let mut standing = Standing::default();
-    ordered.into_iter().try_for_each(|event| standing.take(&event.kind))
+    let mut state = ReplayState::default();
+    ordered.into_iter().try_for_each(|event| state.apply(&event.kind))
 }
 
-impl Standing {
+impl ReplayState {
     /// The rules that an event had to keep when it arrived.
-    fn take(&mut self, kind: &EventKind) -> Result<(), Status> {
+    fn apply(&mut self, kind: &EventKind) -> Result<(), Status> {
         match kind {
             EventKind::Recover { .. } if self.is_written_off => Ok(()),
             EventKind::Recover { .. } => Err(Status::LoanNotWrittenOff),

@@ -7,9 +7,9 @@ use std::io;
 const SECTOR_BYTES: usize = 512;
 
 /// Numbers from a seed, the same on every machine (`SplitMix64`).
-pub(super) struct Seeded(u64);
+pub(super) struct SeededRng(u64);
 
-impl Seeded {
+impl SeededRng {
     pub(super) fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -35,7 +35,7 @@ impl Seeded {
 struct Volatile {
     before: [u8; SECTOR_BYTES],
     /// A sync of it has failed: the next sync does not write it.
-    given_up: bool,
+    sync_failed: bool,
 }
 
 #[derive(Default)]
@@ -73,48 +73,48 @@ impl Content {
 
     pub(super) fn write(&mut self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.extend(offset + buffer.len() as u64)?;
-        for (start, piece) in sectors(buffer, offset)? {
-            self.write_sector(start, piece);
+        for (start, chunk) in sectors(buffer, offset)? {
+            self.write_sector(start, chunk);
         }
         Ok(())
     }
 
     /// Writes some of the sectors, as the seed says.
-    pub(super) fn write_torn(&mut self, buffer: &[u8], offset: u64, seeded: &mut Seeded) -> io::Result<()> {
-        for (start, piece) in sectors(buffer, offset)? {
-            if seeded.coin() {
-                self.extend((start + piece.len()) as u64)?;
-                self.write_sector(start, piece);
+    pub(super) fn write_torn(&mut self, buffer: &[u8], offset: u64, rng: &mut SeededRng) -> io::Result<()> {
+        for (start, chunk) in sectors(buffer, offset)? {
+            if rng.coin() {
+                self.extend((start + chunk.len()) as u64)?;
+                self.write_sector(start, chunk);
             }
         }
         Ok(())
     }
 
-    fn write_sector(&mut self, start: usize, piece: &[u8]) {
+    fn write_sector(&mut self, start: usize, chunk: &[u8]) {
         let sector = start / SECTOR_BYTES;
         let first = sector * SECTOR_BYTES;
         let last = self.written.len().min(first + SECTOR_BYTES);
         let mut before = [0; SECTOR_BYTES];
         before[..last - first].copy_from_slice(&self.written[first..last]);
-        let volatile = self.volatile.entry(sector).or_insert(Volatile { before, given_up: false });
-        volatile.given_up = false;
-        self.written[start..start + piece.len()].copy_from_slice(piece);
+        let volatile = self.volatile.entry(sector).or_insert(Volatile { before, sync_failed: false });
+        volatile.sync_failed = false;
+        self.written[start..start + chunk.len()].copy_from_slice(chunk);
     }
 
     pub(super) fn sync(&mut self) {
-        self.volatile.retain(|_, volatile| volatile.given_up);
+        self.volatile.retain(|_, volatile| volatile.sync_failed);
         self.durable_size = self.written.len();
     }
 
     pub(super) fn fail_sync(&mut self) {
         for volatile in self.volatile.values_mut() {
-            volatile.given_up = true;
+            volatile.sync_failed = true;
         }
     }
 
-    pub(super) fn crash(&mut self, seeded: &mut Seeded) {
+    pub(super) fn crash(&mut self, rng: &mut SeededRng) {
         for (sector, volatile) in core::mem::take(&mut self.volatile) {
-            if seeded.coin() {
+            if rng.coin() {
                 continue;
             }
             let first = sector * SECTOR_BYTES;
@@ -123,12 +123,12 @@ impl Content {
         }
         let grown = self.written.len() - self.durable_size;
         if grown > 0 {
-            let kept = match seeded.below(3) {
+            let surviving = match rng.below(3) {
                 0 => 0,
                 1 => grown,
-                _ => usize::try_from(seeded.below(grown as u64)).unwrap_or(0),
+                _ => usize::try_from(rng.below(grown as u64)).unwrap_or(0),
             };
-            self.written.truncate(self.durable_size + kept);
+            self.written.truncate(self.durable_size + surviving);
         }
         self.durable_size = self.written.len();
     }
@@ -149,13 +149,13 @@ impl Content {
 fn sectors(buffer: &[u8], offset: u64) -> io::Result<Vec<(usize, &[u8])>> {
     let mut start = usize::try_from(offset).map_err(|_| io::ErrorKind::FileTooLarge)?;
     let mut rest = buffer;
-    let mut pieces = Vec::with_capacity(buffer.len() / SECTOR_BYTES + 2);
+    let mut chunks = Vec::with_capacity(buffer.len() / SECTOR_BYTES + 2);
     while !rest.is_empty() {
-        let room = SECTOR_BYTES - start % SECTOR_BYTES;
-        let (piece, after) = rest.split_at(room.min(rest.len()));
-        pieces.push((start, piece));
-        start += piece.len();
+        let sector_remaining = SECTOR_BYTES - start % SECTOR_BYTES;
+        let (chunk, after) = rest.split_at(sector_remaining.min(rest.len()));
+        chunks.push((start, chunk));
+        start += chunk.len();
         rest = after;
     }
-    Ok(pieces)
+    Ok(chunks)
 }

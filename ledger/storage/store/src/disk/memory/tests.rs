@@ -16,26 +16,26 @@ fn durable_file(disk: &MemoryDisk, path: &str, size: usize) -> Arc<dyn File> {
 }
 
 #[test]
-fn a_crash_leaves_any_subset_of_whole_sectors() {
+fn crash_keeps_any_subset_of_sectors() {
     let mut seen = BTreeSet::new();
     for seed in 0..200 {
         let disk = MemoryDisk::new();
         let file = durable_file(&disk, "file", 1536);
         file.write_at(&[b'x'; 1536], 0).unwrap();
         disk.crash(seed);
-        let left = bytes(&disk, "file");
-        assert_eq!(left.len(), 1536);
-        for sector in left.chunks(512) {
+        let surviving = bytes(&disk, "file");
+        assert_eq!(surviving.len(), 1536);
+        for sector in surviving.chunks(512) {
             assert!(sector.iter().all(|byte| *byte == sector[0]), "a sector is written whole");
         }
-        seen.insert([left[0], left[512], left[1024]]);
+        seen.insert([surviving[0], surviving[512], surviving[1024]]);
         assert!(file.sync().is_err(), "handles do not outlive a crash");
     }
     assert_eq!(seen.len(), 8);
 }
 
 #[test]
-fn what_was_synced_survives_and_seeds_repeat() {
+fn synced_data_survives_and_crashes_are_deterministic() {
     for seed in 0..20 {
         let run = || {
             let disk = MemoryDisk::new();
@@ -46,15 +46,15 @@ fn what_was_synced_survives_and_seeds_repeat() {
             disk.crash(seed);
             bytes(&disk, "file")
         };
-        let left = run();
-        assert_eq!(left, run());
-        assert_eq!(&left[700..704], b"kept");
-        assert!(left.len() >= 5000);
+        let surviving = run();
+        assert_eq!(surviving, run());
+        assert_eq!(&surviving[700..704], b"kept");
+        assert!(surviving.len() >= 5000);
     }
 }
 
 #[test]
-fn names_not_synced_are_lost_in_order() {
+fn unsynced_directory_changes_survive_as_a_prefix() {
     let mut seen = BTreeSet::new();
     for seed in 0..100 {
         let disk = MemoryDisk::new();
@@ -71,12 +71,12 @@ fn names_not_synced_are_lost_in_order() {
 }
 
 #[test]
-fn a_failed_sync_is_not_healed_by_the_next() {
+fn retrying_a_failed_sync_does_not_persist_data() {
     let lost = (0..50).any(|seed| {
         let disk = MemoryDisk::new();
         let file = durable_file(&disk, "file", 512);
         file.write_at(b"x", 0).unwrap();
-        disk.fail(DiskFault { call: Some(Call::Sync), after: 0, effect: Effect::Fail });
+        disk.fail(InjectedFault { call: Some(Call::Sync), after: 0, effect: Effect::Fail });
         file.sync().unwrap_err();
         file.sync().unwrap();
         disk.crash(seed);
@@ -86,17 +86,17 @@ fn a_failed_sync_is_not_healed_by_the_next() {
 }
 
 #[test]
-fn troubles_come_when_they_are_due() {
+fn injected_faults_fire_on_schedule() {
     let disk = MemoryDisk::new();
     let file = durable_file(&disk, "file", 16_384);
-    disk.fail(DiskFault { call: Some(Call::Write), after: 1, effect: Effect::Tear(3) });
+    disk.fail(InjectedFault { call: Some(Call::Write), after: 1, effect: Effect::Tear(3) });
     file.write_at(b"x", 0).unwrap();
     file.write_at(&[b'y'; 16_384], 0).unwrap_err();
     let torn = bytes(&disk, "file");
     assert!(torn.contains(&b'y') && !torn.iter().all(|byte| *byte == b'y'));
     file.write_at(b"x", 0).unwrap();
 
-    disk.fail(DiskFault { call: None, after: 2, effect: Effect::Halt });
+    disk.fail(InjectedFault { call: None, after: 2, effect: Effect::Halt });
     file.sync().unwrap();
     file.write_at(b"x", 0).unwrap();
     file.sync().unwrap_err();
@@ -107,7 +107,7 @@ fn troubles_come_when_they_are_due() {
 }
 
 #[test]
-fn a_full_disk_says_so_and_takes_writes_in_place() {
+fn full_disk_rejects_growth_but_allows_overwrites() {
     let disk = MemoryDisk::new();
     let file = durable_file(&disk, "file", 1000);
     disk.set_capacity(Some(1500));
@@ -121,7 +121,7 @@ fn a_full_disk_says_so_and_takes_writes_in_place() {
 }
 
 #[test]
-fn bits_rot() {
+fn flip_inverts_one_bit() {
     let disk = MemoryDisk::new();
     durable_file(&disk, "file", 3);
     assert!(disk.flip(Path::new("file"), 1, 0));

@@ -1,12 +1,12 @@
 //! One disk call after the other goes wrong while the journal seals, archives and merges.
 
 use super::*;
-use crate::disk::{DiskFault, Effect};
+use crate::disk::{InjectedFault, Effect};
 
 /// What follows the call that went wrong.
 #[derive(PartialEq, Eq, Debug)]
-enum Next {
-    GoOn,
+enum AfterFault {
+    Continue,
     Kill,
     CutPower,
 }
@@ -29,37 +29,37 @@ fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
 /// Acts on a copy of the disk, once for each call that this makes and each way in which that call can go wrong. What
 /// was refused can be done again, at once or after a restart, and is done for good then. `check` is told whether the
 /// journal has answered that it is done.
-fn at_every_call(
+fn fail_each_disk_call(
     disk: &MemoryDisk,
-    act: impl Fn(&Journal) -> Result<(), JournalFault>,
+    operation: impl Fn(&Journal) -> Result<(), JournalError>,
     check: impl Fn(&MemoryDisk, &Journal, bool),
 ) {
-    let sound = copy_of(disk);
-    let journal = open(&sound);
-    let before = sound.calls();
-    act(&journal).unwrap();
-    for after in 0..sound.calls() - before {
+    let healthy_disk = copy_of(disk);
+    let journal = open(&healthy_disk);
+    let before = healthy_disk.calls();
+    operation(&journal).unwrap();
+    for after in 0..healthy_disk.calls() - before {
         for (effect, next) in [
-            (Effect::Halt, Next::Kill),
-            (Effect::Halt, Next::CutPower),
-            (Effect::Fail, Next::GoOn),
-            (Effect::Tear(after), Next::CutPower),
+            (Effect::Halt, AfterFault::Kill),
+            (Effect::Halt, AfterFault::CutPower),
+            (Effect::Fail, AfterFault::Continue),
+            (Effect::Tear(after), AfterFault::CutPower),
         ] {
             println!("call {after}: {effect:?}, then {next:?}");
             let disk = copy_of(disk);
             let mut journal = open(&disk);
-            disk.fail(DiskFault { call: None, after, effect });
-            let done = act(&journal).is_ok();
+            disk.fail(InjectedFault { call: None, after, effect });
+            let succeeded = operation(&journal).is_ok();
             match next {
-                Next::GoOn => {}
-                Next::Kill => disk.kill(),
-                Next::CutPower => disk.crash(after),
+                AfterFault::Continue => {}
+                AfterFault::Kill => disk.kill(),
+                AfterFault::CutPower => disk.crash(after),
             }
-            if next != Next::GoOn {
+            if next != AfterFault::Continue {
                 journal = open(&disk);
             }
-            check(&disk, &journal, done);
-            act(&journal).unwrap();
+            check(&disk, &journal, succeeded);
+            operation(&journal).unwrap();
             disk.crash(after + 1);
             check(&disk, &open(&disk), true);
         }
@@ -87,48 +87,48 @@ fn sealing_loses_nothing() {
     let seal = |journal: &Journal, (chunk, ids): &(Chunk, Vec<AccountId>)| journal.seal(chunk, ids);
     seal(&open(&disk), &chunks[0]).unwrap();
     let hash = SegmentHash::of(&encode(&chunks[1].0, &chunks[1].1));
-    let act = |journal: &Journal| seal(journal, &chunks[1]).map(|sealed| assert_eq!(sealed, hash));
-    at_every_call(&disk, act, |_, journal, done| {
-        check_after_crash(journal, &chunks, if done { 2 } else { 1 });
+    let operation = |journal: &Journal| seal(journal, &chunks[1]).map(|sealed| assert_eq!(sealed, hash));
+    fail_each_disk_call(&disk, operation, |_, journal, succeeded| {
+        check_after_crash(journal, &chunks, if succeeded { 2 } else { 1 });
     });
 }
 
 #[test]
 fn moving_to_the_archive_loses_nothing() {
-    let world = world(2, 20, Ids::Rising);
-    let archive = |journal: &Journal| journal.archive_segment(0, Stamp::MAX).map(drop);
-    at_every_call(&world.disk, archive, |disk, journal, done| {
+    let world = fixture(2, 20, Ids::Sequential);
+    let archive = |journal: &Journal| journal.archive_segment(0, Timestamp::MAX).map(drop);
+    fail_each_disk_call(&world.disk, archive, |disk, journal, succeeded| {
         check_after_crash(journal, &world.chunks, 2);
-        if done {
+        if succeeded {
             // A power cut may bring back what was removed; then it is moved again.
-            journal.archive_segment(0, Stamp::MAX).unwrap();
-            assert_eq!(journal.archive_segment(0, Stamp::MAX).unwrap(), Archived::Already);
-            let names = |place: &Path| disk.list(place).unwrap();
-            assert_eq!(names(&Path::new(DIRECTORY).join("archive")), [name_of(journal, 0)]);
-            assert!(!names(Path::new(DIRECTORY)).contains(&name_of(journal, 0)));
+            journal.archive_segment(0, Timestamp::MAX).unwrap();
+            assert_eq!(journal.archive_segment(0, Timestamp::MAX).unwrap(), ArchiveOutcome::AlreadyArchived);
+            let names = |directory: &Path| disk.list(directory).unwrap();
+            assert_eq!(names(&Path::new(DIRECTORY).join("archive")), [segment_file_name(journal, 0)]);
+            assert!(!names(Path::new(DIRECTORY)).contains(&segment_file_name(journal, 0)));
         }
     });
 }
 
 #[test]
-fn merging_changes_no_answer_whatever_goes_wrong() {
+fn merging_under_disk_faults_changes_no_result() {
     let disk = MemoryDisk::new();
     let journal = open(&disk);
-    let mut asked = Vec::new();
+    let mut ids_to_find = Vec::new();
     for (chunk, ids) in sparse_chunks(9) {
         journal.seal(&chunk, &ids).unwrap();
-        asked.extend(chunk.records.iter().map(|record| record.id).filter(|id| !id.is_zero()));
+        ids_to_find.extend(chunk.records.iter().map(|record| record.id).filter(|id| !id.is_zero()));
     }
-    let answer = journal.find_transfers(&asked).unwrap();
-    assert_eq!(answer.len(), asked.len());
+    let expected = journal.find_transfers(&ids_to_find).unwrap();
+    assert_eq!(expected.len(), ids_to_find.len());
     let merge = |journal: &Journal| {
         while journal.merge_once(u32::MAX)? {}
         Ok(())
     };
-    at_every_call(&disk, merge, |disk, journal, done| {
-        assert_eq!(journal.find_transfers(&asked).unwrap(), answer);
-        if done {
-            assert_eq!(runs_on(disk), ["00000000-00000007.run", "00000008-00000008.run"]);
+    fail_each_disk_call(&disk, merge, |disk, journal, succeeded| {
+        assert_eq!(journal.find_transfers(&ids_to_find).unwrap(), expected);
+        if succeeded {
+            assert_eq!(run_files(disk), ["00000000-00000007.run", "00000008-00000008.run"]);
         }
     });
 }

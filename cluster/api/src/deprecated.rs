@@ -1,0 +1,31 @@
+//! What earlier releases called by other names, for programs that were written for them. Each stands where it stood.
+
+#![allow(deprecated, reason = "they are declared here")]
+
+use crate::client::ClientFuture;
+use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, report, cluster_status, problems};
+use std::time::Duration;
+
+/// The name of [`BATCHING_DELAY_PATIENCE`] in release 0.1.0.
+#[deprecated(note = "it is called `BATCHING_DELAY_PATIENCE`")]
+pub const COMPANY_PATIENCE: Duration = BATCHING_DELAY_TIMEOUT;
+
+/// The name of [`BatchingDelay`] in release 0.1.0.
+#[deprecated(note = "it is called `BatchingDelay`")]
+pub type Company = BatchingDelay;
+
+/// The name of [`ClientFuture`] in release 0.2.0.
+#[deprecated(note = "it is called `ClientFuture`")]
+pub type Asked<'a, T> = ClientFuture<'a, T>;
+
+/// The name of [`StatusAnswer`](standing::StatusAnswer) in release 0.2.0.
+#[deprecated(note = "it is called `StatusAnswer`")]
+pub type Answer = cluster_status::NodeStatusResponse;
+
+/// The name of [`ClusterReport`](report::ClusterReport) in release 0.2.0.
+#[deprecated(note = "it is called `ClusterReport`")]
+pub type Told = report::ClusterReport;
+
+/// The name of [`Problem`](troubles::Problem) in release 0.2.0.
+#[deprecated(note = "it is called `Problem`")]
+pub type Trouble = problems::Problem;

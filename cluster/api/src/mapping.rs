@@ -1,0 +1,160 @@
+//! Released messages and the values that they stand for: each is declared once, by its fields, and made and read by that.
+//!
+//! Nothing is judged here. Only what does not fit a value's field at all is refused, by the field's name.
+
+use crate::wire;
+use fen_book::loan::money::Money;
+use fen_book::{
+    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, TimeoutSeconds,
+    TransferFlags, TransferId,
+};
+use fen_ledger::Total;
+use std::sync::Arc;
+
+/// Both halves as one.
+pub fn wide(value: Option<wire::Uint128>) -> u128 {
+    let value = value.unwrap_or_default();
+    u128::from(value.high) << 64 | u128::from(value.low)
+}
+
+/// One in two halves; absent where it is zero.
+pub fn halves(value: u128) -> Option<wire::Uint128> {
+    let bytes = value.to_le_bytes();
+    let (low, high) = bytes.split_at(8);
+    let half = |half: &[u8]| u64::from_le_bytes(half.try_into().expect("half of 16 bytes is 8"));
+    (value != 0).then(|| wire::Uint128 { high: half(high), low: half(low) })
+}
+
+/// A value as a field of a message.
+pub(crate) trait MessageField<M>: Sized {
+    fn to_wire(&self) -> M;
+
+    fn from_wire(wire_value: &M) -> Result<Self, String>;
+}
+
+macro_rules! fields {
+    ($($value:ty as $message:ty: |$one:ident| $tell:expr, |$told:ident| $read:expr;)*) => {$(
+        impl MessageField<$message> for $value {
+            fn to_wire(&self) -> $message {
+                let $one = self;
+                $tell
+            }
+
+            fn from_wire($told: &$message) -> Result<Self, String> {
+                $read
+            }
+        }
+    )*};
+}
+
+fn narrow_to_u16(value: u32) -> Result<u16, String> {
+    u16::try_from(value).map_err(|_| format!("is {value}; the largest is 65535"))
+}
+
+fields! {
+    u8 as u8: |value| *value, |wire_value| Ok(*wire_value);
+    u32 as u32: |value| *value, |wire_value| Ok(*wire_value);
+    u64 as u64: |value| *value, |wire_value| Ok(*wire_value);
+    bool as bool: |value| *value, |wire_value| Ok(*wire_value);
+    u16 as u32: |value| u32::from(*value), |wire_value| narrow_to_u16(*wire_value);
+    u128 as Option<wire::Uint128>: |value| halves(*value), |wire_value| Ok(wide(*wire_value));
+    AccountId as Option<wire::Uint128>: |id| halves(id.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
+    TransferId as Option<wire::Uint128>: |id| halves(id.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
+    Amount as Option<wire::Uint128>: |amount| halves(amount.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
+    AccountId as wire::Uint128: |id| halves(id.get()).unwrap_or_default(), |wire_value| Ok(Self::new(wide(Some(*wire_value))));
+    Amount as wire::Uint128: |amount| halves(amount.get()).unwrap_or_default(), |wire_value| Ok(Self::new(wide(Some(*wire_value))));
+    Timestamp as u64: |timestamp| timestamp.get(), |wire_value| Ok(Self::new(*wire_value));
+    RecordNumber as u64: |number| number.get(), |wire_value| Ok(Self::new(*wire_value));
+    BusinessDate as i32: |date| date.get(), |wire_value| Ok(Self::new(*wire_value));
+    TimeoutSeconds as u32: |seconds| seconds.get(), |wire_value| Ok(Self::new(*wire_value));
+    LedgerCode as u32: |ledger| ledger.get(), |wire_value| Ok(Self::new(*wire_value));
+    Code as u32: |code| u32::from(code.get()), |wire_value| narrow_to_u16(*wire_value).map(Self::new);
+    AccountFlags as u32: |flags| u32::from(flags.bits()), |wire_value| narrow_to_u16(*wire_value).map(Self::from_bits);
+    TransferFlags as u32: |flags| u32::from(flags.bits()), |wire_value| narrow_to_u16(*wire_value).map(Self::from_bits);
+    String as String: |text| text.clone(), |wire_value| Ok(wire_value.clone());
+    Arc<str> as String: |text| text.to_string(), |wire_value| Ok(Self::from(wire_value.as_str()));
+    [u8; 32] as Vec<u8>: |hash| hash.to_vec(), |wire_value| wire_value[..].try_into().map_err(|_| "is no hash".to_owned());
+    Total as String: |total| total.to_string(), |wire_value| wire_value.parse().map_err(str::to_owned);
+    Money as String: |money| money.get().to_string(), |wire_value| match wire_value.as_str() {
+        "" => Ok(Self::ZERO),
+        digits => digits.parse().map(Self::new).map_err(|_| "is no amount".to_owned()),
+    };
+}
+
+impl<T: MessageField<M>, M> MessageField<Option<M>> for Option<T> {
+    fn to_wire(&self) -> Option<M> {
+        self.as_ref().map(T::to_wire)
+    }
+
+    fn from_wire(wire_value: &Option<M>) -> Result<Self, String> {
+        wire_value.as_ref().map(T::from_wire).transpose()
+    }
+}
+
+impl<T: MessageField<M>, M> MessageField<Vec<M>> for Vec<T> {
+    fn to_wire(&self) -> Vec<M> {
+        self.iter().map(T::to_wire).collect()
+    }
+
+    fn from_wire(wire_value: &Vec<M>) -> Result<Self, String> {
+        wire_value.iter().map(T::from_wire).collect()
+    }
+}
+
+/// A field of a message, read; a mistake bears its name.
+pub(crate) fn field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result<T, String> {
+    T::from_wire(wire_value).map_err(|reason| format!("{name} {reason}"))
+}
+
+/// Declares values with their messages: the fields that both have under one name, then those that the message calls otherwise. What only the value
+/// has follows `..`, what only the message has behind a comma. Names before it are functions that read and make the message.
+macro_rules! message_mappings {
+    ($($(
+        $(#[doc = $to:literal])+ $vis:vis $read:ident, $(#[doc = $from:literal])+ $tell:ident:
+    )? $value:ident as $message:ident { $($field:ident),+ $(,)? } $(and { $($own:ident: $told:ident),+ })? $(.. $rest:expr)? $(, .. $more:expr)?;)*) => {$(
+        impl $crate::message_mappings::MessageField<$crate::wire::$message> for $value {
+            fn to_wire(&self) -> $crate::wire::$message {
+                $crate::wire::$message {
+                    $($field: $crate::message_mappings::MessageField::to_wire(&self.$field),)+
+                    $($($told: $crate::message_mappings::MessageField::to_wire(&self.$own),)+)?
+                    $(..$more)?
+                }
+            }
+
+            fn from_wire(message: &$crate::wire::$message) -> Result<Self, String> {
+                Ok(Self {
+                    $($field: $crate::message_mappings::field(stringify!($field), &message.$field)?,)+
+                    $($($own: $crate::message_mappings::field(stringify!($told), &message.$told)?,)+)?
+                    $(..$rest)?
+                })
+            }
+        }
+
+        /// What is not there is as good as an empty one.
+        impl $crate::message_mappings::MessageField<Option<$crate::wire::$message>> for $value {
+            fn to_wire(&self) -> Option<$crate::wire::$message> {
+                Some($crate::message_mappings::MessageField::to_wire(self))
+            }
+
+            fn from_wire(message: &Option<$crate::wire::$message>) -> Result<Self, String> {
+                match message {
+                    Some(message) => $crate::message_mappings::MessageField::from_wire(message),
+                    None => $crate::message_mappings::MessageField::from_wire(&$crate::wire::$message::default()),
+                }
+            }
+        }
+
+        $(
+            $(#[doc = $to])+
+            $vis fn $read(message: &$crate::wire::$message) -> Result<$value, String> {
+                $crate::message_mappings::MessageField::from_wire(message)
+            }
+
+            $(#[doc = $from])+
+            $vis fn $tell(value: &$value) -> $crate::wire::$message {
+                $crate::message_mappings::MessageField::to_wire(value)
+            }
+        )?
+    )*};
+}
+pub(crate) use message_mappings;

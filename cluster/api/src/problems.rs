@@ -1,0 +1,468 @@
+//! What somebody has to look at in a cluster, the worst first, each with what to do about it.
+//!
+//! The first question is whether customers can pay: whether each shard can commit now. All else is what may keep it from that soon.
+
+#[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
+pub use crate::deprecated::Trouble;
+
+pub use crate::cluster_status::name;
+
+use crate::cluster_status::ClusterStatus;
+use crate::wire;
+use fen_terms::shown::{count, plural};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A member that lacks more entries than this is behind; fewer are on their way.
+const LAG_ENTRIES_MAX: u64 = 1_000;
+/// Clocks that the network sets differ by some milliseconds.
+const CLOCK_SKEW_MS_MAX: i64 = 250;
+/// Of a disk that has less than this part free, and less than so much, somebody should know.
+const DISK_FREE_DIVISOR: u64 = 10;
+const DISK_FREE_BYTES: u64 = 5 << 30;
+/// Stamps rise faster than the clock for a moment where much is posted at once.
+const TIME_AHEAD_MS: u64 = 1_000;
+/// A file is written every few seconds, or so often as the configuration says.
+const ARCHIVE_BEHIND_MS: u64 = 120_000;
+/// A standby is a few seconds behind.
+const STANDBY_BEHIND_MS: u64 = 60_000;
+/// A certificate that ends sooner is to be renewed.
+const CERTIFICATE_DAYS: i32 = 21;
+
+/// One thing to look at.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Problem {
+    /// What is the case.
+    pub what: String,
+    /// What to do.
+    pub help: &'static str,
+}
+
+impl Problem {
+    fn new(description: String, remedy: &'static str) -> Self {
+        Self { what: description, help: remedy }
+    }
+}
+
+impl ClusterStatus {
+    /// What is to be looked at, the worst first.
+    pub fn troubles(&self) -> Vec<Problem> {
+        collect_problems(self)
+    }
+
+    /// Whether the cluster is founded and there is nothing to look at.
+    pub fn is_well(&self) -> bool {
+        self.troubles().is_empty() && !self.reply.nodes.is_empty()
+    }
+}
+
+fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
+    let mut problems: Vec<Problem> = status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
+    problems.extend(blocking_split(status));
+    if status.has_left {
+        problems.push(Problem::new(
+            format!("node {} has left the cluster: what it says of the others is old", status.reply.node),
+            "stop it (systemctl stop fen), and ask another node",
+        ));
+    }
+    let rejected = rejected_nodes(status);
+    // Its peers' reason says why it does not answer, and that starting it does not help.
+    let is_rejected = |node: &u64| rejected.iter().any(|reason| reason.starts_with(&format!("node {node} ")));
+    let rejection_problems = rejected.iter().map(|reason| {
+        Problem::new(
+            (*reason).clone(),
+            "the reason says what to do; until then its peers do not talk with it",
+        )
+    });
+    problems.extend(rejection_problems);
+    let unresponsive = status.silent.iter().filter(|(node, _)| !is_rejected(node)).map(|(node, error)| {
+        Problem::new(
+            format!("node {node} does not answer: {error}"),
+            "start it (systemctl start fen); if its addresses have changed: fen cluster move-node; if its disk is lost: fen cluster replace-node",
+        )
+    });
+    problems.extend(unresponsive);
+    problems.extend(unreachable_replicas(status));
+    problems.extend(time_ahead(status));
+    problems.extend(status.groups.iter().filter_map(|group| partition_problem(status, group)));
+    for group in &status.groups {
+        problems.extend(replica_problems(status, group));
+    }
+    for health in &status.healths {
+        host_problems(health, &mut problems);
+    }
+    archive_problems(status, &mut problems);
+    problems.extend(site_problem(status));
+    problems.extend(stalled_standbys(status));
+    problems
+}
+
+/// A shard split in the phase in which the customers that move cannot pay.
+fn blocking_split(status: &ClusterStatus) -> Option<Problem> {
+    let split = status.reply.split.as_ref().filter(|split| split.blocks_customers)?;
+    Some(Problem::new(
+        format!(
+            "customers that move from {} to {} cannot pay until the split completes",
+            name(split.parent),
+            name(split.shard)
+        ),
+        "this normally takes seconds; if a node of the new shard is down, start it or run fen cluster replace-node",
+    ))
+}
+
+/// This site's standbys that report an error.
+fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Problem> {
+    status.reply.standbys.iter().filter(|standby| !standby.fault.is_empty()).map(|standby| {
+        Problem::new(
+            format!("standby {} cannot follow this site: {}", standby.site, standby.fault),
+            "a failover would lose data: ops/runbooks/FenStandbyBehind.md",
+        )
+    })
+}
+
+/// A standby that does not follow, and a site whose place was taken.
+fn site_problem(status: &ClusterStatus) -> Option<Problem> {
+    if let Some(fence) = &status.reply.fence {
+        let successor = if fence.site.is_empty() { "another site" } else { &fence.site };
+        return Some(Problem::new(
+            format!("this site is shut out: {successor} takes its place"),
+            "its customers are served there; the way home is in ops/runbooks/SecondSite.md",
+        ));
+    }
+    let standby = status.reply.standby.as_ref()?;
+    let seconds = count(standby.behind_ms / 1_000);
+    let description = if !standby.fault.is_empty() {
+        format!("standby {} cannot follow, and is {seconds} s behind: {}", standby.site, standby.fault)
+    } else if standby.behind_ms > STANDBY_BEHIND_MS {
+        format!("standby {} is {seconds} s behind: so much would be lost with the other site", standby.site)
+    } else {
+        return None;
+    };
+    Some(Problem::new(
+        description,
+        "see that the other site archives its logs, and that they come here: ops/runbooks/FenStandbyBehind.md",
+    ))
+}
+
+/// Why nodes are refused: what each peer says of the same, in its own words, is told once, by who says most.
+fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
+    let mut reasons: BTreeMap<&str, &String> = BTreeMap::new();
+    for reason in status.healths.iter().flat_map(|health| &health.refused) {
+        let subject = reason.split(':').next().unwrap_or(reason);
+        let existing = reasons.entry(subject).or_insert(reason);
+        if reason.len() > existing.len() {
+            *existing = reason;
+        }
+    }
+    reasons.into_values().collect()
+}
+
+/// Nodes that answer clients, and not the leaders of their groups.
+fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
+    let lost = status.lost_nodes();
+    let unresponsive = status
+        .groups
+        .iter()
+        .flat_map(|group| group.lags.iter().filter(|lag| lag.is_silent).map(|lag| (lag.node, group.leader)));
+    let unresponsive: BTreeSet<(u64, u64)> = unresponsive.filter(|(node, _)| !lost.contains(node)).collect();
+    let problem = |(node, leader): (u64, u64)| {
+        Problem::new(
+            format!("node {node} runs, but does not answer node {leader}: it gets no entries from there"),
+            "see to the network and the firewall between the two, at its address for peers",
+        )
+    };
+    unresponsive.into_iter().map(problem).collect()
+}
+
+/// Shards whose stamps are ahead of the time of day, as every member finds that says so.
+fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
+    let mut smallest: BTreeMap<u32, u64> = BTreeMap::new();
+    for group in status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
+    {
+        let existing = smallest.entry(group.group).or_insert(u64::MAX);
+        *existing = group.time_ahead_ms.min(*existing);
+    }
+    let ahead = smallest.into_iter().filter(|(_, ms)| *ms > TIME_AHEAD_MS);
+    let problem = |(group, ms): (u32, u64)| {
+        Problem::new(
+            format!("{}: its payments are stamped {} s ahead of the clock", name(group), count(ms / 1_000)),
+            "a leader's clock was wrong; see that all are right now (chronyc tracking). The stamps go half as fast until they are met",
+        )
+    };
+    ahead.map(problem).collect()
+}
+
+/// Whether a group can commit: where any node finds that it does, it does.
+fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
+    let probes = status.healths.iter().flat_map(|health| &health.groups);
+    let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
+    let name = name(group.group);
+    let impact = if group.group == 0 {
+        "nothing about the cluster can be changed"
+    } else {
+        "its customers cannot pay"
+    };
+    let remedy = "start the nodes that do not answer, make room where a disk is full; most of its voters have to run and reach each other";
+    let reason = match probes.first() {
+        Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
+        Some(first) => first.fault.clone(),
+        // Nodes of an earlier release do not try.
+        None if group.leader == 0 => "nobody leads it".to_owned(),
+        None => return None,
+    };
+    Some(Problem::new(format!("{name} cannot commit, {impact}: {reason}"), remedy))
+}
+
+/// Nodes that do not reach a group which others reach: their clients cannot pay there.
+fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
+    let probe = |health: &wire::HealthReply| {
+        let probe = health.groups.iter().find(|probe| probe.group == group.group)?;
+        Some((health.node, probe.fault.clone()))
+    };
+    let (failed, committed): (Vec<_>, Vec<_>) =
+        status.healths.iter().filter_map(probe).partition(|(_, error)| !error.is_empty());
+    let (_, reason) = failed.first().filter(|_| !committed.is_empty())?;
+    let nodes: Vec<String> = failed.iter().map(|(node, _)| node.to_string()).collect();
+    let (nodes, name) = (nodes.join(", "), name(group.group));
+    Some(Problem::new(
+        format!("{name} commits, but not what is asked of node {nodes}: {reason}"),
+        "see to the network between it and the leader; until then another member may lead: fen cluster transfer-leader",
+    ))
+}
+
+/// Log archives that have stopped, of which some member knows the most.
+fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
+    let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
+    for archive in status.healths.iter().flat_map(|health| &health.archives) {
+        let existing = all.entry(archive.group).or_insert(archive);
+        if (!archive.is_diverged, archive.behind_ms) < (!existing.is_diverged, existing.behind_ms) {
+            *existing = archive;
+        }
+    }
+    for archive in
+        all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_BEHIND_MS)
+    {
+        if archive.is_diverged {
+            problems.push(Problem::new(
+                format!("{}: its log is not archived: {}", name(archive.group), archive.fault),
+                "acknowledged payments may be missing from this cluster: ops/runbooks/FenArchiveBehind.md",
+            ));
+            continue;
+        }
+        let cause = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
+        problems.push(Problem::new(
+            format!("{}: its log archive is {} s behind{cause}", name(archive.group), archive.behind_ms / 1_000),
+            "payments go on; see whether the folder of [archive] is there and has room: ops/runbooks/FenArchiveBehind.md",
+        ));
+    }
+}
+
+/// Members that are lost or behind.
+fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Problem> {
+    let name = name(group.group);
+    let (lost, voters) = (status.lost_voters(group), group.voters.len());
+    let mut problems = Vec::new();
+    // Of one that has stopped, this is no news; nor of one that was never meant to outlive a node.
+    if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.commits(group) {
+        let remedy = if lost > 0 {
+            "bring the lost nodes back before anything else is stopped"
+        } else {
+            "add a node, so that one can be lost: fen cluster add-node"
+        };
+        problems.push(Problem::new(format!("{name}: with one more node lost it stops"), remedy));
+    }
+    // What one lacks that has not answered a new leader yet is not known.
+    for lag in group.lags.iter().filter(|lag| lag.entries > LAG_ENTRIES_MAX && !lag.is_unheard) {
+        problems.push(Problem::new(
+            format!("{name}: node {} lacks {} entries", lag.node, count(lag.entries)),
+            "wait if the number falls; else see whether the node runs, and how fast its disk and network are",
+        ));
+    }
+    problems
+}
+
+/// What a node's machine may soon keep it from.
+fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
+    let node = health.node;
+    let free = health.disk_free_bytes;
+    if health.disk_bytes > 0 && free < DISK_FREE_BYTES && free < health.disk_bytes / DISK_FREE_DIVISOR {
+        problems.push(Problem::new(
+            format!(
+                "node {node}: {} MiB of its disk are free, {} %",
+                count(free >> 20),
+                free.saturating_mul(100) / health.disk_bytes
+            ),
+            "make room before it is full: then the node takes no writes (fen archive moves old history away)",
+        ));
+    }
+    if health.clock_ahead_ms.abs() > CLOCK_SKEW_MS_MAX {
+        let (ms, direction) = (
+            health.clock_ahead_ms.unsigned_abs(),
+            if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
+        );
+        problems.push(Problem::new(
+            format!("node {node}: its clock is {}.{:03} s {direction} most others'", ms / 1_000, ms % 1_000),
+            "set it right (chronyc tracking, timedatectl); until then the node leads nothing if it is far off",
+        ));
+    }
+    if let Some(days) = health.certificate_days.filter(|days| *days < CERTIFICATE_DAYS) {
+        let expiry = if days < 0 {
+            "has expired".to_owned()
+        } else {
+            format!("ends in {days} {}", plural(u64::from(days.unsigned_abs()), "day", "days"))
+        };
+        problems.push(Problem::new(
+            format!("node {node}: its certificate {expiry}"),
+            "fen cluster issue writes a new one; put it in place of the old: the node reads it by itself",
+        ));
+    }
+    let rejected = |reason: &String| {
+        Problem::new(
+            format!("node {node}: {reason}"),
+            "the reason says what to do; until then the node takes no part",
+        )
+    };
+    problems.extend(health.refusals.iter().map(rejected));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster_status::has_stopped;
+
+    fn group(number: u32, leader: u64) -> wire::GroupStatus {
+        wire::GroupStatus { group: number, leader, voters: vec![1, 2, 3], ..wire::GroupStatus::default() }
+    }
+
+    fn health(node: u64, error: &str) -> wire::HealthReply {
+        let groups = vec![wire::GroupHealth { group: 1, fault: error.to_owned(), time_ahead_ms: 0 }];
+        wire::HealthReply { node, groups, ..wire::HealthReply::default() }
+    }
+
+    fn descriptions(
+        groups: &[wire::GroupStatus],
+        unresponsive: &[(u64, String)],
+        healths: &[wire::HealthReply],
+    ) -> Vec<String> {
+        let status = ClusterStatus {
+            groups: groups.to_vec(),
+            silent: unresponsive.to_vec(),
+            healths: healths.to_vec(),
+            ..ClusterStatus::default()
+        };
+        status.troubles().into_iter().map(|problem| problem.what).collect()
+    }
+
+    #[test]
+    fn shard_is_available_if_any_node_can_commit() {
+        let groups = [group(1, 2)];
+        assert!(descriptions(&groups, &[], &[health(1, ""), health(2, "")]).is_empty());
+        let found = descriptions(&groups, &[], &[health(1, "late"), health(2, "")]);
+        assert_eq!(found, ["shard 1 commits, but not what is asked of node 1: late"]);
+        let found = descriptions(&groups, &[], &[health(1, "no room"), health(2, "no room")]);
+        assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
+        assert!(descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"), "told by an earlier release");
+    }
+
+    #[test]
+    fn quorum_at_risk_is_reported_for_every_voter_count() {
+        let at_risk = |voters: u64, unresponsive: u64| {
+            let group = wire::GroupStatus { voters: (1..=voters).collect(), ..group(1, voters) };
+            let unresponsive: Vec<(u64, String)> = (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
+            descriptions(&[group], &unresponsive, &[health(voters, "")])
+                .iter()
+                .any(|description| description.contains("one more node lost"))
+        };
+        // A majority of 2 is 2, of 3 is 2, of 4 is 3, of 5 is 3.
+        let found: Vec<(u64, u64)> = (1..=5)
+            .flat_map(|voters| (0..=2).map(move |unresponsive| (voters, unresponsive)))
+            .filter(|(v, s)| s < v && at_risk(*v, *s))
+            .collect();
+        assert_eq!(found, [(2, 0), (2, 1), (3, 1), (3, 2), (4, 1), (4, 2), (5, 2)]);
+    }
+
+    #[test]
+    fn rejected_node_is_not_reported_as_needing_a_restart() {
+        let reason = "node 3 runs on an older copy of its disk: fen cluster replace-node --lost 3";
+        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
+        let brief_reason = "node 3 runs on an older copy of its disk: so it says".to_owned();
+        let brief = wire::HealthReply { refused: vec![brief_reason], ..health(2, "") };
+        let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[brief, detailed]);
+        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"]);
+        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
+        let found = descriptions(&[group(1, 1)], &[], &[detailed]);
+        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"], "it runs, and is no voter");
+    }
+
+    #[test]
+    fn node_unreachable_from_leader_counts_as_lost() {
+        let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
+        let groups = [wire::GroupStatus { lags, ..group(1, 1) }];
+        let at_risk = "shard 1: with one more node lost it stops";
+        let found = descriptions(&groups, &[], &[health(1, ""), health(3, "")]);
+        assert_eq!(found, ["node 3 runs, but does not answer node 1: it gets no entries from there", at_risk]);
+        let found = descriptions(&groups, &[(3, "nothing".to_owned())], &[health(1, "")]);
+        assert_eq!(found, ["node 3 does not answer: nothing", at_risk]);
+    }
+
+    #[test]
+    fn stopped_replica_counts_as_lost_only_for_its_group() {
+        let stopped =
+            wire::HealthReply { refusals: vec![format!("{}: why", has_stopped(1))], ..health(3, "") };
+        let found = descriptions(&[group(1, 1), group(10, 1)], &[], &[health(1, ""), stopped]);
+        assert_eq!(
+            found,
+            ["shard 1: with one more node lost it stops", "node 3: shard 1 has stopped there: why"]
+        );
+    }
+
+    #[test]
+    fn timestamps_ahead_of_the_clock_are_reported() {
+        let ahead = |node, time_ahead_ms| {
+            let groups = vec![wire::GroupHealth { group: 1, fault: String::new(), time_ahead_ms }];
+            wire::HealthReply { node, groups, ..wire::HealthReply::default() }
+        };
+        assert!(
+            descriptions(&[group(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)]).is_empty(),
+            "the second one's clock is behind"
+        );
+        let found = descriptions(&[group(1, 1)], &[], &[ahead(1, 3_600_000), ahead(2, 3_601_000)]);
+        assert_eq!(found, ["shard 1: its payments are stamped 3,600 s ahead of the clock"]);
+    }
+
+    #[test]
+    fn archive_lag_is_reported_only_if_all_replicas_agree() {
+        let archived = |node, behind_ms, error: &str| {
+            let archive =
+                wire::ArchiveHealth { group: 1, behind_ms, fault: error.to_owned(), is_diverged: false };
+            wire::HealthReply { archives: vec![archive], ..health(node, "") }
+        };
+        let groups = [group(1, 1)];
+        assert!(descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")]).is_empty());
+        let found = descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
+        assert_eq!(found, ["shard 1: its log archive is 500 s behind: no mount"]);
+    }
+
+    #[test]
+    fn impending_failures_are_reported_early() {
+        let degraded = wire::HealthReply {
+            disk_free_bytes: 3 << 30,
+            disk_bytes: 100 << 30,
+            clock_ahead_ms: -3_600_000,
+            certificate_days: Some(2),
+            refusals: vec!["node 1 refuses it: another data folder".to_owned()],
+            ..health(2, "")
+        };
+        let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[health(1, ""), degraded]);
+        assert_eq!(
+            found,
+            [
+                "node 3 does not answer: nothing",
+                "shard 1: with one more node lost it stops",
+                "node 2: 3,072 MiB of its disk are free, 3 %",
+                "node 2: its clock is 3600.000 s behind most others'",
+                "node 2: its certificate ends in 2 days",
+                "node 2: node 1 refuses it: another data folder",
+            ]
+        );
+    }
+}

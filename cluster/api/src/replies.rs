@@ -1,0 +1,272 @@
+//! The book's replies as bytes, and back: what a shard answers to a command of its log.
+//!
+//! Accounts and transfers answer in packed results of 16 bytes; everything else in the protocol's own messages,
+//! which the gateway hands on as they are.
+
+use crate::mapping::MessageField as _;
+use crate::records::{self, PackedResult, RESULT_BYTES};
+use crate::wire;
+use bytes::{BufMut as _, Bytes, BytesMut};
+use fen_book::agreement::status::AgreementStatus;
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::day_end::DayEndReply;
+use fen_book::loan::product_status::ProductStatus;
+use fen_book::loan::status::LoanStatus;
+use fen_book::{
+    Balances, BusinessDate, ChainOutcome, CreateAccountStatus, CreateTransferStatus, OpeningStatus, Outcome,
+    Receipt, Reply, SetLimitStatus, Timestamp,
+};
+use prost::Message;
+
+/// What stands before each of the results in a list of them: field 1, of a length that follows.
+const RESULTS_TAG: u8 = 1 << 3 | 2;
+/// What a result mostly takes, its tag and length counted in.
+const WIRE_RESULT_BYTES: usize = 24;
+
+/// A reply's bytes.
+pub fn pack(reply: &Reply) -> Bytes {
+    match reply {
+        Reply::Accounts(outcomes) => packed(outcomes, CreateAccountStatus::number),
+        Reply::Transfers(outcomes) => packed(outcomes, CreateTransferStatus::number),
+        Reply::Receipts(receipts) => {
+            encoded(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
+        }
+        Reply::Openings(outcomes) => {
+            encoded(&wire::Openings { openings: outcomes.iter().map(opening_message).collect() })
+        }
+        Reply::Limits(outcomes) => {
+            results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
+        }
+        Reply::ChainEnds(outcomes) => {
+            encoded(&wire::ChainResults { results: outcomes.iter().map(chain_message).collect() })
+        }
+        Reply::Loans(reply) => loans(reply),
+        Reply::Agreements(outcomes) => {
+            results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
+        }
+        // The registry of files is asked of an embedded ledger only: no request over the wire has this answer.
+        Reply::Batch(_) | Reply::Done => Bytes::new(),
+    }
+}
+
+fn encoded(message: &impl Message) -> Bytes {
+    Bytes::from(message.encode_to_vec())
+}
+
+fn packed<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) -> Bytes {
+    let mut packed = BytesMut::with_capacity(outcomes.len() * RESULT_BYTES);
+    for outcome in outcomes {
+        let result = PackedResult { timestamp: outcome.timestamp, status: number(outcome.status) };
+        records::pack_result(&mut packed, result);
+    }
+    packed.freeze()
+}
+
+/// Outcomes as [`wire::Results`], which a [`wire::LoanReply`] to orders is too. Each is written as it is made: a list of
+/// them first, each with a name of its own, would be most of the work.
+fn results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'static str)) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(outcomes.len() * WIRE_RESULT_BYTES);
+    let mut entry = wire::Result::default();
+    for Outcome { timestamp, status } in outcomes {
+        let (number, name) = describe_status(status);
+        (entry.timestamp, entry.status) = (timestamp.get(), u32::from(number));
+        entry.name.clear();
+        entry.name.push_str(name);
+        bytes.put_u8(RESULTS_TAG);
+        entry.encode_length_delimited(&mut bytes).expect("a buffer grows");
+    }
+    bytes.freeze()
+}
+
+fn result(timestamp: Timestamp, status: u16, name: &str) -> wire::Result {
+    wire::Result { timestamp: timestamp.get(), status: u32::from(status), name: name.to_owned() }
+}
+
+fn receipt_message(receipt: &Receipt) -> wire::Receipt {
+    let Outcome { timestamp, status } = receipt.outcome;
+    wire::Receipt {
+        timestamp: timestamp.get(),
+        status: u32::from(status.number()),
+        name: status.name().to_owned(),
+        debit: receipt.debit.as_ref().map(balances_message),
+        credit: receipt.credit.as_ref().map(balances_message),
+    }
+}
+
+/// Balances as their message.
+pub fn balances_message(balances: &Balances) -> wire::Balances {
+    balances.to_wire()
+}
+
+/// Balances from their message.
+pub fn balances(message: wire::Balances) -> Balances {
+    Balances::from_wire(&message).unwrap_or_default()
+}
+
+fn opening_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
+    let OpeningStatus { account, transfer } = outcome.status;
+    wire::Opening {
+        timestamp: outcome.timestamp.get(),
+        status: u32::from(account.number()),
+        name: account.name().to_owned(),
+        transfer_status: transfer.map(|status| u32::from(status.number())),
+        transfer_name: transfer.map_or_else(String::new, |status| status.name().to_owned()),
+    }
+}
+
+fn chain_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
+    let Outcome { timestamp, status } = chain_outcome.outcome;
+    wire::ChainResult {
+        timestamp: timestamp.get(),
+        status: u32::from(status.number()),
+        name: status.name().to_owned(),
+        members: chain_outcome.members,
+    }
+}
+
+fn loans(reply: &LoanReply) -> Bytes {
+    match reply {
+        // A product's refusals have names, no numbers.
+        LoanReply::Product(outcome) => {
+            let name = outcome.status.name();
+            let number = u16::from(name != "created");
+            encoded(&wire::LoanReply {
+                results: vec![result(outcome.timestamp, number, name)],
+                day_end: None,
+            })
+        }
+        LoanReply::Orders(outcomes) => {
+            results(outcomes, |status: &LoanStatus| (status.number(), status.name()))
+        }
+        LoanReply::DayEnd(step) => {
+            let Outcome { timestamp, status } = step.outcome;
+            let day_end = wire::DayEnd {
+                result: Some(result(timestamp, status.number(), status.name())),
+                business_date: step.business_date.get(),
+                loans: u64::from(step.loans),
+                is_done: step.is_done,
+            };
+            encoded(&wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
+        }
+    }
+}
+
+fn status<S>(number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<S> {
+    u16::try_from(number).ok().and_then(from_number)
+}
+
+fn outcome<S>(timestamp: u64, number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<Outcome<S>> {
+    Some(Outcome { timestamp: Timestamp::new(timestamp), status: status(number, from_number)? })
+}
+
+/// A receipt's message, read; `None` where this release does not know its status.
+pub fn receipt(message: &wire::Receipt) -> Option<Receipt> {
+    let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
+    Some(Receipt { outcome, debit: message.debit.map(balances), credit: message.credit.map(balances) })
+}
+
+/// An opening's message, read; `None` where this release does not know its statuses.
+pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
+    let account = status(message.status, CreateAccountStatus::from_number)?;
+    let transfer = match message.transfer_status {
+        Some(number) => Some(status(number, CreateTransferStatus::from_number)?),
+        None => None,
+    };
+    let status = OpeningStatus { account, transfer };
+    Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
+}
+
+/// A change of a limit's result, read; `None` where this release does not know its status.
+pub fn limit(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
+    outcome(message.timestamp, message.status, SetLimitStatus::from_number)
+}
+
+/// The reply to a loan command, read; `None` where it is one to something else, or has a status that this release
+/// does not know.
+pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
+    match command {
+        LoanCommand::PutProduct(_) => reply.results.first().and_then(product).map(LoanReply::Product),
+        LoanCommand::Orders(orders) if orders.len() == reply.results.len() => {
+            reply.results.iter().map(loan).collect::<Option<_>>().map(LoanReply::Orders)
+        }
+        LoanCommand::Orders(_) => None,
+        LoanCommand::DayEnd { .. } => reply.day_end.as_ref().and_then(day_end).map(LoanReply::DayEnd),
+    }
+}
+
+/// A loan event's result, read; `None` where this release does not know its status.
+fn loan(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
+    outcome(message.timestamp, message.status, LoanStatus::from_number)
+}
+
+/// A product's result, read: these statuses are sent by name.
+fn product(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
+    let status = ProductStatus::from_name(&message.name)?;
+    Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
+}
+
+/// A step of day-end, read.
+fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
+    Some(DayEndReply {
+        outcome: loan(message.result.as_ref()?)?,
+        is_done: message.is_done,
+        business_date: BusinessDate::new(message.business_date),
+        loans: u32::try_from(message.loans).unwrap_or(u32::MAX),
+    })
+}
+
+/// The result of a deposit product or order, read; `None` where this release does not know its status.
+pub fn deposit(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
+    outcome(message.timestamp, message.status, AgreementStatus::from_number)
+}
+
+/// A chain's result, read; `None` where this release does not know its status.
+pub fn chain(message: &wire::ChainResult) -> Option<ChainOutcome> {
+    let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
+    Some(ChainOutcome { outcome, members: message.members })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Amount;
+
+    #[test]
+    fn replies_round_trip() {
+        let outcome = |status| Outcome { timestamp: Timestamp::new(7), status };
+        let with_debits = |posted| Balances { debits_posted: Amount::new(posted), ..Balances::default() };
+        let receipts = vec![
+            Receipt {
+                outcome: outcome(CreateTransferStatus::Created),
+                debit: Some(with_debits(u128::MAX)),
+                credit: Some(with_debits(0)),
+            },
+            Receipt { outcome: outcome(CreateTransferStatus::ExceedsCredits), debit: None, credit: None },
+        ];
+        let bytes = pack(&Reply::Receipts(receipts.clone()));
+        let decoded = wire::Receipts::decode(bytes).unwrap();
+        assert_eq!(decoded.receipts.iter().map(receipt).collect::<Option<Vec<_>>>(), Some(receipts));
+
+        let rejected = OpeningStatus {
+            account: CreateAccountStatus::OpeningBalanceRefused,
+            transfer: Some(CreateTransferStatus::ExceedsCredits),
+        };
+        let openings = vec![Outcome { timestamp: Timestamp::new(9), status: rejected }];
+        let decoded = wire::Openings::decode(pack(&Reply::Openings(openings.clone()))).unwrap();
+        assert_eq!(decoded.openings.iter().map(opening).collect::<Option<Vec<_>>>(), Some(openings));
+
+        let loan_outcomes = [LoanStatus::Created, LoanStatus::ExceedsCredits];
+        let loan_outcomes = loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
+        let decoded = wire::LoanReply::decode(pack(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone())))).unwrap();
+        assert_eq!(decoded.results.iter().map(loan).collect::<Option<Vec<_>>>(), Some(loan_outcomes));
+        assert!(
+            decoded.results.iter().map(|result| &result.name).eq(["created", "exceeds_credits"]),
+            "{decoded:?}"
+        );
+
+        let chain_outcomes = vec![ChainOutcome { outcome: outcome(CreateTransferStatus::Created), members: 3 }];
+        let decoded = wire::ChainResults::decode(pack(&Reply::ChainEnds(chain_outcomes.clone()))).unwrap();
+        assert_eq!(decoded.results.iter().map(chain).collect::<Option<Vec<_>>>(), Some(chain_outcomes));
+        assert_eq!(receipt(&wire::Receipt { status: 60_000, ..wire::Receipt::default() }), None);
+    }
+}

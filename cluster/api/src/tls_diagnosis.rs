@@ -1,0 +1,103 @@
+//! Why a node and a client do not agree on their certificates. With TLS 1.3 a client hears only after the handshake what the node thinks of
+//! his, and by then the connection is closed: so a client that got no answer at all asks once more, and listens.
+
+use crate::security::ClientSecurity;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::{
+    AlertDescription as Alert, CertificateError as Wrong, ClientConfig, Error, RootCertStore,
+};
+
+/// How long the node may take to say what it thinks of the client.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How HTTP/2 begins.
+const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+/// How an alert of TLS begins.
+const ALERT: u8 = 21;
+
+/// Why a node refuses this client, or the client the node; nothing where neither does, or nobody is there.
+pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Option<String> {
+    let (connector, name) = connector(security)?;
+    let probe = async {
+        let stream = TcpStream::connect(address).await.ok()?;
+        let tls_error = match connector.connect(name, stream).await {
+            Ok(mut tls) => tls.read_u8().await.err(),
+            Err(error) => Some(error),
+        };
+        tls_error.and_then(|error| message(&error))
+    };
+    tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?
+}
+
+/// Whether a node that was called in plaintext wants certificates: then it answers in TLS, with an alert.
+pub(crate) async fn detect_tls_required(address: &str) -> Option<String> {
+    let probe = async {
+        let mut stream = TcpStream::connect(address).await.ok()?;
+        stream.write_all(PREFACE).await.ok()?;
+        stream.read_u8().await.ok()
+    };
+    let first = tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()??;
+    (first == ALERT).then(|| "the node wants certificates, and none were named".to_owned())
+}
+
+fn connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'static>)> {
+    let mut roots = RootCertStore::empty();
+    let ca_certificates = CertificateDer::pem_slice_iter(security.authority.as_bytes());
+    roots.add_parsable_certificates(ca_certificates.filter_map(Result::ok));
+    let chain =
+        CertificateDer::pem_slice_iter(security.certificate.as_bytes()).collect::<Result<_, _>>().ok()?;
+    let key = PrivateKeyDer::from_pem_slice(security.key.as_bytes()).ok()?;
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .ok()?
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, key)
+        .ok()?;
+    Some((TlsConnector::from(Arc::new(config)), ServerName::try_from(security.server_name.clone()).ok()?))
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the library adds reasons; only these are a person's to put right"
+)]
+fn message(error: &io::Error) -> Option<String> {
+    let reason = error.get_ref()?.downcast_ref::<Error>()?;
+    let message = match reason {
+        Error::InvalidMessage(_) => "the node does not speak TLS: leave the certificates out",
+        Error::InvalidCertificate(certificate_error) => match certificate_error {
+            Wrong::Expired | Wrong::ExpiredContext { .. } => {
+                "the node's certificate has expired: issue a new one"
+            }
+            Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
+                "the node's certificate is not valid yet: compare the clocks"
+            }
+            Wrong::UnknownIssuer | Wrong::BadSignature => {
+                "the node's certificate is of another authority than the one in authority.pem"
+            }
+            Wrong::NotValidForName | Wrong::NotValidForNameContext { .. } => {
+                "the node's certificate bears another name"
+            }
+            _other => return Some(format!("the node's certificate cannot be used: {reason}")),
+        },
+        Error::AlertReceived(alert) => match alert {
+            Alert::CertificateExpired => {
+                "the node says that the client's certificate has expired or is not valid yet: issue a new one, compare the clocks"
+            }
+            Alert::CertificateRevoked => "the node says that the client's certificate has been revoked",
+            Alert::UnknownCA | Alert::DecryptError => {
+                "the node says that the client's certificate is of another authority than the cluster's"
+            }
+            Alert::CertificateRequired => "the node wants a certificate, and none was shown",
+            _other => return Some(format!("the node refuses the client's certificate: {reason}")),
+        },
+        _other => return None,
+    };
+    Some(message.to_owned())
+}

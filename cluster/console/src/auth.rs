@@ -1,0 +1,414 @@
+//! Before every page: who asks, by a login of this console, by a token that the browser keeps, or by the connection.
+//!
+//! [`enter`] finds it out, and sends who is not let in to the login page; every handler then takes a [`Session`].
+//!
+//! **Forms of other sites** cannot act here: cookies are `SameSite=Strict`, a request that a browser says comes from elsewhere is
+//! refused, and a form is taken with a token only that is made of a cookie's secret and of who is logged in.
+
+use crate::cookies::{FLASH_COOKIE, cookie, append_name_suffix, name_suffix, hex, set_cookie, unhex};
+use crate::error::Error;
+use crate::host::{User, Credential};
+use crate::layout;
+use crate::logins::{Holder, Login, LoginState, Logins};
+use crate::names;
+use crate::posted::PostedForm;
+use crate::route::{get, post};
+use crate::session::{Session, Site};
+use crate::staff::reason_form;
+use crate::i18n::{MessageCatalog, fill, with_language};
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Path, Request, State};
+use axum::http::header::{self, HeaderMap, HeaderValue};
+use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+use fen_access::proposal;
+use maud::{DOCTYPE, Markup, html};
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
+use uuid::Uuid;
+
+/// What the forms' token is made of.
+const SEED_COOKIE: &str = "fen_seed";
+/// Who is logged in: `link.` and what [`Logins`] knows, or `token.` and a bearer token.
+const LOGIN_COOKIE: &str = "fen_login";
+/// The language that was chosen by hand.
+const LANGUAGE_COOKIE: &str = "fen_language";
+/// The longest token that a browser keeps: cookies have 4,096 bytes with all that belongs to them.
+const TOKEN_BYTES_MAX: usize = 3_900;
+/// Logins of one browser that are looked at.
+const LINKS_MAX: usize = 4;
+/// The longest form that is kept for who has to log in again: no payment files.
+const PRESERVED_FORM_BYTES_MAX: usize = 64 << 10;
+/// Nothing comes from elsewhere, and nothing in a page is a script.
+const CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
+                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// The logins by link that a browser shows: this address's own, then those of the same machine's other ports, as where tunnels lead to
+/// several nodes.
+fn links(headers: &HeaderMap) -> Vec<&str> {
+    let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    let others = pairs.filter(|(name, _)| name.starts_with(LOGIN_COOKIE)).map(|(_, value)| value);
+    let links = cookie(headers, LOGIN_COOKIE).into_iter().chain(others);
+    links.filter_map(|login| login.strip_prefix("link.")).take(LINKS_MAX).collect()
+}
+
+/// A token that a proxy of the bank's single sign-on sends along.
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (kind, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    kind.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// A token that the browser keeps.
+fn cookie_token(headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, LOGIN_COOKIE)?.strip_prefix("token.")
+}
+
+impl Holder {
+    fn proof(&self) -> Credential<'_> {
+        Credential::Link { principal: &self.principal, certificate: self.certificate.as_deref() }
+    }
+}
+
+impl Site {
+    /// Who asks: a token that came along, then what the browser shows, then the connection.
+    fn authenticate(&self, request: &Request) -> Result<User, String> {
+        let (headers, connection) = (request.headers(), request.extensions());
+        if let Some(token) = bearer(headers).filter(|_| self.host.accepts_tokens()) {
+            return self.host.authenticate(connection, Credential::Token(token));
+        }
+        if let Some(token) = cookie_token(headers) {
+            return self.host.authenticate(connection, Credential::Token(token));
+        }
+        for link in links(headers) {
+            if let LoginState::Active(holder) = self.logins.state_of(link) {
+                return self.host.authenticate(connection, holder.proof());
+            }
+        }
+        self.host.authenticate(connection, Credential::Connection)
+    }
+
+    /// Asks the other nodes for a login that this one does not know: it may have been started again since.
+    async fn find_login(&self, headers: &HeaderMap) {
+        let links = links(headers);
+        if links.iter().any(|link| matches!(self.logins.state_of(link), LoginState::Active(_))) {
+            return;
+        }
+        for link in links.into_iter().filter(|link| self.logins.state_of(link) == LoginState::Unknown) {
+            match self.host.find_login(Logins::hash_of(link)).await {
+                Some(login) => self.logins.apply_replicated(&login),
+                None => self.logins.mark_unknown(link),
+            }
+        }
+    }
+
+    /// Tells the other nodes; nobody waits for it.
+    fn broadcast_login(&self, login: Login) {
+        let host = self.host.clone();
+        tokio::spawn(async move { host.broadcast_login(login).await });
+    }
+}
+
+/// Whether a browser says that a page of another site asks for a change.
+fn is_cross_site(request: &Request) -> bool {
+    let from = request.headers().get("sec-fetch-site").and_then(|from| from.to_str().ok());
+    *request.method() != Method::GET && from.is_some_and(|from| !matches!(from, "same-origin" | "none"))
+}
+
+/// Before every page: which language, and who asks. After it: what a browser may do with the page.
+pub(crate) async fn auth_middleware(site: State<Site>, request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    let accepted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+    let words = MessageCatalog::negotiate(cookie(headers, LANGUAGE_COOKIE).or(accepted).unwrap_or_default());
+    with_language(words, authenticate_and_run(site, request, next)).await
+}
+
+async fn authenticate_and_run(State(site): State<Site>, mut request: Request, next: Next) -> Response {
+    let (is_secure, cookie_suffix) = (site.host.is_secure(), name_suffix(request.headers()));
+    let (seed, is_new): (Arc<str>, bool) = match cookie(request.headers(), SEED_COOKIE) {
+        Some(seed) => (Arc::from(seed), false),
+        None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
+    };
+    let flash = cookie(request.headers(), FLASH_COOKIE).and_then(unhex);
+    let path = request.uri().path().to_owned();
+    let is_login = path.starts_with("/console/login");
+    site.find_login(request.headers()).await;
+    if let Some(token) = bearer(request.headers()).or_else(|| cookie_token(request.headers())) {
+        site.host.refresh_keys(token).await;
+    }
+    let auth_result = site.authenticate(&request);
+    let mut response = match auth_result {
+        _any if is_cross_site(&request) => Error::invalid_form_token().into_response(),
+        Err(reason) if !is_login => require_login(&site, request, &Seed(seed.clone()), &reason).await,
+        Err(_) => {
+            request.extensions_mut().insert(Seed(seed.clone()));
+            next.run(request).await
+        }
+        Ok(User { principal: who, permissions: may, books, customers, cluster }) => {
+            let (host, seen) = (site.host.clone(), site.recent_customers.clone());
+            let (sums, told, done_forms) = (site.sums.clone(), site.lookups.clone(), site.done_forms.clone());
+            let session = Session {
+                principal: who,
+                books,
+                customers,
+                cluster,
+                host,
+                sums,
+                lookups: told,
+                recent_customers: seen,
+                done_forms,
+                permissions: may,
+                form_secret: seed.clone(),
+                flash: flash.clone(),
+                path,
+                messages: MessageCatalog::current(),
+            };
+            request.extensions_mut().insert(Seed(seed.clone()));
+            request.extensions_mut().insert(session.clone());
+            let response = next.run(request).await;
+            names::fill(&session, wrap_error_page(&session, response)).await
+        }
+    };
+    if is_new {
+        set_cookie(&mut response, SEED_COOKIE, &seed, is_secure);
+    }
+    let sets_new_flash = response.headers().get_all(header::SET_COOKIE).iter();
+    let sets_new_flash = sets_new_flash.filter_map(|cookie| cookie.to_str().ok()).any(|cookie| cookie.starts_with(FLASH_COOKIE));
+    if flash.is_some() && !sets_new_flash {
+        set_cookie(&mut response, FLASH_COOKIE, "", is_secure);
+    }
+    append_name_suffix(&mut response, &cookie_suffix);
+    set_security_headers(response.headers_mut());
+    response
+}
+
+/// The secret of the forms of one browser; logging in and out does not change it.
+#[derive(Clone)]
+pub(crate) struct Seed(Arc<str>);
+
+impl Seed {
+    /// For the one form that is sent before anybody is logged in.
+    fn token(&self) -> String {
+        hex(&Sha256::digest(&*self.0)[..16])
+    }
+}
+
+fn set_security_headers(headers: &mut HeaderMap) {
+    let mut set = |name, value| drop(headers.insert(name, HeaderValue::from_static(value)));
+    set(header::CONTENT_SECURITY_POLICY, CSP);
+    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    // Not `no-referrer`: browsers would then hide where a form comes from.
+    set(header::REFERRER_POLICY, "same-origin");
+    set(header::CACHE_CONTROL, "no-store");
+}
+
+/// A fault gets its page around it.
+fn wrap_error_page(session: &Session, response: Response) -> Response {
+    match response.extensions().get::<Error>() {
+        Some(error) => (response.status(), error_page(session, error)).into_response(),
+        None => response,
+    }
+}
+
+/// What went wrong, and what to do; or that it waits for a second person.
+fn error_page(session: &Session, error: &Error) -> Markup {
+    let words = session.messages();
+    if let Some(id) = proposal::proposal_id_in(error.message()) {
+        let body = html! {
+            p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
+            p.quiet { (error.message()) }
+            (reason_form(session, id))
+        };
+        return layout::page(session, words.errors.awaiting_approval_title, &body);
+    }
+    let body = html! {
+        p.message.bad role="alert" { (error.message()) }
+        p { (error.help(&words.errors)) }
+        @if !error.detail().is_empty() { p.quiet { (error.detail()) } }
+        p { a href="/console/" { (words.frame.home) } }
+    };
+    let title = if error.is_not_found() { words.errors.not_found } else { words.errors.title };
+    layout::page(session, title, &body)
+}
+
+/// Who is not let in logs in first. What they have just typed, as where a login has ended meanwhile, they can send afterwards.
+async fn require_login(site: &Site, mut request: Request, seed: &Seed, reason: &str) -> Response {
+    if *request.method() == Method::GET {
+        return Redirect::to("/console/login").into_response();
+    }
+    let action = request.uri().path().to_owned();
+    // Nobody makes a node read more who is not logged in.
+    DefaultBodyLimit::max(PRESERVED_FORM_BYTES_MAX).apply(&mut request);
+    let fields = PostedForm::fields(request).await.unwrap_or_default();
+    let page = if fields.is_empty() || action == "/console/logout" {
+        login_page(site, &seed.token(), Some(reason))
+    } else {
+        resubmit_page(&action, &fields)
+    };
+    (StatusCode::UNAUTHORIZED, page).into_response()
+}
+
+/// A form that was sent by nobody who is logged in. Its token is that of the page it stood on, so only who opened that can send it again.
+fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
+    let words = MessageCatalog::current();
+    html! {
+        (DOCTYPE)
+        html lang=(words.language) {
+            (layout::head(words.frame.logged_out))
+            body { main #main {
+                h1 { (words.frame.logged_out) }
+                p.message.careful role="alert" { (words.frame.logged_out_help) }
+                p { a href="/console/login" target="_blank" { (words.frame.log_in_again) } }
+                form method="post" action=(action) {
+                    @for (name, value) in fields { input type="hidden" name=(name) value=(value); }
+                    button { (words.frame.submit_now) }
+                }
+            } }
+        }
+    }
+}
+
+pub(crate) fn routes() -> Router<Site> {
+    Router::new()
+        .route("/console/login", get(login).merge(post(login_with_token)))
+        .route("/console/login/{secret}", get(follow_login_link))
+        .route("/console/login/in/{language}", get(choose_language))
+        .route("/console/logout", post(logout))
+}
+
+/// How one logs in here.
+fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
+    let words = MessageCatalog::current();
+    html! {
+        (DOCTYPE)
+        html lang=(words.language) {
+            (layout::head(words.frame.log_in))
+            body { main #main {
+                h1 { "Fen" }
+                @if let Some(reason) = reason { p.message.bad role="alert" { (reason) } }
+                p { (words.frame.log_in_help) }
+                ul {
+                    li { (words.frame.by_link) }
+                    li { (words.frame.by_certificate) }
+                    @if site.host.accepts_tokens() { li { (words.frame.by_token) } }
+                }
+                @if site.host.accepts_tokens() {
+                    form method="post" action="/console/login" {
+                        input type="hidden" name="form" value=(token);
+                        label for="token" { (words.frame.token) }
+                        input #token name="token" type="password" autocomplete="off" required;
+                        button { (words.frame.log_in) }
+                    }
+                }
+                (layout::languages(words))
+            } }
+        }
+    }
+}
+
+/// Remembers a language, and goes back to the page whose link was followed.
+async fn choose_language(
+    State(site): State<Site>,
+    Path(language): Path<String>,
+    headers: HeaderMap,
+) -> Response {
+    let from = headers.get(header::REFERER).and_then(|from| from.to_str().ok()).unwrap_or_default();
+    // Only the path: nobody is sent to another site.
+    let page = from.split_once("/console/").map_or("", |(_, page)| page);
+    let mut response = Redirect::to(&format!("/console/{page}")).into_response();
+    set_cookie(&mut response, LANGUAGE_COOKIE, MessageCatalog::negotiate(&language).language, site.host.is_secure());
+    response
+}
+
+async fn login(State(site): State<Site>, request: Request) -> Response {
+    if request.extensions().get::<Session>().is_some() {
+        return Redirect::to("/console/").into_response();
+    }
+    let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
+    // Why, where a browser shows a login that has ended.
+    let reason = cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
+    login_page(&site, &seed, reason.as_deref()).into_response()
+}
+
+/// Keeps a bearer token in the browser, if it is taken.
+async fn login_with_token(State(site): State<Site>, request: Request) -> Response {
+    let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
+    let connection = request.extensions().clone();
+    let Ok(fields) = PostedForm::fields(request).await else { return Error::invalid_form_token().into_response() };
+    let text = |name: &str| {
+        fields.iter().find(|(key, _)| key == name).map(|(_, value)| value.trim()).unwrap_or_default()
+    };
+    if seed.is_empty() || text("form") != seed {
+        let reason = MessageCatalog::current().errors.foreign_form;
+        return (StatusCode::FORBIDDEN, login_page(&site, &seed, Some(reason))).into_response();
+    }
+    let token = text("token");
+    let is_token = token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~+/=".contains(&byte));
+    let auth_result = if token.len() > TOKEN_BYTES_MAX {
+        Err(fill(MessageCatalog::current().frame.token_too_long, &[&token.len(), &TOKEN_BYTES_MAX]))
+    } else if is_token {
+        site.host.refresh_keys(token).await;
+        site.host.authenticate(&connection, Credential::Token(token)).map(|_| ())
+    } else {
+        Err(MessageCatalog::current().frame.invalid_token.to_owned())
+    };
+    match auth_result {
+        Ok(()) => logged_in_response(&site, &format!("token.{token}")),
+        Err(reason) => (StatusCode::UNAUTHORIZED, login_page(&site, &seed, Some(&reason))).into_response(),
+    }
+}
+
+async fn follow_login_link(State(site): State<Site>, Path(secret): Path<String>, request: Request) -> Response {
+    let holder = site.logins.holder_of_link(&secret);
+    let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.proof()));
+    if let Some(Err(reason)) = auth_result {
+        return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&reason))).into_response();
+    }
+    if let Some((cookie_value, login)) = site.logins.redeem(&secret) {
+        site.broadcast_login(login);
+        logged_in_response(&site, &format!("link.{cookie_value}"))
+    } else {
+        let reason = MessageCatalog::current().frame.link_expired;
+        (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(reason))).into_response()
+    }
+}
+
+/// Remembers who it is and goes on. By a page, not by a redirect: a browser that came from elsewhere, as from a letter with the
+/// link, would not send the cookie along with one.
+fn logged_in_response(site: &Site, login: &str) -> Response {
+    let words = MessageCatalog::current();
+    let page = html! {
+        (DOCTYPE)
+        html lang=(words.language) {
+            head {
+                meta charset="utf-8";
+                meta http-equiv="refresh" content="0;url=/console/";
+                link rel="icon" href="/console/icon.svg";
+                title { "Fen" }
+            }
+            body { a href="/console/" { (words.frame.continue_to_console) } }
+        }
+    };
+    let mut response = page.into_response();
+    set_cookie(&mut response, LOGIN_COOKIE, login, site.host.is_secure());
+    response
+}
+
+async fn logout(State(site): State<Site>, request: Request) -> Response {
+    let presented: Vec<String> = links(request.headers()).into_iter().map(str::to_owned).collect();
+    // Another site's form must not log anybody out either.
+    let (parts, body) = request.into_parts();
+    let posted = PostedForm::of(Request::from_parts(parts, body)).await;
+    if let Err(error) = posted {
+        return error.into_response();
+    }
+    for link in &presented {
+        if let Some(login) = site.logins.end(link) {
+            site.broadcast_login(login);
+        }
+    }
+    let mut response = Redirect::to("/console/login").into_response();
+    set_cookie(&mut response, LOGIN_COOKIE, "", site.host.is_secure());
+    response
+}

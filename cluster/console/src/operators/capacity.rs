@@ -1,0 +1,112 @@
+//! Room to plan: what the payments of a day take of each node, if they go on as in the last hour, and when its disk is full.
+
+use super::hour;
+use crate::layout::{self, TableColumn};
+use crate::i18n::{Operators, fill};
+use fen_access::audit::format_timestamp;
+use fen_api::report::{NodeReport, Sample};
+use fen_terms::shown::count;
+use maud::{Markup, html};
+
+const DAY_MS: u64 = 86_400_000;
+/// Less says nothing of a disk: log files come and go.
+const OBSERVATION_MS_MIN: u64 = 600_000;
+
+/// How a node's disk has filled.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct DiskGrowth {
+    bytes_per_day: u64,
+    free_bytes: u64,
+    /// When so much was free, in milliseconds since 1970.
+    at_ms: u64,
+}
+
+impl DiskGrowth {
+    /// `None` where the node has not run for long enough.
+    pub(super) fn of(report: &NodeReport) -> Option<Self> {
+        let (first, last) = (report.samples.first()?, report.samples.last()?);
+        let elapsed_ms = last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
+        let bytes_per_day = per_day(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
+        Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
+    }
+
+    /// Whole days until it is full; `None` where that is over a year.
+    pub(super) fn days_left(self) -> Option<u64> {
+        self.free_bytes.checked_div(self.bytes_per_day).filter(|days| *days < 366)
+    }
+
+    fn full_on(self) -> Option<String> {
+        self.days_left()?;
+        let remaining_ms = per_day(self.free_bytes, self.bytes_per_day);
+        format_timestamp(self.at_ms.saturating_add(remaining_ms)).get(..10).map(str::to_owned)
+    }
+}
+
+fn per_day(amount: u64, elapsed_ms: u64) -> u64 {
+    u64::try_from(u128::from(amount) * u128::from(DAY_MS) / u128::from(elapsed_ms.max(1))).unwrap_or(u64::MAX)
+}
+
+/// What a node's samples add up to in a day.
+fn daily(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
+    per_day(report.samples.iter().map(metric).sum(), report.samples.iter().map(|sample| sample.lasts_ms).sum())
+}
+
+/// A row for each node.
+pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
+    use TableColumn::{Number, Text};
+    let columns = [
+        Text(messages.node),
+        Number(messages.cpus),
+        Number(messages.memory),
+        Number(messages.disk_per_day),
+        Text(messages.disk_full_on),
+    ];
+    let row = |(node, report): &(u64, NodeReport)| {
+        let cpu_hundredths = daily(report, |sample| sample.processor_ms) / (DAY_MS / 100);
+        let growth = DiskGrowth::of(report);
+        let or_unknown = |text: Option<String>| html! { (text.as_deref().unwrap_or(messages.unknown)) };
+        vec![
+            html! { (node) },
+            html! { (format!("{}.{:02}", cpu_hundredths / 100, cpu_hundredths % 100)) },
+            html! { (count(hour::maximum(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
+            or_unknown(growth.map(|growth| format!("{} MiB", count(growth.bytes_per_day >> 20)))),
+            or_unknown(growth.map(|growth| growth.full_on().unwrap_or_else(|| messages.over_a_year.to_owned()))),
+        ]
+    };
+    let transfers: u64 = reports.iter().map(|(_, report)| daily(report, |sample| sample.transfers)).sum();
+    html! {
+        h2 { (messages.capacity) }
+        p.quiet { (fill(messages.capacity_help, &[&count(transfers)])) }
+        (layout::list(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(minutes: u64, free: [u64; 2]) -> NodeReport {
+        let sample = |at_ms, disk_free_bytes| Sample {
+            at_ms,
+            lasts_ms: 10_000,
+            transfers: 500,
+            disk_free_bytes,
+            ..Sample::default()
+        };
+        NodeReport {
+            samples: vec![sample(0, free[0]), sample(minutes * 60_000, free[1])],
+            ..NodeReport::default()
+        }
+    }
+
+    #[test]
+    fn daily_usage_is_extrapolated_from_the_last_hour() {
+        // A gigabyte an hour of 240: ten days.
+        let filling = report(60, [241_000_000_000, 240_000_000_000]);
+        let growth = DiskGrowth::of(&filling).unwrap();
+        assert_eq!((growth.days_left(), growth.full_on().as_deref()), (Some(10), Some("1970-01-11")));
+        assert_eq!(daily(&filling, |sample| sample.transfers), 50 * 86_400);
+        assert_eq!(DiskGrowth::of(&report(1, [9, 1])), None, "a minute says nothing");
+        assert_eq!(DiskGrowth::of(&report(60, [5, 9])).unwrap().full_on(), None, "room was made");
+    }
+}

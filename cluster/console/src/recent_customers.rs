@@ -1,0 +1,46 @@
+//! Customers whom somebody has looked at lately, for the start page. Kept in the memory of this process.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Mutex, PoisonError};
+
+/// Customers of each person.
+const RECENT_MAX: usize = 10;
+/// People; of more, the memory begins anew.
+const USERS_MAX: usize = 10_000;
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct RecentCustomers(Mutex<HashMap<String, VecDeque<u64>>>);
+
+impl RecentCustomers {
+    /// Somebody looks at a customer.
+    pub(crate) fn record(&self, principal: &str, customer: u64) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() >= USERS_MAX && !all.contains_key(principal) {
+            all.clear();
+        }
+        let recent = all.entry(principal.to_owned()).or_default();
+        recent.retain(|existing| *existing != customer);
+        recent.push_front(customer);
+        recent.truncate(RECENT_MAX);
+    }
+
+    /// The latest first.
+    pub(crate) fn for_user(&self, principal: &str) -> Vec<u64> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(principal).map(|recent| recent.iter().copied().collect()).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recent_customers_are_per_user_and_deduplicated() {
+        let recent = RecentCustomers::default();
+        (1..=12).chain([5]).for_each(|customer| recent.record("anna", customer));
+        assert_eq!(recent.for_user("anna"), [5, 12, 11, 10, 9, 8, 7, 6, 4, 3]);
+        assert!(recent.for_user("bo").is_empty());
+    }
+}

@@ -1,0 +1,149 @@
+//! What a file holds and what would become of it: the findings of `fen batch check`, and the form that submits it.
+
+use crate::layout::{self, TableColumn, Severity, items, table};
+use crate::session::Session;
+use crate::i18n::{Staff, fill};
+use fen_payments::values::{currency_code, money};
+use fen_payments::file_store::format_sum;
+use fen_payments::reason::ItemError;
+use fen_payments::repeats::{NewPayment, Duplicate};
+use fen_terms::Day;
+use fen_terms::shown::{count, decimal};
+use fen_workflows::files::Check;
+use maud::{Markup, html};
+
+/// What the file is submitted with.
+pub(super) struct SubmitParameters<'a> {
+    pub(super) upload: String,
+    pub(super) rules: &'a str,
+    pub(super) message_id: &'a str,
+}
+
+pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParameters<'_>) -> Markup {
+    let strings = &session.messages().staff;
+    let (checked, file) = (&check.inspection.checked, &check.inspection.file);
+    let [transfers, disbursements, repayments] = checked.action_counts;
+    let sum = decimal(&format_sum(file, file.sum));
+    let metrics = [
+        (strings.message_id, html! { (file.message_id) }),
+        (strings.items, html! { (count(checked.items)) }),
+        (strings.sum, html! { (sum) " " small { (currency_code(file.ledger.get())) } }),
+    ];
+    let kinds =
+        [(strings.payments, transfers), (strings.disbursements, disbursements), (strings.repayments, repayments)];
+    let kinds = kinds.into_iter().filter(|(_, items)| *items > 0);
+    let metrics: Vec<(&str, Markup)> =
+        metrics.into_iter().chain(kinds.map(|(name, items)| (name, html! { (count(items)) }))).collect();
+    let has_problems = checked.errors > 0
+        || !checked.duplicates.is_empty()
+        || check.rejections.count > 0
+        || check.repeats.count > 0;
+    html! {
+        p.quiet { (file.format) }
+        (items(&metrics))
+        @if !has_problems { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
+        (notes(strings, check))
+        (errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
+        (errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
+        (repeats(strings, check))
+        (form(session, check, parameters))
+    }
+}
+
+/// What happens otherwise than one may think.
+fn notes(strings: &Staff, check: &Check) -> Markup {
+    let (inspection, file) = (&check.inspection, &check.inspection.file);
+    let mut notes: Vec<String> = Vec::new();
+    if let Some(state) = check.existing_state {
+        notes.push(fill(strings.was_submitted, &[&state.name().replace('_', " ")]));
+    }
+    if file.needs_release {
+        notes.push(strings.needs_approval.to_owned());
+    }
+    let first_on = Day::from_number(file.first_on.get()).filter(|day| *day > check.today);
+    notes.extend(first_on.map(|day| fill(strings.earliest_date, &[&day])));
+    notes.extend(inspection.starts_on.map(|day| fill(strings.ledger_starts_on, &[&day])));
+    notes.extend(check.rescheduled.iter().map(|moved| match moved.booked_on {
+        Some(day) => {
+            fill(strings.booked_instead, &[&count(moved.items), &moved.requested_on, &day, &moved.reason.description()])
+        }
+        None => fill(strings.rejected_for_day, &[&count(moved.items), &moved.requested_on, &moved.reason.description()]),
+    }));
+    if !inspection.checked.duplicates.is_empty() {
+        notes.push(fill(strings.duplicate_ids, &[&inspection.checked.duplicates.len()]));
+    }
+    html! {
+        @if !notes.is_empty() { (layout::message(Severity::Warning, &html! { @for note in &notes { p { (note) } } })) }
+    }
+}
+
+fn errors(strings: &Staff, total: u64, title: &str, listed: &[(u64, String, ItemError)]) -> Markup {
+    if total == 0 {
+        return html! {};
+    }
+    let columns =
+        [TableColumn::Number(strings.item), TableColumn::Text(strings.id), TableColumn::Text(strings.audit_reason)];
+    let row = |(position, id, error): &(u64, String, ItemError)| {
+        vec![html! { (position) }, html! { (id) }, html! { (error.message) " (" (error.reason.code()) ")" }]
+    };
+    html! {
+        h2 { (fill(title, &[&count(total)])) }
+        (table(&columns, &listed.iter().map(row).collect::<Vec<_>>()))
+    }
+}
+
+fn repeats(strings: &Staff, check: &Check) -> Markup {
+    if check.repeats.count == 0 {
+        return html! {};
+    }
+    let columns = [
+        TableColumn::Number(strings.item),
+        TableColumn::Text(strings.id),
+        TableColumn::Number(strings.amount),
+        TableColumn::Text(strings.earlier_file),
+    ];
+    let row = |repeat: &Duplicate| {
+        vec![
+            html! { (repeat.position) },
+            html! { (repeat.id) },
+            html! { (money(repeat.amount, repeat.ledger)) " " (currency_code(repeat.ledger)) },
+            html! { (repeat.earlier_message_id) },
+        ]
+    };
+    let new = |new: &NewPayment| {
+        vec![
+            html! { (new.position) },
+            html! { (new.id) },
+            html! { (money(new.amount, new.ledger)) " " (currency_code(new.ledger)) },
+        ]
+    };
+    html! {
+        h2 { (fill(strings.paid_before, &[&count(check.repeats.count)])) }
+        (table(&columns, &check.repeats.samples.iter().map(row).collect::<Vec<_>>()))
+        @if check.repeats.new_count > 0 {
+            h2 { (fill(strings.new_items, &[&count(check.repeats.new_count)])) }
+            (table(&columns[..3], &check.repeats.new_samples.iter().map(new).collect::<Vec<_>>()))
+        }
+    }
+}
+
+fn form(session: &Session, check: &Check, parameters: &SubmitParameters<'_>) -> Markup {
+    let strings = &session.messages().staff;
+    let fields = html! {
+        input type="hidden" name="upload" value=(parameters.upload);
+        input type="hidden" name="rules" value=(parameters.rules);
+        input type="hidden" name="message_id" value=(parameters.message_id);
+        (super::user_field(session))
+        @if check.repeats.count > 0 {
+            @if check.repeats.new_count > 0 {
+                label.line {
+                    input type="radio" name="repeats" value="new" required;
+                    span { (fill(strings.pay_only_new, &[&count(check.repeats.new_count)])) }
+                }
+            }
+            label.line { input type="radio" name="repeats" value="pay" required; span { (strings.pay_again) } }
+        }
+        button { (strings.submit_file) }
+    };
+    layout::form(session, "/console/files/submit", &fields)
+}

@@ -1,0 +1,226 @@
+//! The start page of each job: what waits, and what is usually done first.
+
+use super::forms::{FieldKind, PageResult, FormInput};
+use super::show::{self, PageQuery, query_param};
+use super::{customer, files, period, portfolio};
+use crate::error::Error;
+use crate::jobs::BankJob;
+use crate::layout::{self, TableColumn, Severity, items, list, message};
+use crate::session::Session;
+use crate::sum_cache::Freshness;
+use crate::i18n::fill;
+use axum::response::{IntoResponse, Redirect};
+use fen_access::request::{AccessReply, Request, ProposalView};
+use fen_access::role::Permission;
+use fen_book::AccountId;
+use fen_book::batches::{BatchEntry, BatchState};
+use fen_connection::{ConnectionError, Connection, question};
+use fen_json::decisions::DecisionResponse;
+use fen_json::loan_reply::LoanSummary;
+use fen_json::report::sums;
+use fen_terms::shown::money;
+use fen_workflows::customer::of as customer_of;
+use fen_workflows::formatting::parse_id;
+use maud::{Markup, html};
+use std::cmp::Reverse;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Files that are shown, beside those that wait.
+const RECENT_FILES_MAX: usize = 10;
+/// Loans that are named one by one.
+const LISTED_LOANS_MAX: usize = 50;
+
+pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+    let labels = session.messages();
+    let Some(job) = BankJob::select(&session, query_param(&query, "as")) else {
+        return Ok(layout::page(&session, labels.frame.home, &crate::operators::overview(&session).await?)
+            .into_response());
+    };
+    let redirect = |page: &str| Ok(Redirect::to(page).into_response());
+    let body = match job {
+        BankJob::Auditor => return redirect("/console/audit"),
+        BankJob::Supervisor => return redirect("/console/portfolio"),
+        BankJob::Operator => crate::operators::overview(&session).await?,
+        BankJob::Teller => teller(&session).await?,
+        BankJob::CreditOfficer => credit(&session).await?,
+        BankJob::Accountant => accounts(&session).await?,
+        BankJob::Files => payment_files(&session).await?,
+    };
+    let body = html! { (BankJob::switcher(&session, job)) (body) };
+    Ok(layout::page(&session, labels.frame.home, &body).into_response())
+}
+
+/// What waits for a second person, and may be released by who asks.
+async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Error> {
+    let Some(client) = session.cluster.as_ref().filter(|_| session.may(Permission::View)) else {
+        return Ok(Vec::new());
+    };
+    let json_error = |error: serde_json::Error| Error::unreachable(error.to_string());
+    let reply = client.access(&serde_json::to_string(&Request::Proposals).map_err(json_error)?).await?;
+    let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
+        return Ok(Vec::new());
+    };
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let now = u64::try_from(now).unwrap_or(u64::MAX);
+    all.retain(|view| view.may_release && view.proposal.status_at(now) == "waiting");
+    Ok(all)
+}
+
+fn pending_approvals(session: &Session, proposals: &[ProposalView], files: usize) -> Markup {
+    let labels = &session.messages().people;
+    html! {
+        h2 { (labels.awaiting_your_approval) }
+        @if proposals.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
+        ul {
+            @for view in proposals {
+                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::with_names(&view.proposal.text)) } }
+            }
+            @if files > 0 { li { a href="/console/files" { (fill(labels.files_pending, &[&files])) } } }
+        }
+    }
+}
+
+fn awaits_approval(entry: &BatchEntry) -> bool {
+    entry.state == BatchState::AwaitsRelease
+}
+
+async fn teller(session: &Session) -> Result<Markup, Error> {
+    let labels = &session.messages().people;
+    let pending = approvable_proposals(session).await?;
+    let may_approve = session.may(Permission::ReleaseFiles);
+    let files = if may_approve { session.query(|connection| connection.batches(None)).await? } else { Vec::new() };
+    let files = files.iter().filter(|entry| awaits_approval(entry)).count();
+    let recent_customers = session.recent_customers.for_user(&session.principal);
+    let open_account_form = customer::open_form(session, None, FormInput::default()).await;
+    Ok(html! {
+        form.first role="search" method="get" action="/console/search" {
+            (FormInput::default().field(labels.find_customer, "q", FieldKind::Text, ""))
+            button { (session.messages().frame.search) }
+        }
+        (pending_approvals(session, &pending, files))
+        h2 { (labels.recently_viewed) }
+        @if recent_customers.is_empty() { p.quiet { (labels.none_viewed) } }
+        ul.people { @for customer in recent_customers { li { (show::customer(customer)) } } }
+        (open_account_form)
+    })
+}
+
+async fn credit(session: &Session) -> Result<Markup, Error> {
+    let labels = &session.messages().people;
+    let pending = approvable_proposals(session).await?;
+    let (overdue, applications) = (portfolio::late(session).await?, applications(session).await);
+    let watch_list_section = watch_list_section(session).await?;
+    Ok(html! {
+        (pending_approvals(session, &pending, 0))
+        @if !applications.is_empty() { h2 { (labels.applications) } (applications_table(session, &applications)) }
+        h2 { (labels.overdue_loans) }
+        (overdue)
+        (watch_list_section)
+        p {
+            (show::link("/console/customers", labels.disburse_for_customer)) " · "
+            (show::link("/console/schedule", session.messages().staff.calculator))
+        }
+    })
+}
+
+/// Applications that a model left to a person. Nodes of an earlier release do not tell them.
+async fn applications(session: &Session) -> Vec<DecisionResponse> {
+    let found = session.query(|connection| connection.run_report(question::ReferredDecisions(()))).await;
+    let mut found: Vec<DecisionResponse> = found.unwrap_or_default().into_iter().flatten().collect();
+    found.sort_by_key(|decision| Reverse(decision.timestamp));
+    found
+}
+
+fn applications_table(session: &Session, applications: &[DecisionResponse]) -> Markup {
+    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let columns = [TableColumn::Text(staff.customer), TableColumn::Text(labels.referred_on)];
+    let row = |decision: &DecisionResponse| {
+        let account = parse_id(&decision.account_id).unwrap_or_default();
+        vec![
+            show::customer(customer_of(account)),
+            show::day(decision.decided_on.as_deref().unwrap_or_default()),
+        ]
+    };
+    list(&columns, &applications.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Loans to look at, with the currencies of their accounts.
+fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
+    let mut loans: Vec<LoanSummary> = match connection.run_report(question::LoansToWatch(())) {
+        // Nodes of an earlier release do not know the question.
+        Err(ConnectionError::Rejected(_)) => return Ok(Vec::new()),
+        found => found?.into_iter().flatten().collect(),
+    };
+    loans.sort_by_key(|loan| Reverse(loan.days_past_due));
+    loans.truncate(LISTED_LOANS_MAX);
+    let account = |loan: &LoanSummary| AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
+    let accounts = connection.accounts(loans.iter().map(account).collect())?;
+    let ledgers = accounts.iter().map(|account| account.as_ref().map_or(0, |account| account.ledger.get()));
+    Ok(ledgers.zip(loans).collect())
+}
+
+async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
+    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let sum = session.sum("loans to look at", Freshness::UntilChanged, watch_list).await?;
+    let columns = [
+        TableColumn::Text(staff.loan),
+        TableColumn::Text(staff.account),
+        TableColumn::Text(staff.class),
+        TableColumn::Number(staff.days_past_due_column),
+        TableColumn::Number(staff.past_due),
+    ];
+    let row = |(ledger, loan): &(u32, LoanSummary)| {
+        vec![
+            show::loan(parse_id(&loan.id).unwrap_or_default()),
+            show::account(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
+            html! { (show::display_term(&loan.class)) },
+            html! { (loan.days_past_due) },
+            html! { (money(*ledger, loan.overdue.0)) },
+        ]
+    };
+    Ok(show::cached_aggregate("watched", &sum, |loans| {
+        html! { @if !loans.is_empty() {
+            h2 { (labels.watch_list) }
+            (list(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
+        } }
+    }))
+}
+
+async fn accounts(session: &Session) -> Result<Markup, Error> {
+    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let day = session.query(|connection| connection.day_end_status()).await?;
+    let format_date = |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::date)) };
+    let dates = [
+        (staff.business_date, format_date(day.business_date)),
+        (staff.closed_through, format_date(day.last_closed.map(|(date, _)| date))),
+    ];
+    let sum =
+        session.sum("trial balance None", Freshness::UntilChanged, |connection| connection.trial_balance(None)).await?;
+    Ok(html! {
+        (items(&dates))
+        (show::cached_aggregate("sums", &sum, |lines| {
+            let is_balanced = sums(lines).iter().all(|(_, debits, credits)| debits == credits);
+            let (tone, summary) = if is_balanced { (Severity::Success, staff.balanced) } else { (Severity::Error, staff.not_balanced) };
+            message(tone, &html! { p { (summary) " " (show::link("/console/trial-balance", staff.trial_balance)) } })
+        }))
+        @if session.may(Permission::RunNodes) { p { (show::link("/console/day-end", labels.close_the_day)) } }
+        (period::form(session, day.business_date, FormInput::default()))
+    })
+}
+
+async fn payment_files(session: &Session) -> Result<Markup, Error> {
+    let labels = &session.messages().people;
+    let mut entries = session.query(|connection| connection.batches(None)).await?;
+    entries.sort_by_key(|entry| Reverse(entry.submitted_at));
+    let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) = entries.into_iter().partition(awaits_approval);
+    let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
+    Ok(html! {
+        @if session.may(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::upload_form(session)) }
+        div #files data-live {
+            h2 { (labels.files_to_approve) }
+            @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::list(session, &pending)) }
+            h2 { (labels.latest_files) }
+            (files::list(session, &others))
+        }
+    })
+}

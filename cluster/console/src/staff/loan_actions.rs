@@ -1,0 +1,398 @@
+//! What a loan officer or a clerk does to a loan: each form is an order of `fen exec`.
+
+use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::loan::{LoanWithCurrency, load_loan};
+use super::show::{self, path_id};
+use crate::error::Error;
+use crate::layout;
+use crate::posted::{PostedForm, redirect_with_flash};
+use crate::session::Session;
+use crate::i18n::{Staff, MessageCatalog, fill};
+use axum::extract::Path;
+use fen_access::role::Permission;
+use fen_connection::Connection;
+use fen_terms::shown::money;
+use fen_workflows::formatting::id;
+use fen_workflows::loan::LoanResponse;
+use fen_workflows::order::{CommandOutcome, execute, execute_loan_command};
+use fen_workflows::payment::reverse_event;
+use fen_workflows::repayment::{Repayment, RepaymentAmount};
+use maud::{Markup, html};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+/// What can be done.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum LoanForm {
+    Repay,
+    Prepay,
+    Recover,
+    Refund,
+    Charge,
+    Waive,
+    Reschedule,
+    Sell,
+    WriteOff,
+    Reverse,
+}
+
+impl LoanForm {
+    const ALL: [Self; 10] = [
+        Self::Repay,
+        Self::Prepay,
+        Self::Recover,
+        Self::Refund,
+        Self::Charge,
+        Self::Waive,
+        Self::Reschedule,
+        Self::Sell,
+        Self::WriteOff,
+        Self::Reverse,
+    ];
+
+    /// In the address, and as `fen exec` calls it.
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Repay => "repay",
+            Self::Prepay => "prepay",
+            Self::Recover => "recover",
+            Self::Refund => "refund",
+            Self::Charge => "charge",
+            Self::Waive => "waive",
+            Self::Reschedule => "reschedule",
+            Self::Sell => "sell",
+            Self::WriteOff => "write_off",
+            Self::Reverse => "reverse",
+        }
+    }
+
+    fn title(self, strings: &Staff) -> &'static str {
+        match self {
+            Self::Repay => strings.repay,
+            Self::Prepay => MessageCatalog::current().people.prepay,
+            Self::Recover => strings.recover,
+            Self::Refund => strings.refund,
+            Self::Charge => strings.charge,
+            Self::Waive => strings.waive,
+            Self::Reschedule => strings.reschedule,
+            Self::Sell => MessageCatalog::current().people.sell,
+            Self::WriteOff => strings.write_off,
+            Self::Reverse => strings.reverse,
+        }
+    }
+
+    /// Whether it is offered to somebody for a loan that stands so.
+    fn is_offered(self, session: &Session, loan: &LoanResponse) -> bool {
+        let (is_open, is_written_off) = (
+            ["active", "charged_off"].contains(&loan.state.as_str()),
+            ["written_off", "charged_off"].contains(&loan.state.as_str()),
+        );
+        match self {
+            Self::Repay | Self::Prepay => is_open && session.may(Permission::TakeRepayments),
+            Self::Recover => is_written_off && session.may(Permission::TakeRepayments),
+            Self::Refund => loan.overpaid.0 > 0 && session.may(Permission::Lend),
+            Self::Charge | Self::Waive | Self::Reschedule | Self::Sell | Self::WriteOff => {
+                is_open && session.may(Permission::Lend)
+            }
+            Self::Reverse => false,
+        }
+    }
+}
+
+/// The forms that are offered for a loan.
+pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
+    let strings = &session.messages().staff;
+    layout::content(&html! {
+        @for kind in LoanForm::ALL {
+            @if kind.is_offered(session, &view.loan) {
+                details name="act" open[kind == LoanForm::Repay] {
+                    summary { (kind.title(strings)) }
+                    (form(session, view, kind, FormInput::default()))
+                }
+            }
+        }
+    })
+}
+
+fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormInput<'_>) -> Markup {
+    let strings = &session.messages().staff;
+    let (loan, ledger) = (&view.loan, view.ledger);
+    let kinds = [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
+    let amount = |initial: &str| input.field(strings.amount, "amount", FieldKind::Amount(ledger), initial);
+    let fields = match kind {
+        LoanForm::Repay => return repay_form(session, view, input),
+        LoanForm::Prepay => html! {
+            p.quiet { (session.messages().people.prepay_help) }
+            (amount(""))
+            (input.optional(strings.from_account, "from", FieldKind::Id, ""))
+        },
+        LoanForm::Sell => html! { (input.field(session.messages().people.buyer, "owner", FieldKind::Id, "")) },
+        LoanForm::Recover => {
+            html! { (amount("")) (input.optional(strings.from_account, "from", FieldKind::Id, "")) }
+        }
+        LoanForm::Refund => {
+            html! { (amount(&fen_workflows::formatting::format_input(ledger, loan.overpaid.0.unsigned_abs()))) }
+        }
+        LoanForm::Charge => html! {
+            (input.choice(strings.kind, "kind", &kinds, "fee"))
+            (amount(""))
+            (input.optional(strings.due_on, "due_on", FieldKind::Date, ""))
+        },
+        LoanForm::Waive => html! { (input.choice(strings.kind, "kind", &kinds, "penalty")) (amount("")) },
+        LoanForm::Reschedule => html! {
+            p.quiet { (strings.reschedule_help) }
+            (input.optional(strings.instalment_of, "from_day", FieldKind::Date, ""))
+            (input.optional(strings.moves_to, "to_day", FieldKind::Date, ""))
+            (input.optional(strings.new_rate, "rate", FieldKind::Decimal, ""))
+            (input.optional(strings.new_periods, "periods", FieldKind::Count, ""))
+            (input.optional(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
+        },
+        LoanForm::WriteOff => html! {
+            p { (fill(strings.write_off_help, &[&money(ledger, loan.payoff.0)])) }
+            (input.optional(strings.reason, "reason", FieldKind::Text, ""))
+        },
+        LoanForm::Reverse => html! {},
+    };
+    let is_destructive = matches!(kind, LoanForm::WriteOff | LoanForm::Sell);
+    let body = html! {
+        (fields)
+        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
+    };
+    layout::form(session, &action(loan, kind), &body)
+}
+
+fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
+    let strings = &session.messages().staff;
+    let (loan, ledger) = (&view.loan, view.ledger);
+    let all = fill(strings.settle_all, &[&money(ledger, loan.payoff.0)]);
+    let body = html! {
+        (input.optional(strings.amount, "amount", FieldKind::Amount(ledger), ""))
+        (input.optional(strings.from_account, "from", FieldKind::Id, ""))
+        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        button name="how" value="amount" { (strings.repay) }
+        button.plain name="how" value="due" { (strings.repay_due) }
+        button.plain name="how" value="all" { (all) }
+    };
+    layout::form(session, &action(loan, LoanForm::Repay), &body)
+}
+
+fn action(loan: &LoanResponse, kind: LoanForm) -> String {
+    format!("/console/loans/{}/{}", id(super::lending::loan_id(loan)), kind.name())
+}
+
+/// Takes an event back.
+pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
+    if !session.may(Permission::Lend) {
+        return html! {};
+    }
+    let strings = &session.messages().staff;
+    let fields = html! {
+        input type="hidden" name="event" value=(id(event));
+        button.grave { (strings.reverse_confirm) }
+    };
+    layout::confirmation(strings.reverse, &layout::form(session, &action(loan, LoanForm::Reverse), &fields))
+}
+
+/// The fields that any of the forms has.
+const FIELDS: [&str; 13] = [
+    "owner",
+    "how",
+    "amount",
+    "from",
+    "on",
+    "kind",
+    "due_on",
+    "from_day",
+    "to_day",
+    "rate",
+    "periods",
+    "first_due_on",
+    "event",
+];
+
+/// An act as it was typed.
+struct LoanActionRequest {
+    kind: LoanForm,
+    form: u128,
+    loan: u128,
+    input: BTreeMap<&'static str, String>,
+}
+
+impl LoanActionRequest {
+    fn text(&self, field: &str) -> &str {
+        self.input.get(field).map_or("", String::as_str)
+    }
+
+    fn day(&self, field: &str) -> Result<Option<String>, FormError> {
+        Ok(forms::day(self.text(field), field)?.map(|day| day.to_string()))
+    }
+
+    fn amount(&self, ledger: u32) -> Result<String, FormError> {
+        Ok(forms::amount(self.text("amount"), "amount", ledger)?.to_string())
+    }
+
+    /// The account that pays; the loan's own where none is named.
+    fn payer(&self) -> Result<Option<u128>, FormError> {
+        let text = self.text("from");
+        let error = |_| FormError::of("from", MessageCatalog::current().staff.invalid_id);
+        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
+    }
+
+    fn repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
+        let sum = match self.text("how") {
+            "due" => RepaymentAmount::Due,
+            "all" => RepaymentAmount::All,
+            _ => RepaymentAmount::Minor(forms::amount(self.text("amount"), "amount", ledger)?),
+        };
+        let on = forms::day(self.text("on"), "on")?;
+        Ok(Repayment { id: self.form, loan: self.loan, sum, from: self.payer()?, on })
+    }
+
+    /// Asks the books for it.
+    fn submit(&self, connection: &dyn Connection, view: &LoanWithCurrency) -> Result<CommandOutcome, ActionError> {
+        let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
+        let (op, fields) = match self.kind {
+            LoanForm::Repay => return Ok(self.repayment(ledger)?.send(connection, view.loan.payoff.0)?),
+            LoanForm::Prepay => {
+                let payer = self.payer()?.map(|account| account.to_string());
+                ("prepay", json!({"amount": self.amount(ledger)?, "account_id": payer}))
+            }
+            LoanForm::Sell => {
+                let owner = show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
+                ("sell", json!({"owner": owner.to_string()}))
+            }
+            LoanForm::Recover => {
+                let payer = self.payer()?.map(|account| account.to_string());
+                ("recover", json!({"amount": self.amount(ledger)?, "account_id": payer}))
+            }
+            LoanForm::Refund => ("refund", json!({"amount": self.amount(ledger)?})),
+            LoanForm::Charge => {
+                let due_on = self.day("due_on")?;
+                (
+                    "charge",
+                    json!({"kind": self.text("kind"), "amount": self.amount(ledger)?, "due_on": due_on}),
+                )
+            }
+            LoanForm::Waive => ("waive", json!({"kind": self.text("kind"), "amount": self.amount(ledger)?})),
+            LoanForm::Reschedule => {
+                let optional = |field| Some(self.text(field)).filter(|text| !text.is_empty());
+                let periods = optional("periods").map(str::parse::<u16>).transpose();
+                let periods = periods.map_err(|_| FormError::of("periods", strings.invalid_count))?;
+                let fields = json!({"from": self.day("from_day")?, "to": self.day("to_day")?, "rate": optional("rate"),
+                    "periods": periods, "first_due_on": self.day("first_due_on")?});
+                ("reschedule", fields)
+            }
+            LoanForm::WriteOff => ("write_off", json!({})),
+            LoanForm::Reverse => {
+                let event = fen_workflows::formatting::parse_id(self.text("event"));
+                let event = event.map_err(|_| FormError::of("", strings.invalid_id))?;
+                return Ok(execute_loan_command(connection, reverse_event(event).1)?);
+            }
+        };
+        let mut command: Map<String, Value> = fields.as_object().cloned().unwrap_or_default();
+        command.insert("op".to_owned(), json!(op));
+        command.insert("id".to_owned(), json!(self.form.to_string()));
+        command.insert("loan_id".to_owned(), json!(self.loan.to_string()));
+        command.insert("effective_on".to_owned(), json!(self.day("on")?));
+        Ok(execute(connection, &command.into())?)
+    }
+
+    /// Does it, and says what it did.
+    fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
+        let strings = &MessageCatalog::current().staff;
+        let missing = || FormError::of("", fill(strings.no_loan, &[&id(self.loan)]));
+        let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
+        let outcome = self.submit(connection, &before)?;
+        if self.text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
+            return Err(FormError::of("", strings.nothing_due).into());
+        }
+        let outcome = check_outcome(outcome)?;
+        let after = load_loan(connection, self.loan)?.ok_or_else(missing)?;
+        let message = match self.kind {
+            LoanForm::Repay => repayment_message(&before, &after),
+            LoanForm::Prepay
+            | LoanForm::Sell
+            | LoanForm::Recover
+            | LoanForm::Refund
+            | LoanForm::Charge
+            | LoanForm::Waive
+            | LoanForm::Reschedule
+            | LoanForm::WriteOff
+            | LoanForm::Reverse => {
+                let payoff = money(after.ledger, after.loan.payoff.0);
+                fill(strings.loan_operation_done, &[&self.kind.title(strings), &id(self.loan), &payoff])
+            }
+        };
+        Ok(confirmation_message(&outcome, &message))
+    }
+}
+
+/// What a repayment went to.
+fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> String {
+    let strings = &MessageCatalog::current().staff;
+    let (old, new, ledger) = (&before.loan, &after.loan, after.ledger);
+    let parts = [
+        (strings.principal, new.paid.principal.0 - old.paid.principal.0),
+        (strings.interest, new.paid.interest.0 - old.paid.interest.0),
+        (strings.fees, new.paid.fees.0 - old.paid.fees.0),
+        (strings.penalties, new.paid.penalties.0 - old.paid.penalties.0),
+        (strings.overpaid, new.overpaid.0 - old.overpaid.0),
+    ];
+    let descriptions: Vec<String> = parts
+        .iter()
+        .filter(|(_, part)| *part != 0)
+        .map(|(name, part)| format!("{name} {}", money(ledger, *part)))
+        .collect();
+    let sum: i128 = parts.iter().map(|(_, part)| part).sum();
+    let sum = show::money(ledger, sum.unsigned_abs());
+    fill(strings.repaid, &[&sum, &new.id, &descriptions.join(", "), &money(ledger, new.payoff.0)])
+}
+
+/// Whether somebody repays more than is owed.
+async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Result<Vec<Markup>, Error> {
+    let Some(view) = session.query(move |connection| load_loan(connection, loan)).await? else { return Ok(Vec::new()) };
+    let owed = view.loan.payoff.0.unsigned_abs();
+    let is_overpayment = forms::amount(input, "amount", view.ledger).is_ok_and(|minor| minor > owed && owed > 0);
+    let message =
+        || html! { (fill(session.messages().people.more_than_owed, &[&show::money(view.ledger, owed)])) };
+    Ok(if is_overpayment { vec![message()] } else { Vec::new() })
+}
+
+pub(super) async fn handle_action(Path((loan_param, name)): Path<(String, String)>, posted: PostedForm) -> PageResult {
+    let session = &posted.session;
+    let action_kind = LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
+    let loan = path_id(&loan_param)?;
+    let input = FIELDS.into_iter().map(|field| (field, posted.text(field).to_owned())).collect();
+    let back = format!("/console/loans/{}", id(loan));
+    if action_kind == LoanForm::Repay && posted.text("how") == "amount" && !forms::is_confirmed(&posted) {
+        let warnings = overpayment_warnings(session, loan, posted.text("amount")).await?;
+        if let Some(confirmation) =
+            forms::confirm_first(&posted, (&format!("{back}/repay"), &back), (&html! {}, &warnings))
+        {
+            return Ok(confirmation);
+        }
+    }
+    let request = LoanActionRequest { kind: action_kind, form: posted.id()?, loan, input };
+    let result = run_action(session, move |connection| request.send(connection)).await;
+    if let Err(error) = &result
+        && let Some(pending_approval) = super::access::attach_reason(session, error, posted.text("reason")).await
+    {
+        return Ok(pending_approval);
+    }
+    match result? {
+        Ok(message) => Ok(redirect_with_flash(session, &back, &message)),
+        Err(mut error) => {
+            // The form calls the days of an instalment otherwise than the order does.
+            if action_kind == LoanForm::Reschedule && ["from", "to"].contains(&error.field.as_str()) {
+                error.field += "_day";
+            }
+            let found = session.query(move |connection| load_loan(connection, loan)).await?;
+            let form = found.map_or_else(
+                || html! {},
+                |view| form(session, &view, action_kind, FormInput::resubmitted(&posted, &error)),
+            );
+            Ok(rejected(session, action_kind.title(&session.messages().staff), &back, &error, &form))
+        }
+    }
+}

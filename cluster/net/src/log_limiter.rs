@@ -1,0 +1,59 @@
+//! Errors that come again and again are told once a minute, with their number.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The same is told again after this.
+const REPORT_INTERVAL: Duration = Duration::from_mins(1);
+/// So many kinds of errors are remembered.
+const KINDS_MAX: usize = 1_000;
+
+/// Errors that repeat.
+#[derive(Default)]
+pub struct LogRateLimiter {
+    reported: Mutex<HashMap<String, (Instant, u64)>>,
+}
+
+impl LogRateLimiter {
+    /// Whether this is to be told now: then how often it came since it was told last.
+    pub fn count(&self, kind: String) -> Option<u64> {
+        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        if reported.len() >= KINDS_MAX {
+            reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPORT_INTERVAL);
+        }
+        let is_full = reported.len() >= KINDS_MAX;
+        match reported.get_mut(&kind) {
+            Some((reported_at, count)) if reported_at.elapsed() < REPORT_INTERVAL => {
+                *count += 1;
+                None
+            }
+            Some((reported_at, count)) => {
+                *reported_at = Instant::now();
+                Some(std::mem::take(count) + 1)
+            }
+            // Where everybody is new, silence is better than a full disk.
+            None if is_full => None,
+            None => {
+                reported.insert(kind, (Instant::now(), 0));
+                Some(1)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn repeated_errors_are_reported_once_a_minute_with_count() {
+        let limiter = LogRateLimiter::default();
+        let record = || limiter.count("10.0.0.7: no certificate".to_owned());
+        assert_eq!((record(), record(), record()), (Some(1), None, None));
+        assert_eq!(limiter.count("another".to_owned()), Some(1));
+        tokio::time::advance(REPORT_INTERVAL).await;
+        assert_eq!((record(), record()), (Some(3), None));
+    }
+}

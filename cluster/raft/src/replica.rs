@@ -1,0 +1,387 @@
+//! This node's part in a group, whatever its machine.
+//!
+//! What it is asked is boxed: so the replication, which is large, is compiled here and not once more with each crate that has a
+//! machine of its own.
+
+use crate::adapter::Adapter;
+use crate::any_result::AnyResult;
+use crate::clock::{self, HeartbeatClock};
+use crate::idle::Activity;
+use crate::inbox::Inbox;
+use crate::lease::LeaderContact;
+use crate::log::{GroupLog, leader_missing_entries_message};
+use crate::state_machine::{ReadQuery, MachineHandle, StateMachine};
+use crate::network::Network;
+#[cfg(feature = "planted")]
+use crate::mutations::{self, Bug};
+use crate::replay::ReplayBacklog;
+use crate::context::GroupContext;
+use crate::status::{GroupError, GroupStatus};
+use crate::types::{
+    CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer, Types, Vote,
+};
+use fen_net::NodeId;
+use futures_util::future::BoxFuture;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{
+    ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError,
+};
+use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How long a snapshot that is due may wait behind the one before.
+const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// See the module.
+#[derive(Clone)]
+pub(crate) struct Replica {
+    pub(crate) id: GroupId,
+    pub(crate) raft: Raft<Types, Adapter>,
+    pub(crate) machine_handle: MachineHandle,
+    /// Whether it stands still, for the disk is full.
+    pub(crate) stalled: watch::Receiver<bool>,
+    pub(crate) log: GroupLog,
+    pub(crate) leader_contact: LeaderContact,
+    /// Who sends heartbeats where this member leads.
+    pub(crate) activity: Activity,
+    /// Why this member has stopped by itself.
+    halted: Arc<OnceLock<String>>,
+}
+
+/// What a member was asked, under way.
+pub(crate) type ReplicaFuture<'a, T> = BoxFuture<'a, Result<T, GroupError>>;
+
+impl Replica {
+    pub(crate) fn start<'s>(
+        context: &'s GroupContext<'_>,
+        id: GroupId,
+        machine: Box<dyn StateMachine>,
+    ) -> ReplicaFuture<'s, Self> {
+        Box::pin(async move {
+            let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
+            let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", id.0));
+            let (adapter, machine_handle) =
+                Adapter::start(executor, &name, machine, replay.clone()).map_err(stopped)?;
+            let log = context.log_writer.group(id);
+            let (links, executor, activity) = (context.links.clone(), executor.clone(), Activity::default());
+            let network = Network {
+                group: id,
+                links: links.clone(),
+                executor,
+                tail: log.tail(),
+                activity: activity.clone(),
+            };
+            let config = Arc::new(config(context)?);
+            let stalled = log.stalled();
+            let raft =
+                Raft::new(context.node.0, config, network, log.clone(), adapter).await.map_err(stopped)?;
+            let lease = Duration::from_millis(context.timing.election_ms_max);
+            let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
+            let clock = HeartbeatClock {
+                group: id,
+                raft: raft.clone(),
+                leader_contact: leader_contact.clone(),
+                activity: activity.clone(),
+                idle_groups: context.log_writer.idle_groups().clone(),
+                links,
+                timing: context.timing,
+                disk_stalled: stalled.clone(),
+            };
+            tokio::spawn(clock.run_until_stopped());
+            let replica = Self { id, raft, machine_handle, stalled, log, leader_contact, activity, halted: Arc::default() };
+            tokio::spawn(snapshot_loop(replica.clone(), replay, context.inbox.clone()));
+            Ok(replica)
+        })
+    }
+
+    pub(crate) fn bootstrap(&self, nodes: BTreeMap<u64, Peer>) -> ReplicaFuture<'_, ()> {
+        Box::pin(async move {
+            match self.raft.initialize(nodes).await {
+                Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
+                Err(RaftError::APIError(error)) => Err(GroupError::Rejected(error.to_string())),
+                Err(RaftError::Fatal(error)) => Err(stopped(error)),
+            }
+        })
+    }
+
+    /// A leader's library takes nothing in that has not heard from a majority lately, as in an idle group: waits until it has.
+    async fn wake(&self) {
+        if self.activity.is_awake() {
+            return;
+        }
+        if self.activity.wake() {
+            // One that has stopped says so to what it is asked next.
+            let _stopped = self.raft.trigger().heartbeat().await;
+        }
+        let (mut metrics, lease) = (self.raft.metrics(), self.leader_contact.lease);
+        let ready = async {
+            while !clock::is_ready(&metrics.borrow_and_update(), lease) {
+                if metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        let _timed_out = tokio::time::timeout(lease, ready).await;
+    }
+
+    pub(crate) fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
+        Box::pin(async move {
+            if entry_batch.body.len() > ENTRY_BATCH_BYTES_MAX {
+                let reason = format!("an entry batch of {} bytes", entry_batch.body.len());
+                return Err(GroupError::Rejected(reason));
+            }
+            self.wake().await;
+            Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data)
+        })
+    }
+
+    pub(crate) fn read(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
+        Box::pin(async move {
+            #[cfg(feature = "planted")]
+            if mutations::is_injected(Bug::StaleRead) && self.status().is_leader {
+                return self.read_local(query).await;
+            }
+            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+            self.read_local(query).await
+        })
+    }
+
+    pub(crate) fn read_local(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
+        Box::pin(async move { self.machine_handle.read(query).await.map_err(stopped) })
+    }
+
+    pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
+        Box::pin(async move {
+            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+            // What the leader has applied by then is at least as much.
+            Ok(self.status().applied.map_or(0, |position| position.index))
+        })
+    }
+
+    pub(crate) fn add_learner(&self, node: NodeId, peer: Peer, blocking: bool) -> ReplicaFuture<'_, ()> {
+        Box::pin(async move {
+            self.wake().await;
+            self.raft.add_learner(node.0, peer, blocking).await.map(|_| ()).map_err(write_error)
+        })
+    }
+
+    /// Who leaves goes on as a learner where it is kept.
+    pub(crate) fn change_membership(&self, change_membership: ChangeMembers<u64, Peer>, retain: bool) -> ReplicaFuture<'_, ()> {
+        Box::pin(async move {
+            self.wake().await;
+            self.raft.change_membership(change_membership, retain).await.map(|_| ()).map_err(write_error)
+        })
+    }
+
+    pub(crate) fn transfer_leadership(&self, to: NodeId) -> ReplicaFuture<'_, ()> {
+        Box::pin(async move {
+            let status = self.status();
+            // A leader that hands over takes nothing in until another one is elected: where it is asked for itself, that is never.
+            if status.is_leader && status.leader == Some(to) {
+                return Ok(());
+            }
+            self.wake().await;
+            self.raft.trigger().transfer_leader(to.0).await.map_err(stopped)
+        })
+    }
+
+    pub(crate) fn set_election_enabled(&self, enabled: bool) {
+        self.raft.runtime_config().elect(enabled);
+    }
+
+    pub(crate) fn committed(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
+        Box::pin(async move {
+            let end = self.log.committed().map_or(0, |position| position.index + 1);
+            let entries = self.log.read(from, end).await?;
+            Ok(entries.iter().map(CommittedEntry::of).collect())
+        })
+    }
+
+    pub(crate) fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
+        Box::pin(async move { self.raft.trigger().snapshot().await.map_err(stopped) })
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.halted.get().is_none() && self.raft.metrics().borrow_watched().running_state.is_ok()
+    }
+
+    pub(crate) fn status(&self) -> GroupStatus {
+        let status = status(&self.raft.metrics().borrow_watched());
+        GroupStatus { stopped: self.halted.get().cloned().or(status.stopped), ..status }
+    }
+
+    pub(crate) fn wait_for<'a>(
+        &'a self,
+        timeout: Duration,
+        predicate: &'a mut (dyn FnMut(&GroupStatus) -> bool + Send),
+    ) -> ReplicaFuture<'a, GroupStatus> {
+        let mut metrics = self.raft.metrics();
+        let waiting = async move {
+            loop {
+                let current = status(&metrics.borrow_and_update());
+                if predicate(&current) {
+                    return Ok(current);
+                }
+                metrics.changed().await.map_err(stopped)?;
+            }
+        };
+        let timeout_error = GroupError::Rejected(format!("not so within {} ms", timeout.as_millis()));
+        Box::pin(async move { tokio::time::timeout(timeout, waiting).await.map_err(|_| timeout_error)? })
+    }
+
+    /// Stops where going on would cut off what is committed: a leader says what its log has at some places, and how far it commits.
+    pub(crate) fn verify_leader_log(
+        &self,
+        vote: &Vote,
+        leader_commit: Option<LogId>,
+        log: impl IntoIterator<Item = LogPosition>,
+    ) -> io::Result<()> {
+        if let Some(reason) = self.halted.get() {
+            return Err(io::Error::other(reason.clone()));
+        }
+        let tail = self.log.tail();
+        let missing = tail.state().first_missing_on_leader(vote.leader_id, leader_commit.map(LogPosition::of), log);
+        let Some(missing) = missing else { return Ok(()) };
+        let committed = tail.committed().map_or(0, |position| position.index);
+        let reason = leader_missing_entries_message(committed, missing.index);
+        if self.halted.set(reason.clone()).is_ok() {
+            tracing::error!(group = self.id.0, %reason, "a member stops");
+            let raft = self.raft.clone();
+            tokio::spawn(async move { raft.shutdown().await });
+        }
+        Err(io::Error::other(reason))
+    }
+
+    pub(crate) fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // A task that panicked has stopped as well.
+            let _stopped = self.raft.shutdown().await;
+        })
+    }
+}
+
+/// On every member: asks for a new snapshot once the log since the last one has grown long, until the group stops.
+async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBacklog>, inbox: Inbox) {
+    let mut server = raft.server_metrics();
+    loop {
+        tokio::select! {
+            () = replay.limit_reached() => {}
+            changed = server.changed() => match changed {
+                Ok(()) => continue,
+                Err(_stopped) => return,
+            }
+        }
+        // One is made at a time: while it is, nobody heeds this, and the next one begins behind it. That it was made shows in the
+        // replay of the next start; that it failed, in the group's state.
+        while replay.is_over_limit() {
+            let _triggered = raft.trigger().snapshot().await;
+            if matches!(tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, server.changed()).await, Ok(Err(_stopped)))
+            {
+                return;
+            }
+        }
+        // Who makes snapshots of his own needs nothing that is left of others'; what stays goes with the next one.
+        let _result = inbox.clear(id).await;
+    }
+}
+
+fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
+    let timing = context.timing;
+    let config = Config {
+        cluster_name: "fen".to_owned(),
+        heartbeat_interval: timing.heartbeat_ms,
+        election_timeout_min: timing.election_ms_min,
+        election_timeout_max: timing.election_ms_max,
+        install_snapshot_timeout: 120_000,
+        // Number caps only: the log caps what it hands out in bytes.
+        max_payload_entries: 256,
+        max_append_entries: Some(256),
+        // Snapshots are made by bytes of log, and sent to followers whose entries are gone, not to slow ones.
+        replication_lag_threshold: u64::MAX / 4,
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: context.retained_entries,
+        purge_batch_size: 1,
+        enable_pre_vote: Some(true),
+        // The clock does it: the library knows of no answers to an idle group's heartbeats, and would be quiet when it wakes.
+        quorum_loss_probe_interval: None,
+        // A leader that starts again stands for election like everybody else. Entries are sent before the leader's own
+        // disk has them: what it lost with its power, followers may hold, and in the same term it would write other
+        // entries under the same numbers.
+        enable_leader_restore: Some(false),
+        // A follower that has lost what it had acknowledged gets it again. The library would wait for ever for it to come back.
+        allow_log_reversion: Some(true),
+        ..Config::default()
+    };
+    #[cfg(feature = "planted")]
+    let config = Config { enable_leader_restore: Some(mutations::is_injected(Bug::LeaderRestored)), ..config };
+    config.validate().map_err(|error| GroupError::Rejected(error.to_string()))
+}
+
+fn status(metrics: &RaftMetrics<Types>) -> GroupStatus {
+    let last = metrics.last_log_index;
+    // The library counts the leader among those that it sends to.
+    let own_id = metrics.id;
+    let others = metrics.replication.iter().flatten().filter(move |(node, _)| **node != own_id);
+    let lag = others.clone().map(|(node, matching)| {
+        let matched = matching.as_ref().map_or(0, |id| id.index + 1);
+        (NodeId(*node), last.map_or(0, |last| last + 1).saturating_sub(matched))
+    });
+    let unacknowledged = others.filter(|(_, matching)| matching.is_none());
+    let membership = metrics.membership_config.membership();
+    GroupStatus {
+        leader: metrics.current_leader.map(NodeId),
+        stopped: metrics.running_state.as_ref().err().map(ToString::to_string),
+        term: metrics.current_term,
+        is_leader: metrics.state == ServerState::Leader,
+        last_index: last,
+        applied: metrics.last_applied.map(LogPosition::of),
+        purged: metrics.purged.map(LogPosition::of),
+        voters: membership.voter_ids().map(NodeId).collect(),
+        learners: membership.learner_ids().map(NodeId).collect(),
+        lag: lag.collect(),
+        unacknowledged: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),
+    }
+}
+
+fn stopped(error: impl std::fmt::Display) -> GroupError {
+    GroupError::Stopped(error.to_string())
+}
+
+fn not_leader(forward: ForwardToLeader<Types>) -> GroupError {
+    let leader = forward.leader_id.map(NodeId).zip(forward.leader_node);
+    GroupError::NotLeader { leader }
+}
+
+fn write_error(error: RaftError<Types, ClientWriteError<Types>>) -> GroupError {
+    match error {
+        RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => not_leader(forward),
+        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => GroupError::LeadershipLost,
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
+            GroupError::Rejected(error.to_string())
+        }
+        RaftError::APIError(ClientWriteError::PreconditionFailed(error)) => {
+            GroupError::Rejected(error.to_string())
+        }
+        RaftError::Fatal(error) => stopped(error),
+    }
+}
+
+fn read_error(error: RaftError<Types, LinearizableReadError<Types>>) -> GroupError {
+    match error {
+        RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => not_leader(forward),
+        RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
+            GroupError::NoQuorum(error.to_string())
+        }
+        RaftError::Fatal(error) => stopped(error),
+    }
+}
+
+impl From<io::Error> for GroupError {
+    fn from(error: io::Error) -> Self {
+        stopped(error)
+    }
+}

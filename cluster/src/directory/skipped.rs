@@ -1,0 +1,152 @@
+//! Commands of shards' logs that a majority of the members failed at: they are listed here, and passed over by everybody who reads that log.
+//!
+//! A member says at which command it has stopped, and for what reason. Once more than half of the nodes that shall vote in the shard say the
+//! same, the command is listed; see `shard/passed_over.rs` for what comes of that. Who says it alone has a fault of its own.
+//!
+//! **Invariants.** What is listed stays listed, in snapshots, backups and archived logs of the directory too. A cluster that begins with a
+//! backup has logs of its own: of the list it keeps the words, and passes nothing over by it.
+
+use super::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::shard::skipped::{FailedCommand, digest};
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The version from which on every node reads these changes.
+pub(crate) const SINCE: u16 = Behaviour::FIFTH.get();
+/// Failures of single members that are remembered.
+const FAILURES_MAX: usize = 256;
+
+/// A command that is passed over.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct SkippedCommand {
+    /// The shard.
+    pub group: u32,
+    /// Which command, and why.
+    pub failed: FailedCommand,
+    /// Whether its log is that of the cluster that a backup was taken of.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_another_log: bool,
+}
+
+/// A command at which some members have stopped.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Failure {
+    /// The shard.
+    pub group: u32,
+    /// Which command, and why.
+    pub failed: FailedCommand,
+    /// Whose members.
+    pub nodes: BTreeSet<u64>,
+}
+
+impl Directory {
+    /// The commands of a shard's log that are passed over.
+    pub fn skipped_in(&self, group: u32) -> Vec<FailedCommand> {
+        self.skip_list_of(group).cloned().collect()
+    }
+
+    fn skip_list_of(&self, group: u32) -> impl Iterator<Item = &FailedCommand> {
+        let is_own = move |listed: &&SkippedCommand| listed.group == group && !listed.is_of_another_log;
+        self.passed_over.iter().filter(is_own).map(|listed| &listed.failed)
+    }
+
+    /// Whether anything of a shard's log is passed over.
+    pub(crate) fn has_skipped_commands(&self, group: GroupId) -> bool {
+        self.skip_list_of(group.0).next().is_some()
+    }
+
+    /// Whether a shard's members are known to fail at this command.
+    pub(crate) fn fails_at(&self, group: GroupId, packed: &PackedCommand) -> bool {
+        if !self.has_skipped_commands(group) {
+            return false;
+        }
+        let command_digest = digest(packed);
+        self.skip_list_of(group.0).any(|listed| listed.matches_digest(&command_digest))
+    }
+
+    /// A member has stopped at a command.
+    pub(super) fn command_failed(
+        &mut self,
+        group: u32,
+        node: u64,
+        failed: FailedCommand,
+    ) -> Result<(), String> {
+        let shard = self.shard(GroupId(group)).ok_or_else(|| format!("there is no shard {group}"))?;
+        let voters: BTreeSet<u64> = shard.wanted.iter().copied().collect();
+        if self.skipped_in(group).iter().any(|listed| listed.is_same_failure(&failed)) {
+            return Ok(());
+        }
+        let existing = self.failures.iter_mut().find(|existing| existing.group == group && existing.failed == failed);
+        let nodes = if let Some(existing) = existing {
+            existing.nodes.insert(node);
+            existing.nodes.clone()
+        } else {
+            let nodes = BTreeSet::from([node]);
+            self.failures.push(Failure { group, failed: failed.clone(), nodes: nodes.clone() });
+            let excess = self.failures.len().saturating_sub(FAILURES_MAX);
+            self.failures.drain(..excess);
+            nodes
+        };
+        let has_quorum = nodes.intersection(&voters).count() * 2 > voters.len();
+        if has_quorum && failed.can_be_skipped() {
+            self.failures.retain(|existing| existing.group != group || !existing.failed.is_same_failure(&failed));
+            self.passed_over.push(SkippedCommand { group, failed, is_of_another_log: false });
+        }
+        Ok(())
+    }
+
+    /// A cluster begins with a backup: its shards' logs count from nought.
+    pub(super) fn reset_for_restore(&mut self) {
+        self.failures.clear();
+        for listed in &mut self.passed_over {
+            listed.is_of_another_log = true;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+
+    fn bootstrapped() -> Directory {
+        let entry =
+            |port: u64| NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{port}1") };
+        let nodes = (1..=3).map(|node| (node, entry(node))).collect();
+        let mut directory = Directory::default();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        directory
+    }
+
+    fn failed(reason: &str) -> FailedCommand {
+        FailedCommand {
+            entry: 8,
+            command: 1,
+            op: "write_off".to_owned(),
+            reason: reason.to_owned(),
+            set_aside: None,
+            digest: String::new(),
+        }
+    }
+
+    #[test]
+    fn command_is_skipped_once_a_quorum_reports_the_same_failure() {
+        let mut directory = bootstrapped();
+        let mut report = |node, reason| {
+            let failed = Box::new(failed(reason));
+            directory.apply_change(DirectoryChange::CommandFailed { group: 2, node, failed }).unwrap();
+            directory.skipped_in(2).len()
+        };
+        assert_eq!(report(1, "a sum"), 0, "one alone");
+        assert_eq!(report(1, "a sum"), 0, "who says it twice is still one");
+        assert_eq!(report(2, "another sum"), 0, "two that fail otherwise");
+        assert_eq!(report(3, "a sum"), 1);
+        assert_eq!(report(2, "a sum"), 1, "listed once");
+        assert_eq!((directory.skipped_in(1).len(), directory.failures.len()), (0, 0));
+        directory.reset_for_restore();
+        assert_eq!((directory.skipped_in(2).len(), directory.passed_over.len()), (0, 1));
+    }
+}

@@ -1,0 +1,236 @@
+//! Transfers that crossed, as their clients know them: from payer to payee. A payment's record tells that by itself; of what was reserved,
+//! the reservation on the source and the leg on the target are put together.
+
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::error::ServeError;
+use crate::node::router::Router;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, Disposition};
+use crate::shard::cross_shard_transfer::submit::status_on_retry;
+use bytes::{Bytes, BytesMut};
+use fen_api::records::{self, PackedResult};
+use fen_api::wire;
+use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
+use fen_book::home::{Home, home};
+use fen_book::{AccountId, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use tokio::time::Instant;
+use zerocopy::IntoBytes;
+
+const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+
+fn malformed_response() -> ServeError {
+    ServeError::Unavailable("a shard's answer cannot be read".to_owned())
+}
+
+/// The same question to every shard, at once.
+pub(super) async fn broadcast(
+    router: &Router,
+    request: &PeerRequest,
+    deadline: Instant,
+) -> Result<Vec<(GroupId, Bytes)>, ServeError> {
+    let directory = router.directory();
+    if !directory.is_initialised() {
+        return Err(super::not_bootstrapped());
+    }
+    if let [only] = &directory.shards[..] {
+        let group = GroupId(only.group);
+        return Ok(vec![(group, router.request(group, request, deadline).await?.bytes)]);
+    }
+    let tasks: Vec<_> = directory
+        .shards
+        .iter()
+        .map(|shard| {
+            let (router, request, group) = (router.clone(), request.clone(), GroupId(shard.group));
+            tokio::spawn(async move { (group, router.request(group, &request, deadline).await) })
+        })
+        .collect();
+    let mut responses = Vec::with_capacity(tasks.len());
+    for task in tasks {
+        let (group, response) = task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+        responses.push((group, response?.bytes));
+    }
+    Ok(responses)
+}
+
+/// Records by id, wherever they lie, as they lie.
+async fn lookup_records(
+    router: &Router,
+    ids: &[TransferId],
+    deadline: Instant,
+) -> Result<Vec<Option<Transfer>>, ServeError> {
+    let mut found = vec![None; ids.len()];
+    if ids.is_empty() {
+        return Ok(found);
+    }
+    let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
+    for (_group, response) in
+        broadcast(router, &PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids })), deadline).await?
+    {
+        let part: wire::Transfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        if part.found.len() != ids.len() {
+            return Err(malformed_response());
+        }
+        for (slot, part) in found.iter_mut().zip(part.found) {
+            let Some(message) = part.transfer.filter(|_| slot.is_none()) else { continue };
+            let record = records::transfer(&message).map_err(ServeError::Unavailable)?;
+            // The payer's shard tells of a payment, once it has heard that the payee has it.
+            *slot = Some(record).filter(|record| !record.flags.contains(TransferFlags::FROM_ELSEWHERE));
+        }
+    }
+    Ok(found)
+}
+
+/// Transfers by id. One that crossed is shown once its payee has it, from payer to payee; one that was refused, or is
+/// not decided yet, is not shown.
+pub(super) async fn lookup_transfers(
+    router: &Router,
+    ids: &[TransferId],
+    deadline: Instant,
+) -> Result<Vec<Option<Transfer>>, ServeError> {
+    let found = lookup_records(router, ids, deadline).await?;
+    let leg_of = |record: &Transfer| {
+        let is_post_or_void = record.flags.intersects(POST_OR_VOID);
+        step_id(if is_post_or_void { record.pending_id } else { record.id }, Step::Leg)
+    };
+    let has_leg = |record: &Transfer| {
+        is_clearing(record.credit_account_id) && !record.flags.contains(TransferFlags::TO_ELSEWHERE)
+    };
+    let is_cross_shard = |record: &&Transfer| has_leg(record);
+    let leg_ids: Vec<TransferId> = found.iter().flatten().filter(is_cross_shard).map(leg_of).collect();
+    let legs = lookup_records(router, &leg_ids, deadline).await?;
+    let legs: BTreeMap<TransferId, Transfer> = legs.into_iter().flatten().map(|leg| (leg.id, leg)).collect();
+    let to_client_view = |record: Transfer| {
+        if !has_leg(&record) {
+            return Some(as_submitted(&record));
+        }
+        legs.get(&leg_of(&record)).map(|leg| merge_with_leg(&record, leg))
+    };
+    Ok(found.into_iter().map(|record| record.and_then(to_client_view)).collect())
+}
+
+/// A record as its client knows it; `None` for one that the payer's shard tells.
+pub(super) fn payer_view(message: wire::Transfer) -> Option<wire::Transfer> {
+    let record = records::transfer(&message).ok()?;
+    let is_payees = record.flags.contains(TransferFlags::FROM_ELSEWHERE);
+    (!is_payees).then(|| records::transfer_message(&as_submitted(&record)))
+}
+
+/// A reservation or its end on the source, with what only the leg knows.
+fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
+    let credit_account_id = leg.credit_account_id;
+    if record.flags.intersects(POST_OR_VOID) {
+        return Transfer { credit_account_id, ..*record };
+    }
+    let flags = record.flags.without(TransferFlags::PENDING).with(leg.flags);
+    Transfer { credit_account_id, amount: leg.amount, flags, ..*record }
+}
+
+/// Answers a batch of `out`, in the results that clients get.
+pub(super) async fn submit_cross_shard(
+    router: &Router,
+    source: GroupId,
+    batch: Bytes,
+    deadline: Instant,
+) -> Result<Bytes, ServeError> {
+    let response_bytes = router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
+    let mut results = steps::results(&response_bytes).ok_or_else(malformed_response)?;
+    if results.iter().all(|(_, finality)| *finality == Disposition::Final) {
+        // That is how clients get them.
+        return Ok(response_bytes);
+    }
+    let mut events = steps::copy::<Transfer>(&batch).ok_or_else(malformed_response)?;
+    let needing_code = results.iter().enumerate().filter(|(_, (_, finality))| *finality == Disposition::NeedsCode);
+    let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
+    if !needing_code.is_empty() {
+        let payees: Vec<AccountId> = needing_code.iter().map(|index| events[*index].credit_account_id).collect();
+        for (index, code) in needing_code.iter().zip(account_codes(router, &payees, deadline).await?) {
+            events[*index] = steps::with_payee_code(&events[*index], code);
+        }
+        let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
+        let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
+        let response_bytes = router.request(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
+        for (index, result) in needing_code.into_iter().zip(steps::results(&response_bytes).ok_or_else(malformed_response)?) {
+            results[index] = result;
+        }
+    }
+    let duplicates = results.iter().zip(&events).filter(|((_, finality), _)| *finality == Disposition::Known);
+    let requested = duplicates.filter_map(|(_, event)| steps::unmark_cross_shard(event));
+    let requested: Vec<(Transfer, u32)> = requested.map(|(requested, target)| (steps::plain(&requested), target)).collect();
+    let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
+    let mut packed = BytesMut::with_capacity(response_bytes.len());
+    for (result, finality) in results {
+        let result = if finality == Disposition::Known { duplicate_results.next().ok_or_else(malformed_response)? } else { result };
+        records::pack_result(&mut packed, result);
+    }
+    Ok(packed.freeze())
+}
+
+/// The codes of customers' accounts, each asked of the shard that serves it; zero, which no account has, where there is none.
+async fn account_codes(
+    router: &Router,
+    accounts: &[AccountId],
+    deadline: Instant,
+) -> Result<Vec<Code>, ServeError> {
+    let mut codes = vec![Code::ZERO; accounts.len()];
+    let mut indices: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+    let directory = router.directory();
+    for (index, account) in accounts.iter().enumerate() {
+        if let Home::Slot(slot) = home(*account)
+            && let Some(group) = directory.shard_of(slot)
+        {
+            indices.entry(group).or_default().push(index);
+        }
+    }
+    for (group, indices) in indices {
+        let ids =
+            indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
+        let request = PeerRequest::Read(ShardQuestion::Accounts(wire::Ids { ids }));
+        let part: wire::Accounts = peer_request::decode_message(router.request(group, &request, deadline).await?.bytes)
+            .map_err(ServeError::Unavailable)?;
+        for (index, entry) in indices.into_iter().zip(part.found) {
+            let found = entry.account.and_then(|account| u16::try_from(account.code).ok());
+            codes[index] = found.map_or(Code::ZERO, Code::new);
+        }
+    }
+    Ok(codes)
+}
+
+/// The answers to transfers that were decided before: what the target's legs say.
+pub(super) async fn results_of_duplicates(
+    router: &Router,
+    requested: &[(Transfer, u32)],
+    deadline: Instant,
+) -> Result<Vec<PackedResult>, ServeError> {
+    let ids: Vec<TransferId> = requested.iter().map(|(transfer, _)| transfer.id).collect();
+    let stored = lookup_transfers(router, &ids, deadline).await?;
+    let mut results = Vec::with_capacity(requested.len());
+    for ((transfer, target), existing) in requested.iter().zip(stored) {
+        results.push(match existing {
+            Some(existing) => {
+                let status = fen_book::first_difference(transfer, &existing).unwrap_or(Status::Exists);
+                PackedResult { timestamp: existing.timestamp, status: status.number() }
+            }
+            None => rejection_result(router, transfer, *target, deadline).await?,
+        });
+    }
+    Ok(results)
+}
+
+async fn rejection_result(
+    router: &Router,
+    transfer: &Transfer,
+    target: u32,
+    deadline: Instant,
+) -> Result<PackedResult, ServeError> {
+    let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
+    let response = router.request(GroupId(target), &PeerRequest::Read(ShardQuestion::Verdicts(ids)), deadline).await?;
+    let verdicts = steps::copy::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
+    let verdict = verdicts.first().ok_or_else(malformed_response)?;
+    // It never came there: the first time another shard's customer was named, and that shard refused it.
+    let status = if verdict.id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
+    let status = status.filter(|status| *status != Status::Created);
+    let status = status
+        .ok_or_else(|| ServeError::Unavailable("a transfer between shards is still under way".to_owned()))?;
+    Ok(PackedResult { timestamp: transfer.timestamp, status: status_on_retry(status.number()) })
+}

@@ -1,0 +1,171 @@
+//! What changes of what is agreed on accounts: spending rules, money that is held, dormant accounts, closed periods, receivables.
+
+use super::{VisibleState, format_amount, account_label};
+use fen_access::request::ProposalEffect;
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::deposit::sweep::Sweep;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::receivables::order::{Passing, ReceivableAction, ReceivableOrder};
+use fen_book::{AccountId, Amount};
+use serde_json::{Value, json};
+
+fn effect(subject: impl Into<String>, before: impl Into<String>, after: impl Into<String>) -> ProposalEffect {
+    ProposalEffect { what: subject.into(), before: before.into(), after: after.into() }
+}
+
+fn signed(amount: Amount) -> i128 {
+    i128::try_from(amount.get()).unwrap_or(i128::MAX)
+}
+
+/// What a rule lets an account pay.
+fn describe_rule(rule: &Value, ledger: u32) -> String {
+    let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in all")];
+    let sum = |(name, label): (&str, &str)| {
+        let minor = rule[name].as_str()?.parse().ok()?;
+        Some(format!("{} {label}", format_amount(ledger, minor)))
+    };
+    let mut parts: Vec<String> = sums.into_iter().filter_map(sum).collect();
+    let count = |name: &str| rule[name].as_array().map_or(0, Vec::len);
+    if count("payees") + count("payee_codes") > 0 {
+        parts.push("to certain payees".to_owned());
+    }
+    parts.extend(rule["until"].as_str().map(|day| format!("until {day}")));
+    parts.extend(rule["rest_to"].as_str().map(|account| format!("then the rest goes to account {account}")));
+    if parts.is_empty() { "a rule".to_owned() } else { parts.join(", ") }
+}
+
+/// A rule that is to be set, as the books tell one that is.
+fn rule_to_json(rule: &SpendingRule) -> Value {
+    json!({
+        "payees": rule.payees.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "payee_codes": rule.payee_codes.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "payment_max": rule.payment_max.map(|max| max.to_string()),
+        "day_max": rule.day_max.map(|max| max.to_string()),
+        "total_max": rule.total_max.map(|max| max.to_string()),
+        "until": rule.until.map(|day| day.to_string()),
+        "rest_to": rule.rest_to.map(|account| account.to_string()),
+    })
+}
+
+/// What happens to an account's money at the end of each day.
+fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
+    let (sum, other) = (|max| format_amount(ledger, signed(max)), account_label(sweep.to.get()));
+    let above = sweep.ceiling.map(|max| format!("what is above {} goes to {other}", sum(max)));
+    let below = sweep.floor.map(|min| format!("what is missing to {} comes from {other}", sum(min)));
+    above.into_iter().chain(below).collect::<Vec<_>>().join(", ")
+}
+
+impl VisibleState {
+    /// The rule that an account has.
+    fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
+        let rule = self.rules.get(&account).filter(|rule| !rule["spent"].is_null());
+        rule.map_or_else(|| "none".to_owned(), |rule| describe_rule(rule, ledger))
+    }
+
+    /// What one order changes.
+    pub(super) fn agreement_effects(&self, order: &AgreementOrder) -> Vec<ProposalEffect> {
+        let account = order.account_id.get();
+        let (name, ledger) = (account_label(account), self.ledger(account));
+        match &order.act {
+            AgreementAction::EndRule => {
+                vec![effect(format!("spending rule of {name}"), self.describe_current_rule(account, ledger), "none")]
+            }
+            AgreementAction::SetRule(rule) => {
+                let after = describe_rule(&rule_to_json(rule), ledger);
+                vec![effect(format!("spending rule of {name}"), self.describe_current_rule(account, ledger), after)]
+            }
+            AgreementAction::SetSweep(sweep) => {
+                let subject = format!("{name} at the end of each day");
+                vec![effect(subject, "as agreed until now", describe_sweep(sweep, ledger))]
+            }
+            AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
+                let mut after = format!("counts from {value_on}");
+                if let Some(specified) = correction {
+                    let net = format_amount(ledger, specified.interest.saturating_sub(specified.tax));
+                    after = format!("{after}, and interest of {net} is posted");
+                }
+                vec![effect(format!("transfer {transfer_id} of {name}"), "booked", after)]
+            }
+            AgreementAction::Release { reference, left, by } => {
+                let describe_hold = self.describe_hold(account, *reference, ledger);
+                let after = match by {
+                    Some(by) => format!(
+                        "{}, once all agree: {} does",
+                        format_amount(ledger, signed(*left)),
+                        account_label(by.get())
+                    ),
+                    None => format_amount(ledger, signed(*left)),
+                };
+                vec![effect(format!("held on {name} under {reference}"), describe_hold, after)]
+            }
+            AgreementAction::Reactivate => vec![effect(name, "dormant: pays nobody", "pays again")],
+            AgreementAction::ReopenPeriod { from } => {
+                vec![effect(format!("value dates from {from} on"), "closed", "taken again")]
+            }
+            AgreementAction::Receivable(order) => self.receivable_effects(AccountId::new(account), order),
+            AgreementAction::OpenDeposit { .. }
+            | AgreementAction::CloseDeposit
+            | AgreementAction::Hold { .. }
+            | AgreementAction::Decide(_)
+            | AgreementAction::WithdrawConsent { .. }
+            | AgreementAction::EndSweep
+            | AgreementAction::SetCustomer(_)
+            | AgreementAction::ClosePeriod { .. } => Vec::new(),
+        }
+    }
+
+    /// What of an account is held under a reference.
+    fn describe_hold(&self, account: u128, reference: u128, ledger: u32) -> String {
+        let holds = self.rules.get(&account).and_then(|rule| rule["holds"].as_array());
+        let expected = reference.to_string();
+        let has_reference = |hold: &&Value| hold["reference"].as_str() == Some(expected.as_str());
+        let Some(hold) = holds.and_then(|holds| holds.iter().find(has_reference)) else {
+            return "nothing".to_owned();
+        };
+        let minor = hold["amount"].as_str().and_then(|amount| amount.parse().ok());
+        minor.map_or_else(|| "all that is there".to_owned(), |minor| format_amount(ledger, minor))
+    }
+
+    fn receivable_effects(&self, debtor: AccountId, order: &ReceivableOrder) -> Vec<ProposalEffect> {
+        let id = order.receivable_id;
+        match &order.act {
+            ReceivableAction::Confirm { supplier, amount, due_on, .. } => {
+                let ledger = self.ledger(debtor.get()).max(self.ledger(supplier.get()));
+                let subject =
+                    format!("owed by {} to {}, receivable {id}", account_label(debtor.get()), account_label(supplier.get()));
+                let after = format!("{}, due on {due_on}", format_amount(ledger, signed(*amount)));
+                vec![effect(subject, format_amount(ledger, 0), after)]
+            }
+            ReceivableAction::Pass(assignment) => self.assignment_effects(id, assignment),
+            ReceivableAction::Sell { passing: assignment, price } => {
+                let mut effects = self.assignment_effects(id, assignment);
+                let price = signed(*price);
+                let changes =
+                    [(assignment.from.get(), price), (assignment.to.get(), price.saturating_neg())].into();
+                effects.extend(self.balances(&changes));
+                effects
+            }
+            ReceivableAction::Settle { .. } => Vec::new(),
+        }
+    }
+
+    /// What both hold of a receivable.
+    fn assignment_effects(&self, id: u128, assignment: &Passing) -> Vec<ProposalEffect> {
+        let receivable = self.receivables.get(&id);
+        let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());
+        let ledger = ledger.unwrap_or_else(|| self.ledger(assignment.from.get()));
+        let holding_of = |account: AccountId| -> i128 {
+            let holdings = receivable.and_then(|document| document["holdings"].as_array()).into_iter().flatten();
+            let expected = account.to_string();
+            let account_holdings = holdings.filter(|holding| holding["account_id"].as_str() == Some(expected.as_str()));
+            account_holdings.filter_map(|holding| holding["amount"].as_str()?.parse::<i128>().ok()).sum()
+        };
+        let change = |account: AccountId, delta: i128| {
+            let before = holding_of(account);
+            let subject = format!("held of receivable {id} by {}", account_label(account.get()));
+            effect(subject, format_amount(ledger, before), format_amount(ledger, before.saturating_add(delta)))
+        };
+        let amount = signed(assignment.amount);
+        vec![change(assignment.from, amount.saturating_neg()), change(assignment.to, amount)]
+    }
+}

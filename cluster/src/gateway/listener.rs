@@ -1,0 +1,253 @@
+//! The node's door for clients: gRPC, REST and the console at one address, and, where it is asked for, a page for watchers and
+//! the console for browsers without a certificate at others.
+//!
+//! With certificates both sides of a connection prove who they are. Without, the door is on loopback only.
+
+mod cross_site;
+mod client_limits;
+mod connections;
+mod grpc_health;
+
+use crate::config::{ClientLimits, Config};
+use crate::error::NodeError;
+use crate::gateway::console::{ListenerKind, NodeHost};
+use crate::gateway::{Gateway, admission, metrics_page, rest};
+use crate::node::{NodeContext, readiness};
+use crate::traces;
+use axum::Router;
+use axum::extract::{MatchedPath, Request};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use cross_site::HostNames;
+use client_limits::ClientLimiter;
+use connections::{ClientListener, ClientTimeouts};
+use fen_api::MESSAGE_BYTES_MAX;
+use fen_api::wire::batches_server::BatchesServer;
+use fen_api::wire::cluster_server::ClusterServer;
+use fen_api::wire::history_server::HistoryServer;
+use fen_api::wire::ledger_server::LedgerServer;
+use fen_net::{Credentials, ClientAcceptor};
+use grpc_health::HealthService;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tonic::service::Routes;
+use tonic_health::pb::health_server::HealthServer;
+use tracing::Instrument as _;
+
+/// How long clients may take to hang up when the node stops.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// An open door. Dropped, it is closed.
+pub(crate) struct GatewayListener {
+    pub(crate) address: SocketAddr,
+    shutdown_sender: watch::Sender<()>,
+    tasks: Vec<JoinHandle<()>>,
+    limiter: ClientLimiter,
+}
+
+impl GatewayListener {
+    /// Other limits for clients from now on.
+    pub(crate) fn set_limits(&self, limits: &ClientLimits) {
+        self.limiter.set_limits(limits);
+    }
+
+    /// Opens the door.
+    pub(crate) async fn open(
+        config: &Config,
+        gateway: Gateway,
+        failed: watch::Receiver<Option<String>>,
+        credentials: Option<Credentials>,
+    ) -> Result<Self, NodeError> {
+        metrics_page::install();
+        let (shutdown_sender, shutdown) = watch::channel(());
+        let listener = fen_net::listen_on(config.client_address).await?;
+        let address = listener.local_addr()?;
+        // Where tokens say who asks, a certificate need not; `access` lets nobody in who shows neither.
+        let accepts_tokens = config.security.tokens.is_some();
+        let client_auth = if accepts_tokens {
+            fen_net::ClientAuth::Optional
+        } else {
+            fen_net::ClientAuth::Required
+        };
+        let tls_acceptor = credentials.map(|credentials| ClientAcceptor::with_credentials(credentials, client_auth));
+        let names = HostNames::of(config);
+        let ledger = LedgerServer::new(gateway.clone())
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let monitoring = MonitoringEndpoints { context: gateway.context(), failed };
+        let batches = BatchesServer::new(gateway.clone()).max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let history = HistoryServer::new(gateway.clone()).max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let grpc = Routes::new(ledger).add_service(ClusterServer::new(gateway.clone()));
+        let health_service = HealthServer::new(HealthService(gateway.context()));
+        let grpc = grpc.add_service(batches).add_service(history).add_service(health_service);
+        let grpc = add_reflection(grpc);
+        let services =
+            grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
+        let services = services.fallback(rest::not_found);
+        let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
+        let console_routes =
+            ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
+        let is_secure = tls_acceptor.is_some();
+        let router = services.merge(console_routes.for_listener(ListenerKind::Clients { is_secure }));
+        let origin_check = middleware::from_fn_with_state(names.clone(), cross_site::check);
+        let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
+        let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
+        let acceptor = ClientListener { listener, acceptor: tls_acceptor, router, timeouts, limits: limiter.clone() };
+        let retained_limiter = limiter.clone();
+        let mut tasks = vec![tokio::spawn(acceptor.serve(shutdown.clone()))];
+        let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
+        let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
+        if let Some(address) = config.clients.console_address {
+            let listener = fen_net::listen_on(address).await?;
+            console = format!("http://{}", listener.local_addr()?);
+            let acceptor =
+                ClientListener { listener, acceptor: None, router: console_routes.for_browsers(), timeouts, limits: limiter };
+            tasks.push(tokio::spawn(acceptor.serve(shutdown.clone())));
+        }
+        // A node opens its door once.
+        let _first = console_routes.context.console.set(console);
+        if let Some(watch_address) = config.watch_address {
+            let listener = fen_net::listen_on(watch_address).await?;
+            let shutdown_signal = wait_for_shutdown(shutdown);
+            let router = monitoring.routes().layer(middleware::from_fn_with_state(names, cross_site::check));
+            tasks.push(tokio::spawn(async move {
+                let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
+                if let Err(error) = router.await {
+                    tracing::error!(%error, "the watchers' door is closed");
+                }
+            }));
+        }
+        Ok(Self { address, shutdown_sender, tasks, limiter: retained_limiter })
+    }
+
+    /// Closes it: no new calls, those under way get their answers.
+    pub(crate) async fn close(self) {
+        drop(self.shutdown_sender);
+        for task in self.tasks {
+            let abort = task.abort_handle();
+            // Clients that do not hang up are cut off.
+            if tokio::time::timeout(SHUTDOWN_TIMEOUT, task).await.is_err() {
+                abort.abort();
+            }
+        }
+    }
+}
+
+/// The console's pages at the node's addresses.
+struct ConsoleRoutes {
+    context: Arc<NodeContext>,
+    services: Router,
+    names: Arc<HostNames>,
+}
+
+impl ConsoleRoutes {
+    fn for_listener(&self, listener_kind: ListenerKind) -> Router {
+        // What the console asks for is counted as what it is, beside its pages.
+        let services = self.services.clone().layer(middleware::from_fn(record_call_metrics));
+        let host = NodeHost::new(self.context.clone(), services, listener_kind);
+        let router = fen_console::routes(Arc::new(host), self.context.logins.clone());
+        router.route("/", get(redirect_to_console))
+    }
+
+    /// Nothing but the console: there no connection says who it is.
+    fn for_browsers(&self) -> Router {
+        let origin_check = middleware::from_fn_with_state(self.names.clone(), cross_site::check);
+        self.for_listener(ListenerKind::Browsers).layer(origin_check).layer(middleware::from_fn(record_call_metrics))
+    }
+}
+
+/// The root is the console's for people, and nothing for programs.
+async fn redirect_to_console(headers: HeaderMap) -> Response {
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
+    if accept.is_some_and(|accept| accept.contains("text/html")) {
+        return Redirect::to("/console/").into_response();
+    }
+    rest::not_found(headers).await
+}
+
+/// Tells programs that know nothing of Fen which calls there are, in both versions of the protocol for it.
+fn add_reflection(grpc: Routes) -> Routes {
+    let builder = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(fen_api::DESCRIPTORS)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let expect_message = "what was made from the protocol can be read";
+    grpc.add_service(builder().build_v1().expect(expect_message)).add_service(builder().build_v1alpha().expect(expect_message))
+}
+
+/// Counts each call by its name and its end. Names come from what is served, so there are only so many.
+async fn record_call_metrics(request: Request, next: Next) -> Response {
+    let started = Instant::now();
+    let path = request.uri().path();
+    let grpc_method = path.strip_prefix("/fen.v1.").and_then(|rest| rest.split_once('/')).map(|(_, call)| call);
+    let rest_route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
+    let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
+    let span = traces::call_span(&call, request.headers());
+    let response = next.run(request).instrument(span.clone()).await;
+    let outcome = outcome(&response);
+    traces::record_outcome(&span, outcome);
+    metrics_page::count_call(if outcome == UNKNOWN { "other".to_owned() } else { call }, started, outcome);
+    response
+}
+
+/// There is no such call.
+const UNKNOWN: &str = "unknown";
+
+/// How a call ended, in one word.
+pub(crate) fn outcome(response: &Response) -> &'static str {
+    let grpc = response.headers().get("grpc-status").and_then(|value| value.to_str().ok());
+    match (grpc, response.status().as_u16()) {
+        (Some("12"), _) | (None, 404 | 405) => UNKNOWN,
+        (Some("0"), _) | (None, 200..300) => "answered",
+        (Some("8"), _) | (None, 429) => "busy",
+        (None, 503) if response.extensions().get::<rest::Overloaded>().is_some() => "busy",
+        (Some("14"), _) | (None, 500..) => "unavailable",
+        _other => "refused",
+    }
+}
+
+/// Ends when the door is closed: nothing is ever sent.
+async fn wait_for_shutdown(mut shutdown: watch::Receiver<()>) {
+    let _closed = shutdown.changed().await;
+}
+
+/// What watchers see: figures, and whether the node is well.
+#[derive(Clone)]
+struct MonitoringEndpoints {
+    context: Arc<NodeContext>,
+    failed: watch::Receiver<Option<String>>,
+}
+
+impl MonitoringEndpoints {
+    fn routes(self) -> Router {
+        let (metrics, health, readiness) = (self.clone(), self.clone(), self);
+        Router::new()
+            .route("/metrics", get(move || async move { metrics_page::rendered(&metrics.context).await }))
+            .route("/healthz", get(move || async move { health.health() }))
+            .route("/readyz", get(move || async move { readiness.readiness().await }))
+    }
+
+    /// Whether the process can go on at all: a node whose log cannot be written has to be started again.
+    fn health(&self) -> Response {
+        match &*self.failed.borrow() {
+            None => "well\n".into_response(),
+            Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response(),
+        }
+    }
+
+    /// Whether it should get traffic.
+    async fn readiness(&self) -> Response {
+        let reasons = readiness::not_ready(&self.context).await;
+        if reasons.is_empty() {
+            return "ready\n".into_response();
+        }
+        (StatusCode::SERVICE_UNAVAILABLE, reasons.join("\n") + "\n").into_response()
+    }
+}

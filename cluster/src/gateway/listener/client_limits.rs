@@ -1,0 +1,222 @@
+//! How much one client address may hold of a node: connections, and bytes of requests that have not come whole.
+//!
+//! What a request holds once it is here, the proposer bounds. Before that nobody answers for it: a client that sends half of many requests and
+//! waits would hold their bytes. So they are counted while they come, and have to be here in time.
+//!
+//! An address is one of IPv4, or the network of 64 bits that a machine of IPv6 has to itself.
+
+use crate::config::ClientLimits;
+use hyper::body::{Body, Bytes, Frame, SizeHint};
+use std::collections::HashMap;
+use std::error::Error;
+use std::net::{IpAddr, Ipv6Addr};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::time::{Instant, Sleep};
+use tonic::Status;
+
+/// All clients that have a connection, by their address.
+#[derive(Clone)]
+pub(super) struct ClientLimiter {
+    limits: Arc<RwLock<Limits>>,
+    clients: Arc<Mutex<HashMap<IpAddr, Arc<ClientUsage>>>>,
+}
+
+/// See [`ClientLimits`].
+#[derive(Clone, Copy)]
+struct Limits {
+    connections_max: usize,
+    unfinished_mb: usize,
+    request_seconds: u64,
+}
+
+impl Limits {
+    fn of(limits: &ClientLimits) -> Self {
+        let ClientLimits { connections_max, unfinished_mb, request_seconds, .. } = *limits;
+        Self { connections_max, unfinished_mb, request_seconds }
+    }
+}
+
+/// What one address holds.
+#[derive(Default)]
+struct ClientUsage {
+    connections: AtomicUsize,
+    unfinished_bytes: AtomicUsize,
+}
+
+/// One connection. Dropped, it makes room for another.
+pub(super) struct ConnectionPermit {
+    limiter: ClientLimiter,
+    address: IpAddr,
+    client: Arc<ClientUsage>,
+}
+
+fn client_key(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => IpAddr::V4(address),
+        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
+    }
+}
+
+impl ClientLimiter {
+    pub(super) fn new(limits: &ClientLimits) -> Self {
+        Self { limits: Arc::new(RwLock::new(Limits::of(limits))), clients: Arc::default() }
+    }
+
+    fn limits(&self) -> Limits {
+        *self.limits.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Other limits from now on; who is in stays.
+    pub(super) fn set_limits(&self, limits: &ClientLimits) {
+        *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Limits::of(limits);
+    }
+
+    /// Takes a connection in, unless its address has enough of them.
+    pub(super) fn admit(&self, from: IpAddr) -> Option<ConnectionPermit> {
+        let address = client_key(from);
+        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let client = clients.entry(address).or_default().clone();
+        if client.connections.load(Ordering::Relaxed) >= self.limits().connections_max {
+            return None;
+        }
+        client.connections.fetch_add(1, Ordering::Relaxed);
+        Some(ConnectionPermit { limiter: self.clone(), address, client })
+    }
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        // Under the lock, so that nobody enters by a count that is thrown away.
+        let mut clients = self.limiter.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.client.connections.fetch_sub(1, Ordering::Relaxed) == 1 {
+            clients.remove(&self.address);
+        }
+    }
+}
+
+/// A request's body on its way.
+pub(super) struct LimitedBody<B> {
+    body: B,
+    permit: Arc<ConnectionPermit>,
+    held_bytes: usize,
+    deadline: Instant,
+    /// Begins when the body is waited for.
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+impl<B> LimitedBody<B> {
+    pub(super) fn new(body: B, permit: Arc<ConnectionPermit>) -> Self {
+        let deadline = Instant::now() + Duration::from_secs(permit.limiter.limits().request_seconds);
+        Self { body, permit, held_bytes: 0, deadline, timer: None }
+    }
+
+    /// Counts bytes that have come.
+    fn hold(&mut self, bytes: usize) -> Result<(), Status> {
+        self.held_bytes += bytes;
+        let total_bytes = self.permit.client.unfinished_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        let limit = self.permit.limiter.limits().unfinished_mb;
+        if total_bytes > limit << 20 {
+            return Err(Status::resource_exhausted(format!(
+                "more than {limit} MiB of requests from this address have not come whole: send fewer at once"
+            )));
+        }
+        Ok(())
+    }
+
+    fn release(&mut self) {
+        self.permit.client.unfinished_bytes.fetch_sub(std::mem::take(&mut self.held_bytes), Ordering::Relaxed);
+    }
+
+    fn is_timed_out(&mut self, context: &mut Context<'_>) -> bool {
+        let deadline = self.deadline;
+        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
+        timer.as_mut().poll(context).is_ready()
+    }
+}
+
+impl<B> Drop for LimitedBody<B> {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+impl<B> Body for LimitedBody<B>
+where
+    B: Body<Data = Bytes> + Unpin,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
+    type Data = Bytes;
+    type Error = Box<dyn Error + Send + Sync>;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        match Pin::new(&mut self.body).poll_frame(context) {
+            Poll::Ready(Some(Ok(frame))) => {
+                let accounted = frame.data_ref().map_or(Ok(()), |data| self.hold(data.len()));
+                Poll::Ready(Some(accounted.map(|()| frame).map_err(Into::into)))
+            }
+            Poll::Ready(Some(Err(error))) => Poll::Ready(Some(Err(error.into()))),
+            Poll::Ready(None) => {
+                self.release();
+                Poll::Ready(None)
+            }
+            Poll::Pending if self.is_timed_out(context) => {
+                let seconds = self.permit.limiter.limits().request_seconds;
+                let reason = format!("the request was not here within {seconds} s");
+                Poll::Ready(Some(Err(Status::deadline_exceeded(reason).into())))
+            }
+            Poll::Pending => Poll::Pending,
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limiter() -> ClientLimiter {
+        let limits = ClientLimits { connections_max: 2, unfinished_mb: 16, ..ClientLimits::default() };
+        ClientLimiter::new(&limits)
+    }
+
+    #[test]
+    fn connections_are_limited_per_address() {
+        let limiter = limiter();
+        let admit = |address: &str| limiter.admit(address.parse().unwrap());
+        let (first, _second) = (admit("10.0.0.7").unwrap(), admit("::ffff:10.0.0.7").unwrap());
+        assert!(admit("10.0.0.7").is_none());
+        assert!(admit("10.0.0.8").is_some(), "another one's are its own");
+        drop(first);
+        let _third = admit("10.0.0.7").unwrap();
+        assert!(admit("10.0.0.7").is_none());
+        let _same_network = (admit("2001:db8::1").unwrap(), admit("2001:db8::2").unwrap());
+        assert!(admit("2001:db8::3").is_none(), "a machine has many addresses of IPv6");
+        assert!(admit("2001:db8:0:1::3").is_some());
+    }
+
+    #[test]
+    fn incomplete_request_bytes_count_until_released() {
+        let permit = Arc::new(limiter().admit("10.0.0.7".parse().unwrap()).unwrap());
+        let mut bodies = [(), ()].map(|()| LimitedBody::new((), permit.clone()));
+        assert!(bodies[0].hold(10 << 20).is_ok());
+        assert_eq!(bodies[1].hold(7 << 20).unwrap_err().code(), tonic::Code::ResourceExhausted);
+        bodies[1].release();
+        assert!(bodies[1].hold(6 << 20).is_ok());
+        drop(bodies);
+        assert_eq!(permit.client.unfinished_bytes.load(Ordering::Relaxed), 0);
+    }
+}

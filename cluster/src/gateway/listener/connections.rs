@@ -1,0 +1,295 @@
+//! Lets clients in and serves them, HTTP/2 or HTTP/1.1, each connection by a task of its own.
+//!
+//! **Limits.** So many connections, and calls of each at once. Who shows no certificate in time, or says nothing, or stops
+//! within the head of a request, is cut off; who stops within a call is noticed by pings, or by the call's deadline. Each
+//! connection that does not end in order is counted by the reason. What one address may hold: `client_limits.rs`.
+
+use super::client_limits::{LimitedBody, ClientLimiter, ConnectionPermit};
+use crate::gateway::admission::{Peer, PresentedCredential};
+use crate::gateway::metrics_page;
+use axum::Router;
+use fen_net::{NetError, RemoteIdentity, BoxedStream, ClientAcceptor, LogRateLimiter};
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use std::io;
+use std::net::IpAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tonic::codegen::Service as _;
+
+/// Connections at once; more are closed unheard.
+const CONNECTIONS_MAX: usize = 4_096;
+/// Calls of one connection that are served at once; more wait.
+const CALLS_MAX: u32 = 1_024;
+/// How often a client who speaks HTTP/2 is asked whether he is still there.
+const PING_INTERVAL: Duration = Duration::from_secs(20);
+/// The first words of HTTP/2: after so many bytes it is clear which protocol a client speaks.
+const PREFACE_BYTES: usize = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".len();
+
+/// How long clients may take.
+#[derive(Clone, Copy)]
+pub(super) struct ClientTimeouts {
+    /// To show a certificate, and then to say which protocol they speak.
+    handshake: Duration,
+    /// Over the head of a request, and between two of them in HTTP/1.1.
+    header: Duration,
+}
+
+impl Default for ClientTimeouts {
+    fn default() -> Self {
+        Self { handshake: Duration::from_secs(5), header: Duration::from_secs(30) }
+    }
+}
+
+impl ClientTimeouts {
+    fn timeout_error(self) -> NetError {
+        NetError::Timeout { milliseconds: u64::try_from(self.handshake.as_millis()).unwrap_or(u64::MAX) }
+    }
+}
+
+/// See the module.
+pub(super) struct ClientListener {
+    pub(super) listener: TcpListener,
+    pub(super) acceptor: Option<ClientAcceptor>,
+    pub(super) router: Router,
+    pub(super) timeouts: ClientTimeouts,
+    pub(super) limits: ClientLimiter,
+}
+
+/// What serving one client takes.
+#[derive(Clone)]
+struct ConnectionHandler {
+    protocols: Arc<auto::Builder<TokioExecutor>>,
+    acceptor: Option<ClientAcceptor>,
+    router: Router,
+    timeouts: ClientTimeouts,
+    shutdown: watch::Receiver<()>,
+}
+
+impl ClientListener {
+    /// Until the door is closed; then calls under way get their answers.
+    pub(super) async fn serve(self, mut shutdown: watch::Receiver<()>) {
+        let Self { listener, acceptor, router, timeouts, limits } = self;
+        let protocols = Arc::new(protocols(timeouts));
+        let handler = ConnectionHandler { protocols, acceptor, router, timeouts, shutdown: shutdown.clone() };
+        let (mut connections, log_limiter) = (JoinSet::new(), Arc::new(LogRateLimiter::default()));
+        loop {
+            let accepted = tokio::select! {
+                _shutdown = shutdown.changed() => break,
+                Some(_finished) = connections.join_next() => continue,
+                accepted = listener.accept() => accepted,
+            };
+            // Out of descriptors, or a connection that was reset while it waited: neither is a reason to stop.
+            let Ok((stream, from)) = accepted else {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+                continue;
+            };
+            if connections.len() >= CONNECTIONS_MAX {
+                metrics_page::count_rejected("too_many");
+                continue;
+            }
+            let Some(permit) = limits.admit(from.ip()) else {
+                metrics_page::count_rejected("too_many_of_address");
+                if let Some(occurrences) = log_limiter.count(format!("{} has too many", from.ip())) {
+                    tracing::warn!(%from, times = occurrences, "a client's connection was refused: its address has too many (clients.connections_max)");
+                }
+                continue;
+            };
+            let (handler, log_limiter) = (handler.clone(), log_limiter.clone());
+            connections.spawn(async move {
+                if let Err(error) = handler.serve_connection(stream, from.ip(), Arc::new(permit)).await {
+                    metrics_page::count_rejected(error.class());
+                    let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
+                    let kind = || format!("{}: {error}", from.ip());
+                    match is_auth_failure.then(kind).and_then(|kind| log_limiter.count(kind)) {
+                        Some(occurrences) => tracing::warn!(%from, fault = %error, times = occurrences, "a client was refused"),
+                        None => {
+                            tracing::debug!(%from, fault = %error, "a client's connection was refused or broken off");
+                        }
+                    }
+                }
+            });
+        }
+        drop(listener);
+        while connections.join_next().await.is_some() {}
+    }
+}
+
+fn protocols(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
+    let mut protocols = auto::Builder::new(TokioExecutor::new());
+    protocols.http1().timer(TokioTimer::new()).header_read_timeout(timeouts.header);
+    protocols
+        .http2()
+        .timer(TokioTimer::new())
+        .initial_stream_window_size(4 << 20)
+        .initial_connection_window_size(16 << 20)
+        .max_concurrent_streams(CALLS_MAX)
+        .keep_alive_interval(PING_INTERVAL);
+    protocols
+}
+
+impl ConnectionHandler {
+    /// Serves one client until he hangs up.
+    async fn serve_connection(mut self, stream: TcpStream, from: IpAddr, permit: Arc<ConnectionPermit>) -> Result<(), NetError> {
+        stream.set_nodelay(true)?;
+        let (transport, client) = self.authenticate(Box::new(stream)).await?;
+        let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| PresentedCredential::from_tls(client.certificate()));
+        let peer = Peer { from, credential };
+        let bytes_read = Arc::new(AtomicUsize::new(0));
+        let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
+        let router = self.router;
+        // Each call says who is at the other end.
+        let service = service_fn(move |mut request: hyper::Request<Incoming>| {
+            let (mut router, permit) = (router.clone(), permit.clone());
+            request.extensions_mut().insert(peer.clone());
+            async move { router.call(request.map(|body| LimitedBody::new(body, permit))).await }
+        });
+        let serving = self.protocols.serve_connection(io, service);
+        let (mut serving, mut handshake) = (pin!(serving), pin!(tokio::time::sleep(self.timeouts.handshake)));
+        let mut revoked = pin!(async {
+            match &client {
+                Some(client) => client.revoked().await,
+                None => std::future::pending().await,
+            }
+        });
+        let (mut has_preface, mut is_closing) = (false, false);
+        loop {
+            tokio::select! {
+                served = serving.as_mut() => return served.map_err(|error| fault(&*error, self.timeouts)),
+                () = handshake.as_mut(), if !has_preface => {
+                    has_preface = bytes_read.load(Ordering::Relaxed) >= PREFACE_BYTES;
+                    if !has_preface {
+                        return Err(self.timeouts.timeout_error());
+                    }
+                }
+                error = revoked.as_mut() => return Err(error),
+                _shutdown = self.shutdown.changed(), if !is_closing => {
+                    is_closing = true;
+                    serving.as_mut().graceful_shutdown();
+                }
+            }
+        }
+    }
+
+    /// The stream of a client who is no stranger, and who he is.
+    async fn authenticate(&self, transport: BoxedStream) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
+        let Some(acceptor) = &self.acceptor else { return Ok((transport, None)) };
+        let accepted = tokio::time::timeout(self.timeouts.handshake, acceptor.accept(transport)).await;
+        let (transport, client) = accepted.map_err(|_elapsed| self.timeouts.timeout_error())??;
+        Ok((transport, Some(client)))
+    }
+}
+
+/// Why a connection did not end in order.
+fn fault(error: &(dyn std::error::Error + 'static), timeouts: ClientTimeouts) -> NetError {
+    match error.downcast_ref::<hyper::Error>() {
+        Some(error) if error.is_timeout() => timeouts.timeout_error(),
+        Some(error) if error.is_parse() => NetError::Malformed("no HTTP"),
+        Some(_) | None => NetError::Io(io::Error::other(error.to_string())),
+    }
+}
+
+/// A stream that counts what is read from it.
+struct CountingStream {
+    transport: BoxedStream,
+    bytes_read: Arc<AtomicUsize>,
+}
+
+impl AsyncRead for CountingStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let read = Pin::new(&mut self.transport).poll_read(context, buffer);
+        self.bytes_read.fetch_add(buffer.filled().len() - before, Ordering::Relaxed);
+        read
+    }
+}
+
+impl AsyncWrite for CountingStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.transport).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffers: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.transport).poll_write_vectored(context, buffers)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.transport.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.transport).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.transport).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ClientLimits;
+    use axum::routing::{get, post};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    /// What a client hears who says only this, until he is cut off.
+    async fn response_to(request: &[u8]) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let timeouts = ClientTimeouts { handshake: Duration::from_millis(100), header: Duration::from_millis(100) };
+        let read_body = |body: axum::body::Body| async move {
+            let read_body = axum::body::to_bytes(body, 1 << 20).await;
+            read_body.map_or_else(|error| error.to_string(), |bytes| format!("{} bytes", bytes.len()))
+        };
+        let router = Router::new().route("/well", get(|| async { "well" })).route("/take", post(read_body));
+        let limits = ClientLimiter::new(&ClientLimits { request_seconds: 1, ..ClientLimits::default() });
+        let (_shutdown_tx, shutdown) = watch::channel(());
+        let serving = ClientListener { listener, acceptor: None, router, timeouts, limits }.serve(shutdown);
+        let mut client = TcpStream::connect(address).await.unwrap();
+        let mut received = Vec::new();
+        let exchange = async {
+            client.write_all(request).await.unwrap();
+            client.read_to_end(&mut received).await.unwrap();
+        };
+        tokio::select! { () = serving => panic!("the door is open"), () = exchange => {} }
+        String::from_utf8(received).unwrap()
+    }
+
+    #[tokio::test]
+    async fn client_stalling_in_preface_or_header_is_disconnected() {
+        for request in [&b""[..], b"P", b"PRI * HTTP/2.0\r\n", b"GET /well HTTP/1.1\r\nhost: here and so on"] {
+            assert_eq!(response_to(request).await, "", "{}", request.escape_ascii());
+        }
+        assert!(response_to(b"GET /well HTTP/1.1\r\nhost: x\r\n\r\n").await.ends_with("well"));
+    }
+
+    #[tokio::test]
+    async fn client_stalling_in_body_gets_error_and_is_disconnected() {
+        let request = |body| format!("POST /take HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\n\r\n{body}");
+        assert!(response_to(request("whole").as_bytes()).await.ends_with("5 bytes"));
+        let response = response_to(request("hal").as_bytes()).await;
+        assert!(response.contains("the request was not here within 1 s"), "{response}");
+    }
+}

@@ -1,0 +1,342 @@
+//! The statement of an account that has a part on every shard: one of the bank's own.
+//!
+//! Each shard tells a page of its part. The entries are laid in the order of their stamps (shards' clocks may differ by
+//! a little, and so may the order of entries that are as close), and what the account had after one of them is the sum
+//! of what its parts had then. A cursor names, for each shard, the last entry told of it: `1:CURSOR,3:CURSOR`.
+//!
+//! **Invariants.** Pages laid end to end tell every entry of every part once. The balance after an entry is that after
+//! the entry before it, moved by this entry alone.
+
+use fen_api::{statements, wire};
+use fen_ledger::statement::LINES_MAX;
+use fen_ledger::{Balances, Cursor};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+/// Where the page before ended, shard by shard.
+#[derive(Default, Debug)]
+pub(super) struct ShardCursors(BTreeMap<u32, Cursor>);
+
+impl ShardCursors {
+    /// From the text that a caller was given.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let mut cursors = BTreeMap::new();
+        for entry in text.split(',').filter(|entry| !entry.is_empty()) {
+            let (shard, cursor) = entry.split_once(':').ok_or(
+                "the cursor is refused: it is of one shard, and this account has a part on several: give the text of \
+                 `next` as it was given",
+            )?;
+            let shard: u32 = shard.parse().map_err(|_| "the cursor is refused: it names no shard")?;
+            let cursor = cursor.parse::<Cursor>().map_err(|error| error.to_string())?;
+            cursors.insert(shard, cursor);
+        }
+        Ok(Self(cursors))
+    }
+
+    /// A shard's own cursor.
+    pub(super) fn of(&self, shard: u32) -> Option<String> {
+        self.0.get(&shard).map(ToString::to_string)
+    }
+
+    /// What tells what the part had after the last entry that was told of it; nothing where none was, or where the
+    /// entries before are not needed.
+    pub(super) fn prior_balances_request(
+        &self,
+        shard: u32,
+        request: &wire::StatementRequest,
+    ) -> Option<wire::StatementRequest> {
+        let cursor = self.0.get(&shard).filter(|_| !request.newest_first)?;
+        let timestamps = wire::Stamps { min: 0, max: cursor.stamp().get() };
+        Some(wire::StatementRequest {
+            account_id: request.account_id,
+            period: Some(wire::Period { of: Some(wire::period::Of::Stamps(timestamps)) }),
+            newest_first: true,
+            after: String::new(),
+            limit: 1,
+        })
+    }
+}
+
+/// What the shards are asked for, and of their entries the value dates that are told. What the parts had between their
+/// entries of these dates is known only from all entries: so the shards tell all that were booked since, and the others
+/// are left out here.
+pub(super) fn by_booking_date(
+    request: wire::StatementRequest,
+) -> (wire::StatementRequest, Option<RangeInclusive<i32>>) {
+    let of = request.period.as_ref().and_then(|period| period.of);
+    let Some(wire::period::Of::Valued(days)) = of else { return (request, None) };
+    let booked = wire::period::Of::Booked(wire::Days { first: days.first, last: i32::MAX });
+    let period = Some(wire::Period { of: Some(booked) });
+    (wire::StatementRequest { period, limit: LINES_MAX, ..request }, Some(days.first..=days.last))
+}
+
+/// One shard's part of the page.
+pub(super) struct ShardPage {
+    shard: u32,
+    /// Where its page began.
+    after: Option<String>,
+    account: Option<wire::Account>,
+    opening: Option<wire::Balances>,
+    closing: Option<wire::Balances>,
+    /// What it had where its page begins.
+    before: Option<wire::Balances>,
+    lines: std::iter::Peekable<std::vec::IntoIter<wire::StatementLine>>,
+    has_more: bool,
+    errors: Vec<String>,
+}
+
+impl ShardPage {
+    /// A page, with the cursor that it was asked for behind, and what the part had there.
+    pub(super) fn new(
+        shard: u32,
+        after: Option<String>,
+        before: Option<wire::Balances>,
+        page: wire::Statement,
+    ) -> Self {
+        Self {
+            shard,
+            after,
+            account: page.account,
+            opening: page.opening,
+            closing: page.closing,
+            before,
+            lines: page.lines.into_iter().peekable(),
+            has_more: !page.next.is_empty(),
+            errors: page.faults,
+        }
+    }
+
+    /// What the part has at this point of the joined page: going on in time, what it had after its last line; going
+    /// back, what it had after the next one, which is older.
+    fn current_balances(&mut self, newest_first: bool) -> Option<wire::Balances> {
+        if !newest_first || self.account.is_none() {
+            return if self.account.is_none() { Some(wire::Balances::default()) } else { self.before };
+        }
+        match self.lines.peek() {
+            Some(line) => line.balances,
+            None => self.opening,
+        }
+    }
+}
+
+fn add(left: Balances, right: Balances) -> Option<Balances> {
+    Some(Balances {
+        debits_pending: left.debits_pending.checked_add(right.debits_pending)?,
+        debits_posted: left.debits_posted.checked_add(right.debits_posted)?,
+        credits_pending: left.credits_pending.checked_add(right.credits_pending)?,
+        credits_posted: left.credits_posted.checked_add(right.credits_posted)?,
+    })
+}
+
+/// The sum of all parts; `None` where one is not known, or too large.
+fn sum_parts(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
+    let parts = parts.map(|part| part.map(fen_api::replies::balances));
+    let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| add(sum, part?));
+    sum.map(|sum| fen_api::replies::balances_message(&sum))
+}
+
+/// The page: at most `limit` lines of all parts; of these value dates, if they are named. It may be short where a part's
+/// page ends.
+pub(super) fn merge_page(
+    mut parts: Vec<ShardPage>,
+    request: &wire::StatementRequest,
+    valued_on: Option<&RangeInclusive<i32>>,
+    limit: usize,
+) -> Result<wire::Statement, String> {
+    let newest_first = request.newest_first;
+    let mut account: Option<wire::Account> = None;
+    for part in parts.iter().filter_map(|part| part.account) {
+        let sum = account.map_or(Ok(part), |total| super::all_shards::sum(&total, &part));
+        account = Some(sum.map_err(|error| error.to_string())?);
+    }
+    let total_of = |of: fn(&ShardPage) -> Option<wire::Balances>| {
+        let present = parts.iter().filter(|part| part.account.is_some());
+        sum_parts(present.map(of))
+    };
+    let (opening, closing) = (total_of(|part| part.opening), total_of(|part| part.closing));
+    let mut lines = Vec::new();
+    while lines.len() < limit && parts.iter_mut().all(|part| part.lines.peek().is_some() || !part.has_more) {
+        let timestamps = parts.iter_mut().enumerate().filter_map(|(index, part)| {
+            let timestamp = part.lines.peek()?.transfer?.timestamp;
+            Some((timestamp, part.shard, index))
+        });
+        let next = if newest_first { timestamps.max() } else { timestamps.min() };
+        let Some((_, _, index)) = next else { break };
+        let balances = |parts: &mut Vec<ShardPage>| {
+            sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first)))
+                .ok_or("history cannot be read: what a part of the account had is not known, or too much")
+        };
+        // Going back, the sum is of the parts as they are before the line is taken away; going on, after it.
+        let before = if newest_first { Some(balances(&mut parts)?) } else { None };
+        let part = &mut parts[index];
+        let Some(line) = part.lines.next() else { break };
+        part.after = Some(cursor_after(request, &line)?);
+        part.before = line.balances;
+        let balances = match before {
+            Some(balances) => balances,
+            None => balances(&mut parts)?,
+        };
+        if valued_on.is_none_or(|days| days.contains(&line.value_on)) {
+            lines.push(wire::StatementLine { balances: Some(balances), ..line });
+        }
+    }
+    let has_more = parts.iter_mut().any(|part| part.has_more || part.lines.peek().is_some());
+    let cursors = parts.iter().filter_map(|part| Some(format!("{}:{}", part.shard, part.after.as_ref()?)));
+    let next = if has_more { cursors.collect::<Vec<_>>().join(",") } else { String::new() };
+    let errors = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.errors));
+    Ok(wire::Statement { account, opening, closing, lines, next, faults: errors.collect() })
+}
+
+fn cursor_after(request: &wire::StatementRequest, line: &wire::StatementLine) -> Result<String, String> {
+    let request = statements::read_statement_request(request);
+    let line = statements::statement_line(line)?;
+    Ok(Cursor::behind(request.account_id, request.direction, &line).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_api::records;
+    use proptest::prelude::*;
+
+    const ACCOUNT: u128 = (u64::MAX as u128) << 64 | 5;
+
+    fn balances(debits: u128) -> wire::Balances {
+        wire::Balances { debits_posted: records::halves(debits), ..wire::Balances::default() }
+    }
+
+    /// A shard's part: entries of 1 with these stamps. As the shard itself would page it.
+    struct Shard {
+        number: u32,
+        timestamps: Vec<u64>,
+    }
+
+    impl Shard {
+        fn line(&self, index: usize) -> wire::StatementLine {
+            let transfer = wire::Transfer {
+                id: records::halves(u128::from(self.number) << 32 | index as u128),
+                debit_account_id: records::halves(ACCOUNT),
+                amount: records::halves(1),
+                timestamp: self.timestamps[index],
+                ..wire::Transfer::default()
+            };
+            wire::StatementLine {
+                shard: self.number,
+                record: index as u64,
+                value_on: i32::try_from(self.timestamps[index]).unwrap(),
+                transfer: Some(transfer),
+                balances: Some(balances(index as u128 + 1)),
+                ..wire::StatementLine::default()
+            }
+        }
+
+        fn page(
+            &self,
+            request: &wire::StatementRequest,
+            after: Option<&Cursor>,
+            limit: usize,
+        ) -> wire::Statement {
+            let mut indexes: Vec<usize> = (0..self.timestamps.len()).collect();
+            if request.newest_first {
+                indexes.reverse();
+            }
+            let is_after_cursor = |index: &usize| match after {
+                None => true,
+                Some(cursor) if request.newest_first => self.timestamps[*index] < cursor.stamp().get(),
+                Some(cursor) => self.timestamps[*index] > cursor.stamp().get(),
+            };
+            let all: Vec<usize> = indexes.into_iter().filter(is_after_cursor).collect();
+            let lines: Vec<_> = all.iter().take(limit).map(|index| self.line(*index)).collect();
+            let next = if all.len() > limit { "more".to_owned() } else { String::new() };
+            let account = wire::Account {
+                id: records::halves(ACCOUNT),
+                debits_posted: records::halves(self.timestamps.len() as u128),
+                ..wire::Account::default()
+            };
+            wire::Statement {
+                account: Some(account),
+                opening: Some(balances(0)),
+                closing: Some(balances(self.timestamps.len() as u128)),
+                lines,
+                next,
+                faults: Vec::new(),
+            }
+        }
+    }
+
+    fn collect_pages(
+        shards: &[Shard],
+        newest_first: bool,
+        limit: usize,
+        valued_on: Option<&RangeInclusive<i32>>,
+    ) -> Vec<(u64, u128)> {
+        let mut request = wire::StatementRequest {
+            account_id: records::halves(ACCOUNT),
+            newest_first,
+            ..wire::StatementRequest::default()
+        };
+        let mut all = Vec::new();
+        loop {
+            let cursors = ShardCursors::parse(&request.after).unwrap();
+            let part = |shard: &Shard| {
+                let cursor = cursors.0.get(&shard.number);
+                let page = shard.page(&request, cursor, limit);
+                let before = match cursors.prior_balances_request(shard.number, &request) {
+                    None => page.opening,
+                    Some(query) => {
+                        let Some(wire::period::Of::Stamps(timestamps)) = query.period.unwrap().of else {
+                            panic!("asked by stamps")
+                        };
+                        let entry_count = shard.timestamps.iter().filter(|timestamp| **timestamp <= timestamps.max).count();
+                        Some(balances(entry_count as u128))
+                    }
+                };
+                ShardPage::new(shard.number, cursors.of(shard.number), before, page)
+            };
+            let page = merge_page(shards.iter().map(part).collect(), &request, valued_on, limit).unwrap();
+            assert!(page.lines.len() <= limit);
+            let entries: u128 = shards.iter().map(|shard| shard.timestamps.len() as u128).sum();
+            assert_eq!(page.closing, Some(balances(entries)));
+            assert_eq!(records::wide(page.account.unwrap().debits_posted), entries);
+            all.extend(page.lines.iter().map(|line| {
+                (line.transfer.unwrap().timestamp, records::wide(line.balances.unwrap().debits_posted))
+            }));
+            if page.next.is_empty() {
+                return all;
+            }
+            request.after = page.next;
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(64))]
+
+        #[test]
+        fn pages_return_every_entry_once_with_summed_balances(
+            owners in prop::collection::vec(0_usize..3, 0..40),
+            limit in 1_usize..9,
+        ) {
+            let mut shards: Vec<Shard> =
+                (1..=3).map(|number| Shard { number, timestamps: Vec::new() }).collect();
+            for (timestamp, owner) in (10_u64..).zip(&owners) {
+                shards[*owner].timestamps.push(timestamp);
+            }
+            let expected: Vec<(u64, u128)> = (10_u64..).zip(1..=owners.len() as u128).collect();
+            for days in [None, Some(&(12..=19))] {
+                let is_included = |(timestamp, _): &&(u64, u128)| days.is_none() || (12..=19).contains(timestamp);
+                let mut expected: Vec<_> = expected.iter().filter(is_included).copied().collect();
+                prop_assert_eq!(collect_pages(&shards, false, limit, days), expected.clone());
+                expected.reverse();
+                prop_assert_eq!(collect_pages(&shards, true, limit, days), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn single_shard_cursor_is_rejected_for_merged_statement() {
+        for text in ["00", "x:00", "1:zz", "1"] {
+            assert!(ShardCursors::parse(text).unwrap_err().contains("refused"), "{text}");
+        }
+        assert!(ShardCursors::parse("").unwrap().0.is_empty());
+    }
+}

@@ -1,0 +1,322 @@
+//! The description of REST as `OpenAPI`, from which clients are generated. It follows from `routes.rs` and from the answers' declarations;
+//! `cluster/api/openapi.json` is a copy for who has no node at hand, which the test below writes anew.
+//!
+//! With `?numbers=text` it describes the answers that `Fen-Numbers: text` gives, and has every call of the generated client ask for
+//! them: for languages whose numbers are doubles.
+
+use super::routes::{self, Parameter, ParameterKind, ROUTES, Route, RouteResponse};
+use super::{error, json};
+use axum::extract::RawQuery;
+use axum::http::StatusCode;
+use axum::response::Response;
+use fen_json::responses::{HasSchema, Minor, object};
+use fen_json::may_exceed_f64;
+use fen_json::reply::{AccountResponse, BalanceLineResponse, BalancesResponse, PositionResponse, TransferResponse};
+use fen_json::report::{Report, ReportRoute, ReportParameters};
+use serde_json::{Map, Value, json as value};
+use std::sync::LazyLock;
+
+const ABOUT: &str = "Double-entry books for people and tools. Bodies and replies are the words of `fen exec`: ids and amounts are strings, \
+    amounts in minor units. A refusal by the books is an outcome with a status for each event, not an error. A call that ends without an \
+    answer may be sent again as it was: the ids make sure that nothing is done twice. Whole numbers that can pass 2^53 (stamps, \
+    `user_data_64`) come as strings to whoever sends `Fen-Numbers: text`.";
+
+/// Each answer that is no result: its name, its status, and when it is given.
+const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
+    ("Wrong", "400", "The body is no command, or the cluster cannot take it as a whole; nothing was done"),
+    ("Unknown", "401", "Nobody is named: a certificate, or `Authorization: Bearer TOKEN`"),
+    ("Forbidden", "403", "The caller's grants do not allow it; or a browser of another site calls"),
+    ("Nothing", "404", "There is none with this id"),
+    ("TooSlow", "408", "The request did not come whole in time"),
+    ("TooLarge", "413", "The body is larger than a command can be"),
+    ("NoJson", "415", "A browser's request has another type than application/json"),
+    ("TooMany", "429", "Too much is under way from this address: send it again as it was"),
+    ("NotNow", "503", "Busy, or nobody leads at the moment: send it again as it was"),
+    ("NoRoom", "507", "A disk is full; nothing was done"),
+];
+/// Those to a call without a body.
+const READ_ERROR_STATUSES: [&str; 5] = ["400", "401", "403", "429", "503"];
+
+static DESCRIPTION: LazyLock<Value> = LazyLock::new(description);
+
+/// What the paths are and mean.
+fn description() -> Value {
+    let mut paths = Map::new();
+    for route in ROUTES {
+        paths.entry(route.path).or_insert_with(|| value!({}))[route.method] = route_operation(route);
+    }
+    for report in Report::ROUTES {
+        paths.entry(report.path).or_insert_with(|| value!({}))["get"] = report_operation(report);
+    }
+    let headers =
+        value!({"Retry-After": {"schema": u64::schema()}, "Fen-Retry-Ms": {"schema": u64::schema()}});
+    let error_responses = ERROR_RESPONSES.iter().map(|(name, _, summary)| {
+        let error = value!({"$ref": "#/components/schemas/Error"});
+        let mut response = value!({"description": summary, "content": {"application/json": {"schema": error}}});
+        match *name {
+            "NotNow" => response["headers"] = headers.clone(),
+            "Unknown" => response["headers"] = value!({"WWW-Authenticate": {"schema": String::schema()}}),
+            _ => {}
+        }
+        ((*name).to_owned(), response)
+    });
+    let schemas = schemas();
+    let mut paths = Value::Object(paths);
+    replace_with_refs(&mut paths, &schemas);
+    let mut components = schemas.clone();
+    for (name, schema) in components.as_object_mut().into_iter().flatten() {
+        let mut others = schemas.clone();
+        others.as_object_mut().and_then(|others| others.remove(name));
+        replace_with_refs(schema, &others);
+    }
+    value!({
+        "openapi": "3.1.0",
+        "info": {"title": "Fen", "version": "1", "description": ABOUT},
+        "paths": paths,
+        "components": {
+            "parameters": {
+                "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
+                    "description": "How long the caller waits; 10 s unless said, one minute at most"},
+                "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member"]},
+                    "description": "`member`: any member of the shard may answer, as it has the books; the answer bears Fen-Age-Ms. \
+                        Unless said the leader answers, and everything answered before is in it"},
+            },
+            "responses": error_responses.collect::<Map<String, Value>>(),
+            "schemas": components,
+        },
+    })
+}
+
+/// What has a name of its own, for generated clients.
+fn schemas() -> Value {
+    let text = String::schema;
+    let (amount, flags) = (Minor::<u128>::schema(), Vec::<String>::schema());
+    let error = object([
+        ("field", "Path of what is wrong, such as events[0].flags[1]", text(), ""),
+        ("reason", "", text(), ""),
+    ]);
+    let data =
+        value!({"user_data_128": text(), "user_data_64": u64::schema(), "user_data_32": u32::schema()});
+    let opening = value!({"type": "object", "properties": {"side": {"type": "string", "enum": ["debit", "credit"]},
+        "amount": amount, "contra_account_id": text(), "transfer_id": text()}});
+    let mut account = value!({"type": "object", "required": ["id", "ledger", "code"], "properties": {"id": text(),
+        "ledger": u32::schema(), "code": u16::schema(), "flags": flags, "limit": amount, "opening_balance": opening}});
+    let mut transfer = value!({"type": "object", "required": ["id"], "properties": {"id": text(), "debit_account_id": text(),
+        "credit_account_id": text(), "amount": amount, "pending_id": text(), "timeout": u32::schema(), "ledger": u32::schema(),
+        "code": u16::schema(), "flags": flags, "timestamp": u64::schema()}});
+    for event in [&mut account, &mut transfer] {
+        if let (Some(fields), Some(data)) = (event["properties"].as_object_mut(), data.as_object()) {
+            fields.extend(data.clone());
+        }
+    }
+    value!({
+        "Error": object([("error", "", error, "")]),
+        "Reply": routes::reply(&value!({})),
+        "Outcomes": routes::reply(&routes::outcome()),
+        "Transfers": routes::reply(&TransferResponse::schema()),
+        "BalanceLines": routes::reply(&BalanceLineResponse::schema()),
+        "AccountEvent": account,
+        "TransferEvent": transfer,
+        "Position": PositionResponse::schema(),
+        "Balances": BalancesResponse::schema(),
+        "Account": AccountResponse::schema(),
+        "Transfer": TransferResponse::schema(),
+        "BalanceLine": BalanceLineResponse::schema(),
+        "Outcome": routes::outcome(),
+    })
+}
+
+/// Names what has a name, instead of telling it again.
+fn replace_with_refs(node: &mut Value, schemas: &Value) {
+    let matching = schemas.as_object().into_iter().flatten().find(|(_, schema)| **schema == *node);
+    if let Some((name, _)) = matching {
+        *node = value!({"$ref": format!("#/components/schemas/{name}")});
+        return;
+    }
+    match node {
+        Value::Object(fields) => fields.values_mut().for_each(|field| replace_with_refs(field, schemas)),
+        Value::Array(items) => items.iter_mut().for_each(|item| replace_with_refs(item, schemas)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+fn responses(
+    summary: &str,
+    content: Option<(&str, Value)>,
+    error_responses: impl Iterator<Item = &'static str>,
+) -> Value {
+    let mut success = value!({ "description": summary });
+    if let Some((content_type, schema)) = content {
+        success["content"] = value!({content_type: {"schema": schema}});
+    }
+    let mut responses = value!({ "200": success });
+    for status in error_responses {
+        if let Some((name, _, _)) = ERROR_RESPONSES.iter().find(|(_, known, _)| *known == status) {
+            responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
+        }
+    }
+    responses
+}
+
+/// What a path names in braces.
+fn path_parameter(path: &str, ops: Option<&[&str]>) -> Option<Value> {
+    let name = path.split_once('{')?.1.split_once('}')?.0;
+    Some(match ops {
+        Some(ops) => {
+            value!({"name": name, "in": "path", "required": true, "schema": {"type": "string", "enum": ops}})
+        }
+        None => value!({"name": name, "in": "path", "required": true, "schema": {"type": "string"},
+            "description": "Decimal, 0x hexadecimal or a UUID"}),
+    })
+}
+
+fn query_parameter(parameter: &Parameter) -> Value {
+    let schema = match parameter.kind {
+        ParameterKind::Text => String::schema(),
+        ParameterKind::Date => value!({"type": "string", "format": "date"}),
+        ParameterKind::Flag => bool::schema(),
+        ParameterKind::SmallInteger => u16::schema(),
+        ParameterKind::LargeInteger => u64::schema(),
+        ParameterKind::OneOf(values) => value!({"type": "string", "enum": values}),
+    };
+    let mut spec =
+        value!({"name": parameter.name, "in": "query", "description": parameter.description, "schema": schema});
+    if parameter.is_required {
+        spec["required"] = value!(true);
+    }
+    spec
+}
+
+fn route_operation(route: &Route) -> Value {
+    let mut parameters: Vec<Value> = path_parameter(route.path, routes::ops(route)).into_iter().collect();
+    parameters.extend(route.parameters.iter().map(query_parameter));
+    let is_json = matches!(route.response, RouteResponse::Found(_) | RouteResponse::Json(_));
+    if is_json && route.path != "/v1/records/statuses" {
+        parameters.push(value!({"$ref": "#/components/parameters/TimeoutMs"}));
+        if route.body.is_none() || route.path == "/v1/commands" {
+            parameters.push(value!({"$ref": "#/components/parameters/Read"}));
+        }
+    }
+    let body = route.body.map(|body| body());
+    let content_type = body.as_ref().map_or("application/json", |(content_type, _, _)| *content_type);
+    let content = match route.response {
+        RouteResponse::Found(schema) | RouteResponse::Json(schema) => Some((content_type, schema())),
+        RouteResponse::Stream(content_type) => Some((content_type, String::schema())),
+        RouteResponse::Plain => None,
+    };
+    let is_possible = |status: &&'static str| match route.response {
+        RouteResponse::Plain => *status == "503" && !route.path.starts_with("/v1/") && route.path != "/metrics",
+        RouteResponse::Found(_) => READ_ERROR_STATUSES.contains(status) || *status == "404",
+        RouteResponse::Json(_) | RouteResponse::Stream(_) => {
+            (READ_ERROR_STATUSES.contains(status) || route.body.is_some()) && *status != "404"
+        }
+    };
+    let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status).filter(is_possible);
+    let responses = responses("What was asked for", content, error_responses);
+    let mut operation = value!({"operationId": route.name, "summary": route.summary, "parameters": parameters, "responses": responses});
+    if let Some((content_type, schema, example)) = body {
+        operation["requestBody"] =
+            value!({"required": true, "content": {content_type: {"schema": schema, "example": example}}});
+    }
+    operation
+}
+
+fn report_operation(report: &ReportRoute) -> Value {
+    let schema = (report.schema)();
+    let (schema, is_single) = match report.form {
+        ReportParameters::Ids => (schema, true),
+        ReportParameters::Nothing | ReportParameters::Account => (routes::reply(&schema), false),
+    };
+    let headers =
+        ["TimeoutMs", "Read"].map(|name| value!({"$ref": format!("#/components/parameters/{name}")}));
+    let parameters: Vec<Value> = path_parameter(report.path, None).into_iter().chain(headers).collect();
+    let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status);
+    let error_responses = error_responses.filter(|status| READ_ERROR_STATUSES.contains(status) || is_single && *status == "404");
+    value!({"operationId": operation_id(report), "summary": report.description.trim(), "parameters": parameters,
+        "responses": responses("What was asked for", Some(("application/json", schema)), error_responses)})
+}
+
+/// `lookup_loans` is `lookupLoan` for one of them, and `get_account_loans` stays `getAccountLoans`.
+fn operation_id(report: &ReportRoute) -> String {
+    let mut words = report.op.split('_');
+    let mut name = words.next().unwrap_or_default().to_owned();
+    for word in words {
+        let (first, rest) = word.split_at(1);
+        name += &(first.to_uppercase() + rest);
+    }
+    let is_single = report.form == ReportParameters::Ids;
+    name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
+}
+
+/// Answers with the description that is asked for.
+pub(super) async fn serve_description(RawQuery(query): RawQuery) -> Response {
+    match query.as_deref().unwrap_or_default() {
+        "" => json(StatusCode::OK, DESCRIPTION.to_string()),
+        "numbers=text" => json(StatusCode::OK, with_numbers_as_text(DESCRIPTION.clone()).to_string()),
+        _other => error(StatusCode::BAD_REQUEST, "", "known is `numbers=text`"),
+    }
+}
+
+fn with_numbers_as_text(mut description: Value) -> Value {
+    stringify_large_integers(&mut description);
+    let numbers_header = value!({
+        "name": "Fen-Numbers", "in": "header", "required": true,
+        "description": "Whole numbers that can pass 2^53 come as strings",
+        "schema": {"type": "string", "enum": ["text"], "default": "text"}
+    });
+    let paths = description["paths"].as_object_mut().into_iter().flat_map(|paths| paths.iter_mut());
+    for (_, path) in paths.filter(|(name, _)| name.starts_with("/v1/")) {
+        path["parameters"] = value!([numbers_header]);
+    }
+    description
+}
+
+/// Fields whose numbers can pass 2^53 are strings, wherever an object has them.
+fn stringify_large_integers(node: &mut Value) {
+    match node {
+        Value::Object(fields) => {
+            if let Some(Value::Object(properties)) = fields.get_mut("properties") {
+                for (_, schema) in properties.iter_mut().filter(|(name, _)| may_exceed_f64(name)) {
+                    if schema["type"] == "integer" {
+                        schema["type"] = value!("string");
+                    } else if schema["type"] == value!(["integer", "null"]) {
+                        schema["type"] = value!(["string", "null"]);
+                    }
+                    if schema["type"] != "integer"
+                        && let Some(schema) = schema.as_object_mut()
+                    {
+                        schema.remove("format");
+                    }
+                }
+            }
+            fields.values_mut().for_each(stringify_large_integers);
+        }
+        Value::Array(items) => items.iter_mut().for_each(stringify_large_integers),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Where the copy is out of date it is written anew, and the test fails once: look at what has changed, and commit it.
+    #[test]
+    fn committed_openapi_matches_the_served_description() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi.json");
+        let current = serde_json::to_string_pretty(&description()).unwrap() + "\n";
+        if std::fs::read_to_string(path).unwrap() != current {
+            std::fs::write(path, current).unwrap();
+            panic!("{path} was out of date; it is written anew");
+        }
+    }
+
+    #[test]
+    fn text_variant_describes_timestamps_as_strings() {
+        let description = with_numbers_as_text(description());
+        let transfer = &description["components"]["schemas"]["Transfer"]["properties"];
+        assert_eq!(transfer["timestamp"]["type"], "string");
+        assert_eq!(transfer["ledger"]["type"], "integer");
+        assert_eq!(description["paths"]["/v1/transfers"]["parameters"][0]["name"], "Fen-Numbers");
+    }
+}

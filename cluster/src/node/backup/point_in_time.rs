@@ -1,0 +1,402 @@
+//! Brings the books of a backup to any later moment, by the archived logs (`log_archive.rs`).
+//!
+//! Of each log that part is applied which belongs to the moment (`log_time.rs`): all shards and the directory as they were, and with each
+//! step of a transfer the steps before it. What was on its way then goes on when the nodes are started.
+//!
+//! **Invariants.** Before anything is written it is known that no log has a gap up to the moment, and that the backup and all files are
+//! of one history. Where a backup or a log is of a release
+//! that did not know log times, or a shard was added behind the backup, that is refused with what helps.
+
+use super::{BackupError, BackupDirectory, Manifest, file_error};
+use crate::directory::DirectoryBackup;
+use crate::log_time::{self, Cut};
+use crate::node::log_archive::{self, Catalogue, Chain, ArchivePosition, log_time_of};
+use crate::shard::skipped::{FailedCommand, ShardFailures};
+use crate::shard::shard_dir::ShardDir;
+use crate::shard::snapshot::Contents;
+use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_meta};
+use bytes::Bytes;
+use fen_net::Release;
+use fen_raft::{
+    Recipient, Checkpoint, CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, SnapshotMark, LatencyModel, StateMachine,
+};
+use fen_store::disk::{Disk, RealDisk};
+use fen_store::disk_space::DiskSpace;
+use fen_store::log_archive::{ArchiveError, LogOwner, LogRange};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+/// Up to which moment, and with which logs.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RestorePoint {
+    /// In nanoseconds since 1970.
+    pub nanoseconds: u64,
+    /// The folder that `[archive] directory` named in the nodes' configurations.
+    pub archive: PathBuf,
+}
+
+impl RestorePoint {
+    /// As people write it.
+    ///
+    /// # Errors
+    /// In words, how it is written.
+    pub fn parse_time(text: &str) -> Result<u64, String> {
+        let time: Option<jiff::Timestamp> = text.trim().parse().ok();
+        time.and_then(|time| u64::try_from(time.as_nanosecond()).ok()).ok_or_else(|| {
+            format!("'{text}' is not a moment: write it with its zone, such as 2026-12-20T14:30:05+08:00")
+        })
+    }
+
+    /// For people, down to the millisecond before.
+    pub fn format_time(nanoseconds: u64) -> String {
+        let time = jiff::Timestamp::from_nanosecond(i128::from(nanoseconds)).unwrap_or_default();
+        time.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
+    }
+}
+
+fn reject(reason: impl Into<String>) -> BackupError {
+    BackupError::Rejected(reason.into())
+}
+
+impl From<ArchiveError> for BackupError {
+    fn from(error: ArchiveError) -> Self {
+        match error {
+            ArchiveError::Io { file: path, source } => Self::File { path, source },
+            error @ (ArchiveError::Corrupt { .. } | ArchiveError::NewerFormat { .. }) => reject(error.to_string()),
+        }
+    }
+}
+
+/// Where a log goes on behind a backup.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct LogStart {
+    /// The last entry that the backup holds.
+    pub(super) index: u64,
+    /// The latest log time up to there.
+    pub(super) latest: u64,
+}
+
+/// The same for all groups.
+pub(super) type LogStarts = BTreeMap<u32, LogStart>;
+
+/// Where the logs go on behind a backup; `None` where it does not say, for it can be restored as it is only.
+pub(super) fn starts(backup_dir: &BackupDirectory, manifest: &Manifest) -> Result<Option<LogStarts>, BackupError> {
+    let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
+    let stored = stored.map_err(|error| reject(error.to_string()))?;
+    let directory = stored.directory();
+    let has_log_times = directory.behaviour >= log_time::SINCE
+        && directory.shards.iter().all(|shard| shard.behaviour >= log_time::SINCE);
+    let Some((index, latest)) = stored.log_position().filter(|(_, latest)| has_log_times && *latest > 0) else {
+        return Ok(None);
+    };
+    let mut starts = LogStarts::from([(GroupId::DIRECTORY.0, LogStart { index, latest })]);
+    for part in &manifest.shards {
+        let contents = Contents::decode(Bytes::from(backup_dir.read_contents(&part.contents)?));
+        let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
+        let position = read_meta(&contents.header).map_err(|error| reject(error.to_string()))?.position;
+        let latest = match contents.pages.iter().find(|page| page.id == TIME_PAGE) {
+            Some(page) => {
+                let path = backup_dir.page(page.hash);
+                log_time_in(&backup_dir.read(&path)?)
+            }
+            None => 0,
+        };
+        let Some(position) = position.filter(|_| latest > 0) else { return Ok(None) };
+        starts.insert(part.group, LogStart { index: position.index, latest });
+    }
+    Ok(Some(starts))
+}
+
+/// The archive's folder. One that is not there is not mounted, and no archive without logs.
+pub(super) fn archive_disk(path: &Path) -> Result<RealDisk, BackupError> {
+    fs::read_dir(path).map(drop).map_err(file_error(path))?;
+    Ok(RealDisk::shared(path))
+}
+
+/// The last backup from before a moment.
+pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint) -> Result<String, BackupError> {
+    let (mut any_has_log_times, names) = (false, backup_dir.backups()?);
+    if names.is_empty() {
+        return Err(reject(format!("{}: there is no finished backup", backup_dir.path.display())));
+    }
+    for name in names.into_iter().rev() {
+        let Some(starts) = starts(backup_dir, &backup_dir.read_manifest(&name)?)? else { continue };
+        any_has_log_times = true;
+        if starts.values().all(|start| start.latest <= target.nanoseconds) {
+            return Ok(name);
+        }
+    }
+    let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.nanoseconds));
+    Err(reject(if any_has_log_times {
+        format!(
+            "{backup_dir}: no backup is from before {time}; ask for a later moment, or name the folder with earlier ones"
+        )
+    } else {
+        format!(
+            "{backup_dir}: its backups can be restored as they are only: an earlier release has taken them, or wrote the logs; \
+             backups taken after `fen cluster upgrade` can be brought to any later moment"
+        )
+    }))
+}
+
+/// One group's part: which files, and up to which entry.
+struct GroupLogRange {
+    start: LogStart,
+    through: u64,
+    files: Vec<LogRange>,
+}
+
+/// The archived logs from a backup up to a moment.
+pub(super) struct ArchivedLogs {
+    disk: Arc<dyn Disk>,
+    cluster: u128,
+    parts: BTreeMap<u32, GroupLogRange>,
+}
+
+/// The archived log of one group after a backup, up to the first gap.
+pub(super) struct ArchivedLog {
+    /// Every earlier point in time can be restored, provided that the files are of the backup's history.
+    pub(super) until: u64,
+    /// The file that ends exactly at the backup's last entry. It is needed only to verify the history.
+    pub(super) anchor: Option<LogRange>,
+    /// The files with the entries after the backup.
+    pub(super) files: Vec<LogRange>,
+}
+
+impl ArchivedLog {
+    pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<Self, BackupError> {
+        let catalogue = Catalogue::open(disk, owner)?;
+        let files = catalogue.chain_from(start.index + 1);
+        let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
+        let next = files.last().map_or(start.index, |file| file.last) + 1;
+        let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
+        let reached =
+            ArchivePosition::read(disk, owner)?.filter(|reached| reached.applies_at(next, !files.is_empty()));
+        Ok(Self { until: reached.map_or(latest, |reached| latest.max(reached.time)), anchor, files })
+    }
+}
+
+/// Reads a file and verifies that it continues `chain`.
+pub(super) fn verify_file(
+    disk: &dyn Disk,
+    owner: LogOwner,
+    chain: &mut Chain,
+    file: &LogRange,
+) -> Result<(), BackupError> {
+    chain.extend(&log_archive::read(disk, owner, file)?).map_err(|error| {
+        reject(format!(
+            "{}: {error}; restore an earlier point in time, or use a backup and an archive of the same history",
+            log_archive::path_of(owner, file).display()
+        ))
+    })
+}
+
+impl ArchivedLogs {
+    /// Finds what belongs to the moment in each log, if all of it is there.
+    pub(super) fn open(backup_dir: &BackupDirectory, manifest: &Manifest, target: &RestorePoint) -> Result<Self, BackupError> {
+        let starts = starts(backup_dir, manifest)?.ok_or_else(|| {
+            reject("this backup can be restored as it is only: leave --until out, or take one after `fen cluster upgrade`")
+        })?;
+        let until = target.nanoseconds;
+        if let Some(start) = starts.values().find(|start| start.latest > until) {
+            let time = RestorePoint::format_time(start.latest);
+            return Err(reject(format!("the backup is of {time}, after that moment: name an earlier one")));
+        }
+        let cluster =
+            u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
+        let disk: Arc<dyn Disk> = Arc::new(archive_disk(&target.archive)?);
+        let logs = Self { disk, cluster, parts: BTreeMap::new() };
+        let mut contiguous = BTreeMap::new();
+        for (group, start) in &starts {
+            contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
+        }
+        let first_to_end = contiguous.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
+        if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
+            return Err(reject(format!(
+                "{}: the log of {} ends at {}, so no later moment can be restored",
+                target.archive.display(),
+                if *group == 0 { "the directory".to_owned() } else { format!("shard {group}") },
+                RestorePoint::format_time(end.saturating_sub(1)),
+            )));
+        }
+        let mut parts = BTreeMap::new();
+        for (group, log) in contiguous {
+            let part = logs.part(group, starts[&group], log.files, until)?;
+            let mut chain = Chain::after(GroupId(group), part.start.index, part.start.latest);
+            for file in log.anchor.iter().chain(&part.files) {
+                verify_file(&*logs.disk, logs.owner(group), &mut chain, file)?;
+            }
+            parts.insert(group, part);
+        }
+        Ok(Self { parts, ..logs })
+    }
+
+    fn owner(&self, group: u32) -> LogOwner {
+        LogOwner { cluster: self.cluster, group }
+    }
+
+    fn part(
+        &self,
+        group: u32,
+        start: LogStart,
+        mut files: Vec<LogRange>,
+        until: u64,
+    ) -> Result<GroupLogRange, BackupError> {
+        let mut cut = Cut::new(until, start.latest);
+        let mut before = cut;
+        let is_fully_included = |file: &&LogRange| {
+            before = cut;
+            cut.includes(file.time)
+        };
+        let included_files = files.iter().take_while(is_fully_included).count();
+        let mut through = files[..included_files].last().map_or(start.index, |file| file.last);
+        if let Some(file) = files.get(included_files) {
+            // The moment is within this one.
+            for entry in self.read(group, file)?.iter().filter(|entry| entry.position.index > start.index) {
+                let time =
+                    entry.entry_batch().map_or(0, |entry_batch| log_time_of(GroupId(group), &entry_batch));
+                if !before.includes(time) {
+                    break;
+                }
+                through = entry.position.index;
+            }
+        }
+        files.truncate(included_files + 1);
+        Ok(GroupLogRange { start, through, files })
+    }
+
+    fn read(&self, group: u32, file: &LogRange) -> Result<Vec<CommittedEntry>, BackupError> {
+        Ok(log_archive::read(&*self.disk, self.owner(group), file)?.entries)
+    }
+
+    /// What a group's machine is to apply, file by file.
+    fn entry_batches(&self, group: u32) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
+        let part = self.parts.get(&group);
+        part.into_iter().flat_map(|part| part.files.iter().map(move |file| (part, file))).map(
+            move |(part, file)| {
+                let mut entry_batches = Vec::new();
+                for entry in self.read(group, file)? {
+                    let Some(entry_batch) = entry.entry_batch() else { continue };
+                    if entry.position.index <= part.start.index || entry.position.index > part.through {
+                        continue;
+                    }
+                    if log_time_of(GroupId(group), &entry_batch) == 0 {
+                        return Err(reject(
+                            "an earlier release wrote a part of the logs: they restore to backups only",
+                        ));
+                    }
+                    entry_batches.push((entry.position, entry_batch));
+                }
+                Ok(entry_batches)
+            },
+        )
+    }
+
+    /// The directory as it was at the moment.
+    pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
+        let shards: Vec<u32> = stored.directory().shards.iter().map(|shard| shard.group).collect();
+        let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
+        let stored = stored.replay(&log).map_err(|error| reject(format!("the directory's log: {error}")))?;
+        let replayed = stored.directory();
+        if replayed.active_split().is_some() || !replayed.shards.iter().map(|shard| shard.group).eq(shards) {
+            return Err(reject(
+                "a shard was added between the backup and that moment: restore a moment before, or use a backup taken after it",
+            ));
+        }
+        Ok(stored)
+    }
+
+    /// How much is to be applied for a group.
+    pub(super) fn bytes(&self, group: u32) -> u64 {
+        self.parts.get(&group).map_or(0, |part| part.files.iter().map(|file| file.bytes).sum())
+    }
+
+    fn apply_to(
+        &self,
+        machine: &mut ShardMachine,
+        group: u32,
+        on_progress: &mut dyn FnMut(u64),
+    ) -> Result<(), BackupError> {
+        let replay_error = |error: io::Error| reject(format!("shard {group}: its log cannot be applied: {error}"));
+        let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
+        for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
+            for (position, entry_batch) in entry_batches? {
+                machine.apply(position, &entry_batch, Recipient::Discard).map_err(replay_error)?;
+            }
+            on_progress(bytes);
+        }
+        Ok(())
+    }
+
+    /// Applies a shard's log to the books in a vault, but for the commands that are listed, and puts the outcome in force there under another mark.
+    pub(super) fn apply(
+        &self,
+        group: u32,
+        shard_dir: &ShardDir,
+        (mark, skipped): (SnapshotMark, Vec<FailedCommand>),
+        on_progress: &mut dyn FnMut(u64),
+    ) -> Result<(), BackupError> {
+        let replay_error = |error: io::Error| reject(format!("shard {group}: its log cannot be applied: {error}"));
+        // Without threads: when this returns, nobody holds the folder any more.
+        let executor = Executor::Tasks(Arc::new(NoDelay));
+        let (supported_behaviour, disk_space) = (Release::CURRENT.behaviour, DiskSpace::default());
+        let failures = ShardFailures::default();
+        let mut skipped = skipped;
+        let mut machine = loop {
+            failures.set_skip_list(skipped.clone());
+            let machine = ShardMachine::open(group, supported_behaviour, executor.clone(), shard_dir.clone(), &disk_space);
+            let mut machine = machine.map_err(replay_error)?.with_failures(failures.clone());
+            let applied = self.apply_to(&mut machine, group, on_progress);
+            // The cluster listed it later than at that moment, or never came to that.
+            match failures.failed().filter(FailedCommand::can_be_skipped) {
+                Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
+                Some(_) | None => {
+                    applied?;
+                    break machine;
+                }
+            }
+        };
+        machine.stop_following();
+        let mut written = machine.checkpoint(mark).map_err(replay_error)?;
+        while !matches!(written, Checkpoint::Complete(_)) {
+            written = machine.step_checkpoint().map_err(replay_error)?;
+        }
+        Ok(())
+    }
+}
+
+/// Nobody waits for anybody.
+struct NoDelay;
+
+impl LatencyModel for NoDelay {
+    fn job_delay(&self, _worker: &str) -> Duration {
+        Duration::ZERO
+    }
+}
+
+/// Removes what an earlier restore up to some moment has left: another moment has other history.
+pub(super) fn clear(data: &Path) -> Result<(), BackupError> {
+    let shards = data.join("shards");
+    match fs::remove_dir_all(&shards) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(super::file_error(&shards)(error)),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restore_time_requires_a_time_zone() {
+        assert_eq!(RestorePoint::parse_time("1970-01-01T08:00:01+08:00"), Ok(1_000_000_000));
+        assert_eq!(RestorePoint::parse_time(" 1970-01-01 00:00:01.5Z "), Ok(1_500_000_000));
+        assert_eq!(RestorePoint::format_time(1_500_999_999), "1970-01-01T00:00:01.500Z");
+        for invalid in ["", "yesterday", "2026-12-20T14:30:05", "1969-12-31T23:59:59Z"] {
+            assert!(RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its zone"), "{invalid}");
+        }
+    }
+}

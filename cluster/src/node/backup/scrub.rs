@@ -1,0 +1,113 @@
+//! Finds the files of a folder's backups that have rotted or are gone.
+//!
+//! Each backup sees that all files are there, and reads a seventh of them. What was found damaged is read again each time, until it is
+//! mended or no backup needs it: so the nightly job does not pass again by itself.
+
+use super::{BackupError, BackupDirectory, ShardPart, hash_of, write_atomically};
+use crate::shard::snapshot::Contents;
+use fen_encryption::keys;
+use fen_store::segment::{self, SegmentHash};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The names of the files that were found damaged last, one a line.
+const CORRUPT_LIST_FILE: &str = "DAMAGED";
+
+/// Which files of a folder are read this time: all of them within a week of nightly backups, or all at once.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum VerificationScope {
+    All,
+    Daily(u64),
+}
+
+impl VerificationScope {
+    const DAYS: u64 = 7;
+
+    pub(super) fn today() -> Self {
+        let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
+        Self::Daily(seconds / 86_400 % Self::DAYS)
+    }
+
+    /// Names are hashes, and fall on all days alike.
+    pub(super) fn includes(self, path: &Path) -> bool {
+        match self {
+            Self::All => true,
+            Self::Daily(day) => {
+                let sum =
+                    BackupDirectory::name(path).bytes().fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
+                sum % Self::DAYS == day
+            }
+        }
+    }
+}
+
+impl BackupDirectory {
+    /// Files of all backups that are gone, or not what their names say; the latter of those whose turn it is.
+    pub(super) fn corrupt_files(&self, scope: VerificationScope) -> Result<Vec<PathBuf>, BackupError> {
+        let list = self.path.join(CORRUPT_LIST_FILE);
+        let previously_corrupt = fs::read_to_string(&list).unwrap_or_default();
+        let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
+        let (referenced_files, mut corrupt_files) = self.referenced_files()?;
+        let is_due = |path: &PathBuf| scope.includes(path) || previously_corrupt.contains(Self::name(path).as_str());
+        corrupt_files.extend(
+            referenced_files.into_iter().filter(|path| !path.exists() || is_due(path) && !self.matches_hash(path)),
+        );
+        let names: Vec<String> = corrupt_files.iter().map(|path| Self::name(path)).collect();
+        if !names.is_empty() {
+            write_atomically(&list, names.join("\n").as_bytes())?;
+        } else if !previously_corrupt.is_empty() {
+            fs::remove_file(&list).map_err(super::file_error(&list))?;
+        }
+        Ok(corrupt_files)
+    }
+
+    /// The files that the backups need, and the backups' own files that are damaged.
+    fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, Vec<PathBuf>), BackupError> {
+        let (mut referenced_files, mut corrupt_files) = (BTreeSet::new(), Vec::new());
+        for backup in self.backups()? {
+            let manifest = match self.read_manifest(&backup) {
+                Ok(manifest) => manifest,
+                // One of a later release.
+                Err(BackupError::Rejected(_)) => continue,
+                Err(_invalid) => {
+                    // Somebody else's `.json` is no backup.
+                    corrupt_files.extend(is_manifest_name(&backup).then(|| self.path.join(backup)));
+                    continue;
+                }
+            };
+            referenced_files.insert(self.contents(&manifest.directory));
+            for ShardPart { contents, .. } in manifest.shards {
+                if !referenced_files.insert(self.contents(&contents)) {
+                    continue;
+                }
+                // What a damaged list names, nobody knows; that it is damaged is told.
+                let listed =
+                    self.read_contents(&contents).ok().and_then(|listed| Contents::decode(listed.into()));
+                let Some(listed) = listed else { continue };
+                let segments = listed.segments.iter().map(|part| segment::file_name(part.number, &part.hash));
+                referenced_files.extend(segments.map(|name| self.segment(&name)));
+                referenced_files.extend(listed.pages.iter().map(|part| self.page(part.hash)));
+            }
+        }
+        Ok((referenced_files, corrupt_files))
+    }
+
+    fn matches_hash(&self, path: &Path) -> bool {
+        let (name, bytes) = match (Self::name(path), self.read(path)) {
+            (name, Ok(bytes)) => (name, bytes),
+            // Under a key that others have.
+            (_, Err(BackupError::Rejected(reason))) => return reason.contains(keys::UNKNOWN_KEY_ERROR),
+            (_, Err(_)) => return false,
+        };
+        match segment::parse_file_name(&name) {
+            Some((_, hash)) => SegmentHash::of(&bytes) == hash,
+            None => hash_of(&bytes).starts_with(&name),
+        }
+    }
+}
+
+/// Whether it ends with a time and a hash.
+fn is_manifest_name(name: &str) -> bool {
+    name.rsplit_once("Z-").is_some_and(|(_, end)| end.len() == 16 + ".json".len())
+}

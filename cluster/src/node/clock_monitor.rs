@@ -1,0 +1,93 @@
+//! Compares this node's clock with its peers' every second, and keeps the node from leading while it is far off (`clocks.rs`).
+
+use super::clocks::{Clocks, SKEW_MAX_NS, ClockSample, nanoseconds};
+use super::router::Router;
+use fen_net::NodeId;
+use fen_raft::{ReplicationGroup, StateMachine};
+use futures_util::future::join_all;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Between two comparisons.
+const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a peer may take to say what its clock shows.
+const PEER_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// Compares with every node of the directory.
+async fn compare(clocks: &Clocks, router: &Router) {
+    let directory = router.directory();
+    let peers = directory.nodes.iter().filter(|(id, _)| **id != router.node().0);
+    let request = peers.map(|(id, entry)| async {
+        let (sent_at, local_time) = (Instant::now(), clocks.system_time());
+        let request = router.release_of(NodeId(*id), &entry.peer_address);
+        // Nobody waits for one that is silent: the others are to be heard every second.
+        let response = tokio::time::timeout(PEER_TIMEOUT, request).await.ok().and_then(Result::ok);
+        clocks.record_probe(*id, response.is_some());
+        let response = response?;
+        // Its clock was read somewhere on the way: in the middle, as far as anybody knows.
+        let midpoint = local_time.saturating_add(nanoseconds(sent_at.elapsed()) / 2);
+        let ahead_ns = i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
+        (response.clock != 0).then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
+    });
+    let samples = join_all(request).await;
+    clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
+}
+
+/// Compares clocks until the node stops, and keeps it from leading while it is far off.
+pub(crate) async fn watch(router: Router) {
+    let clocks = router.clocks().clone();
+    let mut was_skewed = false;
+    loop {
+        compare(&clocks, &router).await;
+        let mut is_skewed = false;
+        if let Some(group) = router.directory_group() {
+            is_skewed |= step_down_if_skewed(&clocks, router.node(), &group).await;
+        }
+        for proposer in router.proposers() {
+            is_skewed |= step_down_if_skewed(&clocks, router.node(), proposer.group()).await;
+        }
+        if !is_skewed {
+            clocks.accept_system_time();
+        }
+        if is_skewed != was_skewed {
+            let ahead_ms = clocks.ahead_ms();
+            if is_skewed {
+                tracing::error!(
+                    ahead_ms,
+                    "this node's clock is far from most others': it leads nothing until that is set right"
+                );
+            } else {
+                tracing::info!(ahead_ms, "this node's clock agrees with the others' again: it may lead");
+            }
+            was_skewed = is_skewed;
+        }
+        tokio::time::sleep(COMPARE_INTERVAL).await;
+    }
+}
+
+/// Whether a group's voters find this node far off; if so it does not stand for election, and hands over what it leads.
+async fn step_down_if_skewed<M: StateMachine>(
+    clocks: &Clocks,
+    local: NodeId,
+    group: &ReplicationGroup<M>,
+) -> bool {
+    let status = group.status();
+    let is_skewed = clocks.is_skewed(local, &status.voters);
+    group.set_election_enabled(!is_skewed);
+    if is_skewed && status.is_leader {
+        let offsets = clocks.offsets_ms();
+        // Those that are far from here are the ones that agree with each other.
+        let has_correct_clock = |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
+        let voters = status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
+        if let Some((to, _)) = voters.min_by_key(|(_, lag)| **lag) {
+            let transferred = group.transfer_leadership(*to).await.is_ok();
+            tracing::warn!(
+                group = group.id().0,
+                to = to.0,
+                handed_over = transferred,
+                "another member is asked to lead, for this node's clock is off"
+            );
+        }
+    }
+    is_skewed
+}

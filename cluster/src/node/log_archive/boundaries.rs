@@ -1,0 +1,100 @@
+//! Where a file of the archive ends. It follows from the entries alone, so that every member ends files at the same places, whichever member
+//! wrote the ones before.
+//!
+//! A file ends before the first entry that
+//! - is proposed in another window of time than the last one that did something: so what is done is archived soon; or
+//! - would make it longer than [`BYTES_MAX`]; or
+//! - has an index that is a multiple of [`ENTRIES`]: there files end and begin everywhere, wherever an archive was begun.
+//!
+//! A log in which nothing happens gets an entry a window that lets time pass. Such entries alone fill no file.
+
+/// The longest file, but for one with a single long entry.
+pub(super) const BYTES_MAX: u64 = 32 << 20;
+/// See the module.
+pub(super) const BLOCK_ENTRIES: u64 = 4_096;
+
+/// What of an entry decides where files end.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct EntryInfo {
+    /// Its place.
+    pub(super) index: u64,
+    /// The leader's clock when it was proposed; 0 where nobody looked at it.
+    pub(super) timestamp: u64,
+    /// Its length.
+    pub(super) bytes: u64,
+    /// Whether it does nothing but let time pass.
+    pub(super) is_idle: bool,
+}
+
+/// How many of these entries, which follow the last file, are the next one; `None` while that is not whole. `window` is in the unit of
+/// the entries' stamps.
+pub(super) fn next_file(entries: impl IntoIterator<Item = EntryInfo>, window: u64) -> Option<usize> {
+    let (mut bytes, mut active_window) = (0, None);
+    for (count, entry) in entries.into_iter().enumerate() {
+        let is_later = entry.timestamp != 0 && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
+        let is_full = entry.index.is_multiple_of(BLOCK_ENTRIES) || bytes + entry.bytes > BYTES_MAX;
+        if count > 0 && (is_later || is_full) {
+            return Some(count);
+        }
+        bytes += entry.bytes;
+        if !entry.is_idle {
+            active_window = Some(if entry.timestamp == 0 { active_window.unwrap_or(0) } else { entry.timestamp / window });
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Entries from an index on, by their stamps and whether they are idle.
+    fn log(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryInfo> {
+        let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryInfo {
+            index,
+            timestamp: *timestamp,
+            bytes: 1_000,
+            is_idle: *is_idle,
+        };
+        (first..).zip(timestamps).map(info).collect()
+    }
+
+    /// The first entries of all files that are whole.
+    fn files(log: &[EntryInfo]) -> Vec<u64> {
+        let (mut firsts, mut rest) = (Vec::new(), log);
+        while let Some(count) = next_file(rest.iter().copied(), 10) {
+            firsts.push(rest[0].index);
+            rest = &rest[count..];
+        }
+        firsts
+    }
+
+    #[test]
+    fn file_ends_with_its_window_and_idle_entries_complete_none() {
+        let busy = |timestamp| (timestamp, false);
+        let idle = |timestamp| (timestamp, true);
+        assert_eq!(files(&log(1, &[busy(1), busy(9), busy(12), busy(13)])), [1]);
+        assert_eq!(files(&log(1, &[busy(1), idle(11), idle(21), busy(35), idle(41)])), [1, 2]);
+        assert_eq!(files(&log(1, &[idle(1), idle(11), idle(21)])), [0; 0]);
+        // What bears no stamp, such as a new leader's first word, ends nothing.
+        assert_eq!(files(&log(1, &[busy(1), idle(0), busy(2), idle(11)])), [1]);
+    }
+
+    #[test]
+    fn boundaries_are_independent_of_the_start_index() {
+        let timestamps: Vec<(u64, bool)> = (0..9_000).map(|index| (index / 7, index % 50 == 3)).collect();
+        let all = files(&log(1, &timestamps));
+        for skipped in [1, 5, 68, 69, 70, 71, 500, 4_094, 4_095, 4_096] {
+            let later = files(&log(1 + skipped as u64, &timestamps[skipped..]));
+            let same = all.iter().filter(|first| later.contains(first)).count();
+            assert!(later.len() - same <= 1, "only the first of them is another one: {skipped}");
+        }
+    }
+
+    #[test]
+    fn long_entries_fill_a_file() {
+        let entry = |index| EntryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
+        assert_eq!(next_file([entry(1)], 10), None);
+        assert_eq!(next_file([entry(1), entry(2)], 10), Some(1));
+    }
+}

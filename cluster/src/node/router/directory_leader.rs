@@ -1,0 +1,62 @@
+//! Finds the directory's leader among its keepers, also from a node that does not hear who leads.
+
+use super::{PEER_TIMEOUT, Router};
+use crate::peer_request::PeerRequest;
+use crate::error::ServeError;
+use crate::node::access::with_caller;
+use bytes::Bytes;
+use fen_net::{StreamKind, NodeId};
+use fen_raft::{GroupError, GroupId, Peer};
+use tokio::time::Instant;
+
+impl Router {
+    /// As [`Self::serve_directory`]. A node whose disk is full or hangs does not hear who leads: then another keeper is named.
+    pub(super) async fn serve_directory_or_redirect(
+        &self,
+        request: &PeerRequest,
+        deadline: Instant,
+        attempt: &mut usize,
+    ) -> Result<Bytes, GroupError> {
+        let leads = self.directory_group().is_some_and(|group| group.status().is_leader);
+        let local_deadline = if leads { deadline } else { deadline.min(Instant::now() + PEER_TIMEOUT) };
+        if let Ok(served) = tokio::time::timeout_at(local_deadline, self.serve_directory(request.clone())).await {
+            return served;
+        }
+        let directory = self.directory();
+        let others: Vec<u64> =
+            directory.keepers.iter().copied().filter(|voter| *voter != self.node.0).collect();
+        let other = others.get(*attempt % others.len().max(1)).map(|voter| NodeId(*voter));
+        *attempt += 1;
+        let peer = |node| directory.node(node).map(|entry| Peer { address: entry.peer_address.clone() });
+        Err(GroupError::NotLeader { leader: other.and_then(|node| Some((node, peer(node)?))) })
+    }
+
+    /// Asks the directory on another node, and the one that it names as the leader.
+    pub(super) async fn forward_to_directory(
+        &self,
+        node: NodeId,
+        address: &str,
+        request: &PeerRequest,
+    ) -> Result<Bytes, ServeError> {
+        match self.request_directory_node(node, address, self.encode_request(&with_caller(request))).await {
+            Err(ServeError::NotLeader(Some(leader))) if leader != node && leader != self.node => {
+                let directory = self.directory();
+                let entry = directory.node(leader).ok_or(ServeError::NotLeader(Some(leader)))?;
+                self.request_directory_node(leader, &entry.peer_address, self.encode_request(&with_caller(request))).await
+            }
+            response => response,
+        }
+    }
+
+    /// Asks a node something that concerns the directory's group.
+    pub(crate) async fn request_directory_node(
+        &self,
+        node: NodeId,
+        address: &str,
+        request: Bytes,
+    ) -> Result<Bytes, ServeError> {
+        let link = self.links.link(node, address, StreamKind::Forward);
+        let result = fen_raft::forward(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
+        self.decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)
+    }
+}

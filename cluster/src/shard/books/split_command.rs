@@ -1,0 +1,391 @@
+//! How a part of a shard's customers becomes another shard's, as commands in the logs of both.
+//!
+//! ```text
+//! parent   let go      its customers who move can change nothing from here on; what they and others have reserved for each
+//!                      other is carried over into reservations as between two shards
+//! (a copy of the parent's books is made, and the child's members have it)
+//! child    take over   it serves those who move; what is the parent's stands still in its books
+//! parent   close       the same the other way round
+//! parent   go on       accounts of the bank's own, products and day-ends are taken again; and its customers too, if the
+//!                      child was given up before it took over
+//! ```
+//! Each may be taken twice: what is done already changes nothing.
+
+use super::{ClearingAccounts, ShardLedger, invalid_entry};
+use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
+use crate::shard::slot_ownership::{ExcludedBalances, Epoch, Leaving, ShardSplit, SlotOwnership};
+use fen_book::clearing::{Step, clearing_account, step_id};
+use fen_book::home::{Home, Slots, home};
+use fen_book::purpose::PaymentStep;
+use fen_book::quantity::NANOSECONDS_PER_SECOND;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, EVENTS_MAX,
+    Side, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+};
+use std::collections::BTreeMap;
+use std::io;
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+/// The numbers of the commands.
+pub mod kind {
+    /// On the parent: these customers are another shard's soon.
+    pub const RELEASE: u16 = 272;
+    /// On the child: it serves them.
+    pub const TAKE_OVER: u16 = 273;
+    /// On the parent: it serves them no more.
+    pub const CLOSE: u16 = 274;
+    /// On the parent: the child is known to everybody.
+    pub const RESUME: u16 = 275;
+
+    /// Whether a number is one of these.
+    pub fn is_split_command(number: u16) -> bool {
+        (RELEASE..=RESUME).contains(&number)
+    }
+}
+
+/// What each of the commands says.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
+#[repr(C)]
+pub struct SplitCommand {
+    /// The other shard.
+    pub other: u32,
+    reserved: [u32; 3],
+    /// The slots that stay with the parent.
+    pub staying: Slots,
+    /// The slots that move to the child.
+    pub moving: Slots,
+}
+
+impl SplitCommand {
+    /// Between this shard and another.
+    pub fn new(other: u32, staying: Slots, moving: Slots) -> Self {
+        Self { other, reserved: [0; 3], staying, moving }
+    }
+}
+
+const CLOSING: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
+
+impl ShardLedger {
+    /// The same, as the copy that another shard begins with.
+    #[must_use]
+    pub fn copied_for(mut self, number: u32) -> Self {
+        self.number = number;
+        self.apply_slot_ownership();
+        self
+    }
+
+    pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
+        let command = SplitCommand::read_from_bytes(body).map_err(|_| invalid_entry("a shard split of another size"))?;
+        match number {
+            kind::RELEASE => self.release_slots(proposal, &command),
+            kind::TAKE_OVER => self.take_over(proposal),
+            kind::CLOSE => self.close(proposal, command.other),
+            _resume => {
+                if let Some(slot_ownership) = &mut self.slot_ownership {
+                    slot_ownership.leaving.take_if(|leaving| leaving.to == command.other);
+                    slot_ownership.parted_from = slot_ownership.parted_from.max(command.other);
+                }
+                self.apply_slot_ownership();
+                Ok(())
+            }
+        }
+    }
+
+    /// Tells the book whom it serves.
+    pub(super) fn apply_slot_ownership(&mut self) {
+        let Some(slot_ownership) = &self.slot_ownership else { return };
+        // Nothing lapses in a copy before it has taken over: it is for the parent to tell until then.
+        let deciding =
+            if slot_ownership.shard == self.number { slot_ownership.deciding_slots() } else { Slots::NONE };
+        self.shard.serve(&slot_ownership.served, &deciding);
+    }
+
+    fn release_slots(&mut self, proposal: u64, command: &SplitCommand) -> io::Result<()> {
+        let slot_ownership = self
+            .slot_ownership
+            .clone()
+            .unwrap_or_else(|| SlotOwnership::unsplit(self.number, &command.staying, &command.moving));
+        let is_already_released = command.other <= slot_ownership.parted_from
+            || command.moving.without(&slot_ownership.served) != Slots::NONE;
+        if slot_ownership.shard != self.number || slot_ownership.leaving.is_some() || is_already_released {
+            return Ok(());
+        }
+        self.carry_over(proposal, command)?;
+        let leaving = Some(Leaving { to: command.other, slots: command.moving, is_closed: false });
+        self.slot_ownership = Some(SlotOwnership { leaving, ..slot_ownership });
+        self.apply_slot_ownership();
+        Ok(())
+    }
+
+    /// What is reserved between a customer who moves and one who stays becomes what it would be, had it been reserved
+    /// between the two shards.
+    fn carry_over(&mut self, proposal: u64, command: &SplitCommand) -> io::Result<()> {
+        let (pendings, accounts) = (self.shard.book().pendings(), self.shard.book().accounts());
+        let is_between = |transfer: &Transfer| {
+            let sides = [transfer.debit_account_id, transfer.credit_account_id];
+            let is_customer = |id: &AccountId| matches!(home(*id), Home::Slot(_)) && accounts.serves(*id);
+            sides.iter().all(is_customer) && command.moving.holds(sides[0]) != command.moving.holds(sides[1])
+        };
+        let open = pendings.by_age().into_iter().filter(|pending| pendings.decides(pending));
+        let between: Vec<(Transfer, Option<Timestamp>)> = open
+            .filter(|pending| is_between(&pending.transfer))
+            .map(|pending| (pending.transfer, pending.expires_at()))
+            .collect();
+        let counted_times = |(transfer, _): &(Transfer, Option<Timestamp>)| {
+            let pending = pendings.get(transfer.id)?;
+            Some((step_id(transfer.id, Step::Hold), self.shard.book().counted_at(pending)))
+        };
+        let counted_times: BTreeMap<TransferId, Timestamp> = between.iter().filter_map(counted_times).collect();
+        let release = |(transfer, _): &(Transfer, Option<Timestamp>)| Transfer {
+            id: step_id(transfer.id, Step::Release),
+            pending_id: transfer.id,
+            flags: TransferFlags::VOID_PENDING_TRANSFER,
+            ..Transfer::default()
+        };
+        let mut releases: Vec<Transfer> = between.iter().map(release).collect();
+        if self.shard.book().behaviour() >= Behaviour::FIFTH {
+            for release in &mut releases {
+                release.id = self.free_id(release.id, Step::Release)?;
+            }
+        }
+        let released = self.post_carried_over(proposal, &releases, &BTreeMap::new())?;
+        let mut carried: Vec<(Transfer, CrossShardTransfer)> = Vec::new();
+        let mut clearing = ClearingAccounts::default();
+        for ((transfer, expires_at), released) in between.iter().zip(released) {
+            // What lapsed at this very moment is over.
+            if released != Status::Created {
+                continue;
+            }
+            let moves = command.moving.holds(transfer.debit_account_id);
+            let (source, target) =
+                if moves { (command.other, self.number) } else { (self.number, command.other) };
+            let account =
+                clearing_account(source, target, transfer.ledger).ok_or_else(|| invalid_entry("no such pair"))?;
+            clearing.add(account, transfer.ledger);
+            let requested = Transfer {
+                id: step_id(transfer.id, Step::Hold),
+                flags: TransferFlags::PENDING.with(transfer.flags.only(CLOSING)),
+                timeout: self.time_left(*expires_at),
+                timestamp: Timestamp::ZERO,
+                ..*transfer
+            };
+            carried.push((super::source::hold(&requested, account), CrossShardTransfer::out(requested, target).with_source(source)));
+        }
+        self.open_clearing(proposal, &clearing)?;
+        let holds: Vec<Transfer> = carried.iter().map(|(hold, _)| *hold).collect();
+        let holds = self.post_carried_over(proposal, &holds, &counted_times)?;
+        let held = carried.into_iter().zip(holds).filter(|(_, status)| *status == Status::Created);
+        let held: Vec<(Transfer, CrossShardTransfer)> = held.map(|(carried, _)| carried).collect();
+        let leg = |(hold, cross_shard): &(Transfer, CrossShardTransfer)| {
+            super::target::leg(&cross_shard.transfer, hold.credit_account_id)
+        };
+        let legs: Vec<Transfer> = held.iter().map(leg).collect();
+        let legs = self.post_carried_over(proposal, &legs, &BTreeMap::new())?;
+        let mut voids = Vec::new();
+        for ((hold, cross_shard), leg) in held.into_iter().zip(legs) {
+            if leg != Status::Created {
+                let id = step_id(hold.id, Step::Settle);
+                let flags = TransferFlags::VOID_PENDING_TRANSFER;
+                voids.push(Transfer { id, pending_id: hold.id, flags, ..Transfer::default() });
+                continue;
+            }
+            let timestamp =
+                self.find(hold.id)?.ok_or_else(|| invalid_entry("a reservation has a record"))?.timestamp;
+            self.cross_shard_transfers.insert(cross_shard.reserved_at(timestamp));
+        }
+        self.post_in_chunks(proposal, &voids)?;
+        Ok(())
+    }
+
+    /// The same for what stands for reservations that were allowed before: nothing is judged again, and what they count as spent stays
+    /// as it is. `counted` says when they were.
+    fn post_carried_over(
+        &mut self,
+        proposal: u64,
+        events: &[Transfer],
+        counted_times: &BTreeMap<TransferId, Timestamp>,
+    ) -> io::Result<Vec<Status>> {
+        if self.behaviour() < Behaviour::FIFTH.get() {
+            return self.post_in_chunks(proposal, events);
+        }
+        let mut statuses = Vec::with_capacity(events.len());
+        for chunk in events.chunks(EVENTS_MAX) {
+            let step = |event: &Transfer| {
+                let counted_at = counted_times.get(&event.id).copied().unwrap_or_default();
+                (event.id, PaymentStep::CarriesOver(counted_at))
+            };
+            self.shard.takes_steps(chunk.iter().map(step).collect());
+            statuses.extend(self.post_in_chunks(proposal, chunk)?);
+        }
+        Ok(statuses)
+    }
+
+    /// Any number of transfers, one command after the other.
+    fn post_in_chunks(&mut self, proposal: u64, events: &[Transfer]) -> io::Result<Vec<Status>> {
+        let mut statuses = Vec::with_capacity(events.len());
+        for chunk in events.chunks(EVENTS_MAX) {
+            statuses.extend(self.post_transfers(proposal, chunk)?.into_iter().map(|outcome| outcome.status));
+        }
+        Ok(statuses)
+    }
+
+    /// Until a reservation lapses, in whole seconds, of which the last may be a part; zero is for ever.
+    fn time_left(&self, expires_at: Option<Timestamp>) -> TimeoutSeconds {
+        let clock = self.shard.book().clock().get();
+        let remaining_ns = expires_at.map_or(0, |at| at.get().saturating_sub(clock).max(1));
+        TimeoutSeconds::new(u32::try_from(remaining_ns.div_ceil(NANOSECONDS_PER_SECOND)).unwrap_or(u32::MAX))
+    }
+
+    fn take_over(&mut self, proposal: u64) -> io::Result<()> {
+        let Some(slot_ownership) =
+            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard != self.number)
+        else {
+            return Ok(());
+        };
+        let incoming = slot_ownership.leaving.filter(|leaving| leaving.to == self.number);
+        let served = incoming.ok_or_else(|| invalid_entry("a copy that is not for this shard"))?.slots;
+        self.drain_parent_funds(proposal, slot_ownership.shard)?;
+        self.shard.split_loans(&served, Side::Child);
+        let source = slot_ownership.shard;
+        let dropped = self.cross_shard_transfers.retain(|cross_shard| {
+            served.holds(cross_shard.transfer.debit_account_id).then(|| cross_shard.with_source(cross_shard.source(source)))
+        });
+        self.shard.forget_sent(&dropped);
+        let since = self.split_timestamp(proposal)?;
+        let book = self.shard.book();
+        let shard_split = ShardSplit {
+            records: book.tail().next_number().get(),
+            accounts: book.accounts().len() as u64,
+            last_stamp: book.tail().last_transfer_stamp().get(),
+            since,
+        };
+        let excluded_balances = self.excluded_balances(&served, |account| (account.debits_posted, account.credits_posted));
+        let epochs = vec![Epoch { since, served, apart: excluded_balances }];
+        let parted_from = 0;
+        let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
+        self.slot_ownership =
+            Some(SlotOwnership { shard, served, leaving, shard_split, epochs, parted_from });
+        self.apply_slot_ownership();
+        Ok(())
+    }
+
+    /// A stamp that nothing bears, between what was before and what comes.
+    fn split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
+        let next = self.shard.book().clock().get() + 1;
+        self.post(proposal.max(next), &Command::Pulse)?;
+        Ok(self.shard.book().clock().get())
+    }
+
+    /// An account of the bank's own that has a rule keeps to it with what each shard has; the copy has nothing.
+    fn drain_parent_funds(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
+        let accounts = self.shard.book().accounts();
+        let mut events = Vec::new();
+        let mut clearing = ClearingAccounts::default();
+        for (slot, account) in bank_accounts(accounts) {
+            let is_constrained = |flag| account.flags.contains(flag) && !account.flags.contains(AccountFlags::CLOSED);
+            let limit = accounts.limit(slot);
+            let available = |funds: Amount, pending: Amount, posted: Amount| {
+                Amount::new(funds.get().saturating_add(limit.get()))
+                    .saturating_sub(Amount::new(pending.get().saturating_add(posted.get())))
+            };
+            let Some(other) = clearing_account(parent, self.number, account.ledger) else { continue };
+            let (sides, amount) = if is_constrained(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
+                let available = available(account.credits_posted, account.debits_pending, account.debits_posted);
+                ((account.id, other), available)
+            } else if is_constrained(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS) {
+                let available = available(account.debits_posted, account.credits_pending, account.credits_posted);
+                ((other, account.id), available)
+            } else {
+                continue;
+            };
+            if !amount.is_zero() {
+                clearing.add(other, account.ledger);
+                let id = TransferId::new(account.id.get() ^ u128::from(self.number) << 64);
+                events.push(Transfer {
+                    id: self.free_id(step_id(id, Step::Release), Step::Release)?,
+                    debit_account_id: sides.0,
+                    credit_account_id: sides.1,
+                    amount,
+                    ledger: account.ledger,
+                    code: super::CLEARING_CODE,
+                    ..Transfer::default()
+                });
+            }
+        }
+        self.open_clearing(proposal, &clearing)?;
+        for status in self.post_in_chunks(proposal, &events)? {
+            if status != Status::Created {
+                return Err(invalid_entry(format!("an account of the bank's own cannot be split: {status}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn close(&mut self, proposal: u64, to: u32) -> io::Result<()> {
+        let Some(slot_ownership) =
+            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard == self.number)
+        else {
+            return Ok(());
+        };
+        let leaving = slot_ownership.leaving.clone().filter(|leaving| leaving.to == to && !leaving.is_closed);
+        let Some(leaving) = leaving else { return Ok(()) };
+        let since = self.split_timestamp(proposal)?;
+        let served = slot_ownership.served.without(&leaving.slots);
+        self.shard.split_loans(&leaving.slots, Side::Parent);
+        let has_moved = |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
+        let moved = self.cross_shard_transfers.retain(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
+        self.shard.forget_sent(&moved);
+        let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
+        let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
+        let excluded_balances = self.excluded_balances(&served, |account| {
+            let [_, debits, _, credits] = before.get(&account.id.get()).copied().unwrap_or_default();
+            (Amount::new(debits), Amount::new(credits))
+        });
+        let mut epochs = slot_ownership.epochs;
+        epochs.push(Epoch { since, served, apart: excluded_balances });
+        let leaving = Some(Leaving { is_closed: true, ..leaving });
+        self.slot_ownership = Some(SlotOwnership { served, leaving, epochs, ..slot_ownership });
+        self.apply_slot_ownership();
+        Ok(())
+    }
+
+    /// What of the bank's own accounts others tell: what they had posted by then, and all reservations that others decide.
+    fn excluded_balances(&self, served: &Slots, posted: impl Fn(&Account) -> (Amount, Amount)) -> Vec<ExcludedBalances> {
+        let book = self.shard.book();
+        let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
+        for pending in book.pendings().by_age() {
+            let transfer = &pending.transfer;
+            if !served.decide(transfer) {
+                continue;
+            }
+            for (side, id) in [transfer.debit_account_id, transfer.credit_account_id].into_iter().enumerate()
+            {
+                if home(id) == Home::Everywhere {
+                    local_pending.entry(id).or_default()[side] += transfer.amount.get();
+                }
+            }
+        }
+        let apply_split_command = |account: &Account| {
+            let [debits, credits] = local_pending.get(&account.id).copied().unwrap_or_default();
+            let (debits_posted, credits_posted) = posted(account);
+            let balances = [
+                account.debits_pending.get().saturating_sub(debits),
+                debits_posted.get(),
+                account.credits_pending.get().saturating_sub(credits),
+                credits_posted.get(),
+            ];
+            (account.id.get(), balances)
+        };
+        let parts = bank_accounts(book.accounts()).map(|(_, account)| apply_split_command(account));
+        let mut excluded_balances: Vec<ExcludedBalances> = parts.filter(|(_, balances)| *balances != [0; 4]).collect();
+        excluded_balances.sort_unstable();
+        excluded_balances
+    }
+}
+
+/// The bank's own accounts.
+fn bank_accounts(accounts: &fen_book::accounts::Accounts) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
+    let slots = (0..u32::try_from(accounts.len()).unwrap_or(u32::MAX)).map(fen_book::AccountSlot::new);
+    let all = slots.map(move |slot| (slot, accounts.get(slot)));
+    all.filter(|(_, account)| home(account.id) == Home::Everywhere)
+}

@@ -1,0 +1,546 @@
+//! **One table: every act in every circumstance**, on one book, on two shards, and across a shard's split.
+//!
+//! [`ACTS`] says what can be asked of the bank, and [`REFUSED`] what a circumstance keeps from being done, and by which rule of the manual
+//! (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). What no line names is done. [`changes`] says what then is different, for
+//! everybody. Nothing of it is recorded from a run.
+//!
+//! After each cell the act is sent again, which does nothing; what can be taken back is, and then it never was; and all that tells of the past
+//! must tell the same (`afterwards`). A new command or order of the book does not compile before it has an act here, or a reason why not (`asked`).
+
+use super::*;
+use Condition::{
+    AccountClosed, AtBalanceMax, AtDayMax, AtOwedMax, AtTotalMax, Blocked, CustomerClosed, Deceased, Dormant,
+    Empty, Held, MonthClosed,
+};
+use OperationKind::{Borrows, Resolves, Receives, Pays, Repays};
+use fixture::{DOLLARS, SUM, Observation, Fixture};
+
+mod history_views;
+mod requests;
+mod bank_initiated;
+mod backdated;
+mod sequences;
+mod fixture;
+
+macro_rules! acts {
+    ($($(#[$doc:meta])* $act:ident: $kind:ident,)*) => {
+        /// What somebody asks of the bank.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        enum Act {
+            $($(#[$doc])* $act,)*
+        }
+
+        const ACTS: &[Act] = &[$(Act::$act,)*];
+
+        impl Act {
+            fn kind(self) -> OperationKind {
+                match self {
+                    $(Self::$act => OperationKind::$kind,)*
+                }
+            }
+        }
+    };
+}
+
+/// What an act is: acts of one kind go by the same rules.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum OperationKind {
+    /// Anna moves money out of an account by her own decision, now: she is judged.
+    Pays,
+    /// Money comes to her that was not hers.
+    Receives,
+    /// What was allowed before is carried out or let go.
+    Resolves,
+    /// The bank takes back what was done before: that is its own act.
+    Reverses,
+    /// She gets money of a loan.
+    Borrows,
+    /// She pays for one: what is owed is owed.
+    Repays,
+    /// No money moves.
+    Agrees,
+}
+
+acts! {
+    /// Anna pays the shop.
+    Pay: Pays,
+    /// She moves money to her other account.
+    MoveOwn: Pays,
+    /// She draws cash from the bank's own account.
+    Withdraw: Pays,
+    /// She buys dollars of the bank: two transfers, which are one act.
+    Exchange: Pays,
+    /// She reserves money for the shop.
+    Reserve: Pays,
+    /// She buys a part of what the mill owes the shop.
+    BuyPart: Pays,
+    /// She repays what is due of her loan next year.
+    RepayAhead: Pays,
+    /// The bank pays her.
+    PaidByBank: Receives,
+    /// The shop pays her.
+    PaidByShop: Receives,
+    /// The bank buys a part of what the mill owes her.
+    SellPart: Receives,
+    /// The bank opens a third account for her, with a balance.
+    OpenWithBalance: Receives,
+    /// What she had reserved is paid,
+    Post: Resolves,
+    /// or paid with all of its chain,
+    PostChain: Resolves,
+    /// or released,
+    Void: Resolves,
+    /// or its time runs out.
+    Lapse: Resolves,
+    /// What she had paid the shop is taken back.
+    TakeBackPayment: Reverses,
+    /// What she had bought of a claim goes back to the shop.
+    TakeBackPurchase: Reverses,
+    /// What she had sold of one comes back to her.
+    TakeBackSale: Reverses,
+    /// A repayment is taken back.
+    TakeBackRepayment: Reverses,
+    Lend: Borrows,
+    /// A loan that is dated back into last December.
+    LendLate: Borrows,
+    /// Her bank calls a repayment back.
+    ChargeBack: Borrows,
+    /// She gets back what she had repaid too much.
+    Refund: Borrows,
+    Repay: Repays,
+    /// A repayment that is dated back before the last event, into last December.
+    RepayLate: Repays,
+    Prepay: Repays,
+    /// Something comes in for a loan that was written off.
+    Recover: Repays,
+    OpenLine: Agrees,
+    Charge: Agrees,
+    Waive: Agrees,
+    Reschedule: Agrees,
+    ChargeOff: Agrees,
+    WriteOff: Agrees,
+    SellLoan: Agrees,
+    OpenAccount: Agrees,
+    SetLimit: Agrees,
+    OpenDeposit: Agrees,
+    CloseDeposit: Agrees,
+    Reactivate: Agrees,
+    ValueTransfer: Agrees,
+    SetSweep: Agrees,
+    EndSweep: Agrees,
+    SetRule: Agrees,
+    EndRule: Agrees,
+    Hold: Agrees,
+    Release: Agrees,
+    SetCustomer: Agrees,
+    RecordDecision: Agrees,
+    WithdrawConsent: Agrees,
+    /// The books of last November are closed to value dates,
+    ClosePeriod: Agrees,
+    /// or opened again.
+    ReopenPeriod: Agrees,
+    /// The bank enters something that counts on a day of last December.
+    EnterLate: Agrees,
+    /// Anna confirms what she owes the shop.
+    ConfirmClaim: Agrees,
+    /// She passes on a part of what the mill owes her.
+    PassPart: Agrees,
+}
+
+/// How things stand with Anna when it happens; what she reserved or paid before was allowed then.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Condition {
+    /// Nothing is in the way.
+    Unrestricted,
+    /// Several days have been closed by one order.
+    DaysClosedAtOnce,
+    /// Last December takes no value dates any more.
+    MonthClosed,
+    /// A reservation has closed her account.
+    AccountClosed,
+    /// She is no customer any more.
+    CustomerClosed,
+    /// Nothing has moved on her account for longer than its product allows.
+    Dormant,
+    Blocked,
+    Deceased,
+    /// A court holds all that she has.
+    Held,
+    /// She has spent all that she has.
+    Empty,
+    /// She has spent more than she has, as her overdraft allows.
+    Overdrawn,
+    /// Her overdraft would let her owe more, her limits do not.
+    AtOwedMax,
+    /// Her limits are in dollars, and used up.
+    LimitsInDollars,
+    /// She may pay nothing more today.
+    AtDayMax,
+    /// She may hold nothing more.
+    AtBalanceMax,
+    /// The rule of her account allows nothing more.
+    AtTotalMax,
+}
+
+const CONDITIONS: [Condition; 16] = [
+    Condition::Unrestricted,
+    Condition::DaysClosedAtOnce,
+    MonthClosed,
+    AccountClosed,
+    CustomerClosed,
+    Dormant,
+    Blocked,
+    Deceased,
+    Held,
+    Empty,
+    Condition::Overdrawn,
+    AtOwedMax,
+    Condition::LimitsInDollars,
+    AtDayMax,
+    AtBalanceMax,
+    AtTotalMax,
+];
+
+/// Where Anna is served, and the shop and the mill.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Topology {
+    OneBook,
+    TwoShards,
+    /// They become two shards' between what came before and the act.
+    SplitMidway,
+}
+
+/// A line of the table: what is answered, and why.
+#[derive(Debug)]
+struct Rule {
+    /// None is all.
+    when: &'static [Condition],
+    kinds: &'static [OperationKind],
+    operations: &'static [Act],
+    status: &'static str,
+    /// Where the shop and Anna are two shards' customers.
+    cross_shard: &'static str,
+    reason: &'static str,
+}
+
+type Conditions = &'static [Condition];
+
+/// For all acts of some kinds.
+const fn kinds(when: Conditions, kinds: &'static [OperationKind], status: &'static str, reason: &'static str) -> Rule {
+    Rule { when, kinds, operations: &[], status, cross_shard: status, reason }
+}
+
+/// For some acts alone: exceptions, which stand before the rule of their kind.
+const fn only(when: Conditions, operations: &'static [Act], status: &'static str, reason: &'static str) -> Rule {
+    Rule { when, kinds: &[], operations, status, cross_shard: status, reason }
+}
+
+impl Rule {
+    const fn cross_shard(self, status: &'static str) -> Self {
+        Self { cross_shard: status, ..self }
+    }
+}
+
+/// The table: the first line that fits holds, and what none fits is done.
+const RULES: &[Rule] = &[
+    // Money.
+    only(
+        &[AccountClosed],
+        &[Act::RepayAhead],
+        "account_already_closed",
+        "a closed account takes only the void of what closed it",
+    ),
+    only(&[AtOwedMax], &[Act::RepayAhead], "created", "she owes as much as before"),
+    only(&[AtDayMax, AtOwedMax], &[Act::MoveOwn], "created", "what moves between her own accounts is free"),
+    only(&[CustomerClosed], &[Act::BuyPart], "customer_is_closed", "for who is closed nothing begins anew")
+        .cross_shard("exceeds_credits"),
+    kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has nothing"),
+    kinds(
+        &[AccountClosed],
+        &[Pays],
+        "debit_account_already_closed",
+        "a closed account takes only the void of what closed it",
+    ),
+    kinds(&[Dormant], &[Pays], "debit_account_is_dormant", "a dormant account takes money and pays none"),
+    kinds(
+        &[Blocked, Deceased],
+        &[Pays],
+        "customer_may_not_pay",
+        "who is blocked or dead pays nothing, and is paid",
+    ),
+    kinds(&[Held], &[Pays], "exceeds_holds", "what is held stays where it is"),
+    kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count what she pays to others"),
+    kinds(
+        &[AtOwedMax],
+        &[Pays],
+        "exceeds_customer_owed_max",
+        "limits count what she owes on all accounts and loans",
+    ),
+    kinds(&[AtTotalMax], &[Pays], "exceeds_total_max", "an account's rule looks at all that it pays"),
+    only(&[AccountClosed], &[Act::OpenWithBalance], "created", "it is another account"),
+    kinds(
+        &[AccountClosed],
+        &[Receives],
+        "credit_account_already_closed",
+        "a closed account takes only the void of what closed it",
+    ),
+    kinds(&[CustomerClosed], &[Receives], "customer_is_closed", "who is closed is not paid either"),
+    kinds(
+        &[AtBalanceMax],
+        &[Receives],
+        "exceeds_customer_balance_max",
+        "her accounts together hold no more than this",
+    ),
+    // Parts of claims are what one pays with. Who holds them is judged where his account is.
+    only(
+        &[Dormant],
+        &[Act::SellPart, Act::PassPart],
+        "debit_account_is_dormant",
+        "a dormant account takes money and pays none",
+    )
+    .cross_shard("created"),
+    only(
+        &[Blocked, Deceased],
+        &[Act::SellPart, Act::PassPart],
+        "customer_may_not_pay",
+        "who pays nothing hands over no claim",
+    )
+    .cross_shard("created"),
+    only(&[Held], &[Act::SellPart, Act::PassPart], "exceeds_holds", "all that she has stays where it is")
+        .cross_shard("created"),
+    // Reservations.
+    only(
+        &[AccountClosed],
+        &[Act::Post, Act::PostChain],
+        "debit_account_already_closed",
+        "a closed account takes only the void of what closed it",
+    )
+    .cross_shard("created"),
+    // What is taken back: neither limits nor rules, holds or states keep it back.
+    only(
+        &[AccountClosed],
+        &[Act::TakeBackPayment, Act::TakeBackPurchase],
+        "credit_account_already_closed",
+        "only a closed account keeps it back, or too little money",
+    ),
+    only(
+        &[AccountClosed],
+        &[Act::TakeBackSale],
+        "debit_account_already_closed",
+        "only a closed account keeps it back, or too little money",
+    ),
+    only(
+        &[Empty],
+        &[Act::TakeBackSale],
+        "exceeds_credits",
+        "only a closed account keeps it back, or too little money",
+    ),
+    only(
+        &[CustomerClosed],
+        &[Act::TakeBackPayment],
+        "customer_is_closed",
+        "who is closed is not paid either",
+    ),
+    // Loans.
+    only(
+        &[MonthClosed],
+        &[Act::LendLate, Act::RepayLate, Act::EnterLate],
+        "period_is_closed",
+        "nothing is dated into a month that is closed",
+    ),
+    only(
+        &[AccountClosed],
+        &[Act::OpenLine, Act::TakeBackRepayment],
+        "account_already_closed",
+        "a closed account takes only the void of what closed it",
+    ),
+    kinds(
+        &[AccountClosed],
+        &[Borrows, Repays],
+        "account_already_closed",
+        "a closed account takes only the void of what closed it",
+    ),
+    kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has nothing"),
+    only(
+        &[CustomerClosed, Blocked, Deceased],
+        &[Act::Lend, Act::LendLate, Act::OpenLine],
+        "customer_may_not_borrow",
+        "nothing is lent to who is blocked, dead or gone",
+    ),
+    only(
+        &[AtOwedMax],
+        &[Act::Lend, Act::LendLate],
+        "exceeds_customer_owed_max",
+        "limits count what she owes on all accounts and loans",
+    ),
+    // Agreements.
+    only(
+        &[CustomerClosed],
+        &[Act::OpenDeposit, Act::ConfirmClaim],
+        "customer_is_closed",
+        "for who is closed nothing begins anew",
+    ),
+    only(
+        &[Blocked, Deceased],
+        &[Act::ConfirmClaim],
+        "customer_may_not_pay",
+        "who may pay nothing promises no money",
+    ),
+    only(&[Dormant], &[Act::ConfirmClaim], "debit_account_is_dormant", "a promise is judged as a payment"),
+    only(&[Held], &[Act::ConfirmClaim], "exceeds_holds", "a promise is judged as a payment"),
+    only(&[AtDayMax], &[Act::ConfirmClaim], "exceeds_customer_day_max", "a promise is judged as a payment"),
+    only(&[AtOwedMax], &[Act::ConfirmClaim], "exceeds_customer_owed_max", "a promise is judged as a payment"),
+    only(&[AtTotalMax], &[Act::ConfirmClaim], "exceeds_total_max", "a promise is judged as a payment"),
+    only(&[CustomerClosed], &[Act::CloseDeposit], "exists", "closing her closed her deposit"),
+    only(
+        &[CustomerClosed],
+        &[Act::Reactivate, Act::ValueTransfer],
+        "deposit_not_found",
+        "closing her closed her deposit",
+    ),
+    only(&[Dormant], &[Act::CloseDeposit], "deposit_is_dormant", "her customer has to show up first"),
+    only(&[Dormant], &[Act::Reactivate], "created", "that is what it is for"),
+    only(&[], &[Act::Reactivate], "exists", "she is not dormant"),
+    only(&[], &[Act::ValueTransfer], "exists", "it counts from that day already"),
+    only(&[Held], &[Act::Release], "created", "that is what it is for"),
+    only(&[], &[Act::Release], "hold_not_found", "nothing is held"),
+    only(&[MonthClosed], &[Act::ClosePeriod], "exists", "closing December has closed November"),
+    only(&[MonthClosed], &[Act::ReopenPeriod], "created", "that is what it is for"),
+    only(&[], &[Act::ReopenPeriod], "period_is_not_closed", "no month is"),
+];
+
+/// What is answered, and by which rule.
+fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'static str, &'static str) {
+    // The one thing that shards cannot do for each other: see docs/limits.md.
+    if operation == Act::PostChain && topology != Topology::OneBook {
+        return ("pending_transfer_not_found", "chains do not reach over shards");
+    }
+    let applies = |rule: &&Rule| {
+        let condition_matches = rule.when.is_empty() || rule.when.contains(&condition);
+        condition_matches && (rule.kinds.contains(&operation.kind()) || rule.operations.contains(&operation))
+    };
+    let rule = RULES.iter().find(applies);
+    rule.map_or(("created", "nothing keeps it back"), |rule| {
+        (if topology == Topology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
+    })
+}
+
+/// What an act changes where it is done: what she pays counts, to others against her limits and in any case under her account's rule;
+/// what is released or taken back was never spent. A rule that was set after a payment knows nothing of it.
+fn expected_changes(operation: Act, condition: Condition) -> Observation {
+    const S: i128 = SUM.cast_signed();
+    const RECEIVABLE_AMOUNT: i128 = 1_000;
+    let none = Observation::default();
+    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-S, -1) };
+    match operation {
+        Act::Pay => Observation { anna: -S, shop: S, used: S, spent: (S, 1), ..none },
+        Act::MoveOwn => Observation { anna: -S, second: S, spent: (S, 1), ..none },
+        Act::Withdraw => Observation { anna: -S, bank: S, used: S, spent: (S, 1), ..none },
+        Act::Exchange => {
+            Observation { anna: -S, bank: S, dollars: DOLLARS.cast_signed(), used: S, spent: (S, 1), ..none }
+        }
+        Act::Reserve => Observation { reserved: S, used: S, spent: (S, 1), ..none },
+        Act::BuyPart => Observation { anna: -S, shop: S, used: S, spent: (S, 1), parts: S, ..none },
+        Act::RepayAhead => Observation { anna: -S, used: S, spent: (S, 1), ..none },
+        // What she promises counts when she does so, and not when it is due.
+        Act::ConfirmClaim => Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none },
+        Act::PaidByBank => Observation { anna: S, bank: -S, ..none },
+        Act::PaidByShop => Observation { anna: S, shop: -S, ..none },
+        Act::SellPart => Observation { anna: S, bank: -S, parts: -S, ..none },
+        Act::OpenWithBalance | Act::EnterLate => Observation { bank: -S, ..none },
+        Act::Post | Act::PostChain => Observation { anna: -S, shop: S, reserved: -S, ..none },
+        Act::Void | Act::Lapse => Observation { reserved: -S, used: -S, spent: spent_reversal, ..none },
+        Act::TakeBackPayment => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none },
+        Act::TakeBackPurchase => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none },
+        Act::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
+        // What the bank lends and what is due uses up no limit.
+        Act::Lend | Act::LendLate | Act::ChargeBack | Act::Refund | Act::TakeBackRepayment => {
+            Observation { anna: S, ..none }
+        }
+        Act::Repay | Act::RepayLate | Act::Prepay | Act::Recover => Observation { anna: -S, ..none },
+        Act::PassPart => Observation { parts: -S, ..none },
+        Act::OpenLine
+        | Act::Charge
+        | Act::Waive
+        | Act::Reschedule
+        | Act::ChargeOff
+        | Act::WriteOff
+        | Act::SellLoan
+        | Act::OpenAccount
+        | Act::SetLimit
+        | Act::OpenDeposit
+        | Act::CloseDeposit
+        | Act::Reactivate
+        | Act::ValueTransfer
+        | Act::SetSweep
+        | Act::EndSweep
+        | Act::SetRule
+        | Act::EndRule
+        | Act::Hold
+        | Act::Release
+        | Act::SetCustomer
+        | Act::RecordDecision
+        | Act::WithdrawConsent
+        | Act::ClosePeriod
+        | Act::ReopenPeriod => none,
+    }
+}
+
+fn run_table(topology: Topology, anna_moves: bool) {
+    for condition in CONDITIONS {
+        for operation in ACTS.iter().copied() {
+            let mut cluster = Fixture::new(topology, anna_moves);
+            cluster.set_up(operation);
+            if !cluster.establish(condition, operation) {
+                continue;
+            }
+            if topology == Topology::SplitMidway {
+                cluster.bank.split_shard(|_| ());
+            }
+            let (status, reason) = expected(operation, condition, topology);
+            let cell = format!("{operation:?}, {condition:?}, {topology:?}, Anna moves: {anna_moves}; {reason}");
+            let (before, ledger) = (cluster.observe_in_yuan(condition), cluster.ledger());
+            assert_eq!(cluster.execute(operation), status, "{cell}");
+            let succeeded = status == "created";
+            let after = if succeeded { before + expected_changes(operation, condition) } else { before };
+            // These change what is told of her, not what she has done.
+            let resets = matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) && succeeded;
+            if !resets {
+                assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}");
+            }
+            let after = if resets { cluster.observe_in_yuan(condition) } else { after };
+
+            let retry_status = cluster.execute(operation);
+            // A limit states what is to be, however often; and to tell the story, other limits were agreed meanwhile.
+            let is_repeatable = matches!(operation, Act::Lapse | Act::SetLimit)
+                || operation == Act::SetCustomer && condition == Condition::LimitsInDollars;
+            assert!(retry_status != "created" || is_repeatable, "{cell}, again");
+            assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, again: {retry_status}");
+
+            if succeeded && condition != AccountClosed && cluster.reverse(operation, &cell) {
+                let residual =
+                    if operation.kind() == Resolves { expected_changes(Act::Void, condition) } else { Observation::default() };
+                assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, taken back");
+                assert_eq!(cluster.ledger(), ledger, "{cell}, taken back for everybody");
+            }
+            cluster.check(&cell);
+        }
+    }
+}
+
+#[test]
+fn every_operation_and_condition_on_one_book() {
+    run_table(Topology::OneBook, false);
+}
+
+#[test]
+fn every_operation_and_condition_on_two_shards() {
+    run_table(Topology::TwoShards, false);
+    run_table(Topology::TwoShards, true);
+}
+
+#[test]
+fn every_operation_and_condition_across_a_split() {
+    run_table(Topology::SplitMidway, false);
+    run_table(Topology::SplitMidway, true);
+}

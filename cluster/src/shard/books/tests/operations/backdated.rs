@@ -1,0 +1,97 @@
+//! Acts on other days: dated before the last event, into a closed month, and taken back days later.
+
+use super::requests::{request_for, reversal_request};
+use super::*;
+
+/// What is told of an event of a loan that is dated before the last one, which is of today: events keep each other's rules in the order of
+/// their days.
+const BACKDATED_CASES: &[(Act, &str, &str)] = &[
+    (Act::Repay, "created", "money may have come earlier"),
+    (Act::Prepay, "created", "money may have come earlier"),
+    (Act::Charge, "created", "the loan was there"),
+    (Act::Waive, "exceeds_owed", "nothing was charged by then"),
+    (Act::Recover, "loan_not_written_off", "it was not written off by then"),
+    (Act::ChargeBack, "exceeds_repaid", "nothing was repaid by then"),
+    (Act::Refund, "exceeds_overpaid", "nothing was overpaid by then"),
+    (Act::Reschedule, "created", "the loan was there"),
+    (Act::ChargeOff, "created", "the loan was there"),
+    (Act::WriteOff, "created", "the loan was there"),
+    (Act::SellLoan, "created", "the loan was there"),
+];
+
+fn backdated(operation: Act) -> String {
+    request_for(operation).replacen('{', r#"{"effective_on":"2025-12-20","#, 1)
+}
+
+#[test]
+fn backdated_events_are_validated_in_date_order() {
+    for (operation, expected_status, reason) in BACKDATED_CASES {
+        for layout in [Topology::OneBook, Topology::TwoShards] {
+            let mut fixture = Fixture::new(layout, true);
+            fixture.set_up(*operation);
+            let (case, ledger) = (format!("{operation:?}, dated back, {layout:?}: {reason}"), fixture.ledger());
+            assert_eq!(fixture.send(&backdated(*operation)), *expected_status, "{case}");
+            fixture.check(&case);
+            if *expected_status == "created" && fixture.reverse(*operation, &case) {
+                assert_eq!(fixture.ledger(), ledger, "{case}, taken back");
+            }
+            // Whatever it is, a month that is closed takes none of it.
+            fixture = Fixture::new(layout, true);
+            fixture.set_up(*operation);
+            assert!(fixture.establish(MonthClosed, *operation));
+            let ledger = fixture.ledger();
+            assert_eq!(fixture.send(&backdated(*operation)), "period_is_closed", "{case}");
+            assert_eq!(fixture.ledger(), ledger, "{case}");
+        }
+    }
+}
+
+/// The books are then those of a town where it never was, on every account.
+#[test]
+fn late_reversal_restores_all_balances() {
+    let operations = ACTS.iter().filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
+    for (operation, layout) in operations.flat_map(|operation| [Topology::OneBook, Topology::TwoShards].map(|layout| (*operation, layout))) {
+        let case = format!("{operation:?}, {layout:?}");
+        let [mut fixture, mut control] = [true, false].map(|is_executed| {
+            let mut fixture = Fixture::new(layout, true);
+            fixture.set_up(operation);
+            if is_executed {
+                assert_eq!(fixture.execute(operation), "created", "{case}");
+            }
+            fixture.close_through("2026-02-10");
+            fixture
+        });
+        assert!(fixture.reverse(operation, &case));
+        assert_eq!(fixture.ledger(), control.ledger(), "{case}");
+        for fixture in [&mut fixture, &mut control] {
+            fixture.close_through("2026-03-31");
+        }
+        assert_eq!(fixture.ledger(), control.ledger(), "{case}, and stays so");
+        fixture.check(&case);
+    }
+}
+
+/// A sale below the claim's worth: the bank has earned a part of the discount when the sale is taken back.
+#[test]
+fn reversing_a_sale_refunds_its_discount() {
+    for layout in [Topology::OneBook, Topology::TwoShards] {
+        let [mut fixture, mut control] = [true, false].map(|is_executed| {
+            let mut fixture = Fixture::new(layout, true);
+            fixture.set_up(Act::SellPart);
+            if is_executed {
+                fixture.send_ok(&request_for(Act::SellPart).replace(r#""price":"100""#, r#""price":"60""#));
+            }
+            fixture.close_through("2026-06-30");
+            fixture
+        });
+        let earned =
+            fixture.ledger().into_iter().filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
+        assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "it has earned something by now");
+        let reversal = reversal_request(Act::SellPart).unwrap().replace(r#""price":"100""#, r#""price":"60""#);
+        fixture.send_ok(&reversal);
+        for fixture in [&mut fixture, &mut control] {
+            fixture.close_through("2026-07-02");
+        }
+        assert_eq!(fixture.ledger(), control.ledger(), "{layout:?}");
+    }
+}

@@ -1,0 +1,60 @@
+//! What the bank itself does to an account whose other side is a customer of another shard: as within one book.
+
+use super::fixture::Fixture;
+use super::*;
+use fen_book::reversal::reversal_id;
+
+/// Days are closed through a day, and what is due over shards is paid.
+fn close(fixture: &mut Fixture, day: &str) {
+    fixture.close_through(day);
+    assert_eq!(fixture.pay_for_parts(), None);
+}
+
+fn for_each_layout(scenario: fn(Fixture)) {
+    for (layout, moves) in [(Topology::OneBook, false), (Topology::TwoShards, false), (Topology::TwoShards, true)] {
+        scenario(Fixture::new(layout, moves));
+    }
+}
+
+#[test]
+fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
+    for_each_layout(|mut fixture| {
+        fixture.send_ok(
+            r#"{"op":"put_deposit_product","id":301,"ledger":156,"annual_rate":"0","posting":{"every":"month"},
+                "dormant_after_months":1,"charges":{"payment":"0.20"}}"#,
+        );
+        fixture.send_ok(r#"{"op":"open_deposit","account_id":"SHOP","product_id":301}"#);
+        let before = fixture.observe().shop;
+        let paid = pay(1, fixture.anna, fixture.shop, 100);
+        assert_eq!(fixture.bank.pay(paid), Status::Created);
+        fixture.send_ok(
+            r#"{"op":"confirm_receivable","id":5,"debtor_account_id":"SHOP","supplier_account_id":"ANNA","amount":"70",
+                "due_on":"2026-01-25"}"#,
+        );
+        close(&mut fixture, "2026-02-10");
+        let reversal = pay(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
+        assert_eq!(fixture.bank.pay(Transfer { user_data_128: 1, ..reversal }), Status::Created);
+        close(&mut fixture, "2026-03-05");
+        assert_eq!(fixture.observe().shop, before - 70, "neither is a payment of the shop's");
+        // It was paid on the 21st of January, and nobody but the bank has moved anything since.
+        assert_eq!(fixture.bank.pay(pay(9, fixture.shop, BANK, 1)), Status::DebitAccountIsDormant);
+    });
+}
+
+#[test]
+fn only_a_void_reopens_an_account_closed_by_a_reservation() {
+    for_each_layout(|mut fixture| {
+        let (anna, shop) = (fixture.anna, fixture.shop);
+        for (id, flag, status) in [
+            (10, TransferFlags::CLOSING_CREDIT, Status::CreditAccountAlreadyClosed),
+            (20, TransferFlags::CLOSING_DEBIT, Status::DebitAccountAlreadyClosed),
+        ] {
+            let closing = reserve(0, pay(id, anna, shop, 0));
+            let closing = Transfer { flags: closing.flags.with(flag), ..closing };
+            assert_eq!(fixture.bank.pay(closing), Status::Created);
+            assert_eq!(fixture.bank.pay(end(id + 1, id, Some(0))), status);
+            assert_eq!(fixture.bank.pay(end(id + 2, id, None)), Status::Created);
+            assert_eq!(fixture.bank.pay(pay(id + 3, anna, shop, 1)), Status::Created);
+        }
+    });
+}

@@ -1,0 +1,433 @@
+//! A bank with Anna, the shop and the mill, who are two shards' customers or will be, and what can be told of her.
+
+use super::*;
+use fen_api::wire;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
+use fen_terms::Day;
+use prost::Message;
+
+/// What each act moves.
+pub(super) const SUM: u128 = 100;
+/// What an exchange brings of dollars.
+pub(super) const DOLLARS: u128 = 15;
+/// The bank's account of dollars.
+const DOLLAR_POSITION: AccountId = AccountId::new((u64::MAX as u128) << 64 | 3);
+const USD: LedgerCode = LedgerCode::new(840);
+const DAY: &str = "2026-01-20";
+
+/// The ids of what came before, and of the act; next to the former are those of circumstances.
+pub(super) const BEFORE: u128 = 1_000;
+pub(super) const NOW: u128 = 2_000;
+
+/// What can be seen afterwards.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct Observation {
+    pub(super) anna: i128,
+    pub(super) second: i128,
+    pub(super) shop: i128,
+    pub(super) bank: i128,
+    /// Anna's dollars.
+    pub(super) dollars: i128,
+    /// Reserved on Anna's account.
+    pub(super) reserved: i128,
+    /// What she has paid to others this year, in yuan.
+    pub(super) used: i128,
+    /// What was spent under the rule of her account, and in how many payments.
+    pub(super) spent: (i128, i128),
+    /// What she holds of claims.
+    pub(super) parts: i128,
+}
+
+impl std::ops::Add for Observation {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            anna: self.anna + other.anna,
+            second: self.second + other.second,
+            shop: self.shop + other.shop,
+            bank: self.bank + other.bank,
+            dollars: self.dollars + other.dollars,
+            reserved: self.reserved + other.reserved,
+            used: self.used + other.used,
+            spent: (self.spent.0 + other.spent.0, self.spent.1 + other.spent.1),
+            parts: self.parts + other.parts,
+        }
+    }
+}
+
+pub(super) struct Fixture {
+    pub(super) bank: Bank,
+    pub(super) anna: AccountId,
+    pub(super) second: AccountId,
+    pub(super) shop: AccountId,
+    mill: AccountId,
+}
+
+impl Fixture {
+    /// `moves` says who gets another shard: Anna, or the others.
+    pub(super) fn new(layout: Topology, moves: bool) -> Self {
+        let mut bank = Bank::new();
+        bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
+        let customers_moving = |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving().holds(*id) == moves);
+        let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
+        let second = AccountId::new(anna.get() + 1);
+        let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        let account = Account { id: second, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
+        let dollars = Account { id: AccountId::new(anna.get() + 9), ledger: USD, ..account };
+        let position = Account { id: DOLLAR_POSITION, flags: AccountFlags::NONE, ..dollars };
+        bank.apply(0, book_kind::CREATE_ACCOUNTS, [account, dollars, position].as_bytes());
+        let mut fixture =
+            Self { bank, anna, second, shop: others.next().unwrap(), mill: others.next().unwrap() };
+        fixture.close_through(DAY);
+        fixture.send_ok(
+            r#"{"op":"put_deposit_product","id":300,"ledger":156,"annual_rate":"0","posting":{"every":"year"},
+                "dormant_after_months":1}"#,
+        );
+        fixture.send_ok(r#"{"op":"open_deposit","account_id":"ANNA","product_id":300}"#);
+        fixture.set_record("");
+        fixture.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1000000"}"#);
+        if layout == Topology::TwoShards {
+            fixture.bank.split_shard(|_| ());
+        }
+        fixture
+    }
+
+    pub(super) fn close_through(&mut self, day: &str) {
+        self.bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
+    }
+
+    fn dollars(&self) -> AccountId {
+        AccountId::new(self.anna.get() + 9)
+    }
+
+    /// What every account has, on all shards together; those with nothing are left out.
+    pub(super) fn ledger(&self) -> BTreeMap<AccountId, i128> {
+        let mut ledger = BTreeMap::new();
+        for account in self.bank.shards.iter().flat_map(ShardLedger::accounts) {
+            let sum = |amount: Amount| i128::try_from(amount.get()).unwrap();
+            *ledger.entry(account.id).or_default() +=
+                sum(account.credits_posted) - sum(account.debits_posted);
+        }
+        ledger.retain(|_, net| *net != 0);
+        ledger
+    }
+
+    /// A line of `fen exec`, with accounts by their names.
+    pub(super) fn parse(&self, line: &str) -> ExecCommand {
+        let accounts = [
+            ("DOLLAR_POSITION", DOLLAR_POSITION),
+            ("DOLLARS", self.dollars()),
+            ("ANNA", self.anna),
+            ("SECOND", self.second),
+            ("THIRD", AccountId::new(self.anna.get() + 2)),
+            ("SHOP", self.shop),
+            ("MILL", self.mill),
+            ("BANK", BANK),
+            ("POOL", POOL),
+        ];
+        let line = line.replace("HASH", &"0f".repeat(32));
+        let line = accounts.iter().fold(line, |line, (name, id)| line.replace(name, &id.to_string()));
+        let parsed = parse_command(&fen_json::parse(&line).unwrap());
+        parsed.unwrap_or_else(|invalid| panic!("{line}: {}: {}", invalid.field, invalid.reason))
+    }
+
+    /// Sends a line with one event where a gateway would; how its client hears of it.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "a line of the table is one of these")]
+    pub(super) fn send(&mut self, line: &str) -> &'static str {
+        let home = self.bank.home(self.anna);
+        let all_shards = 0..self.bank.shards.len();
+        match self.parse(line) {
+            ExecCommand::CreateTransfers(events) if events.len() == 1 => self.bank.pay(events[0]).name(),
+            ExecCommand::CreateTransfers(events) => {
+                let response = self.bank.apply(home, book_kind::CREATE_TRANSFERS, events.as_bytes());
+                let results = records::unpack_results(&response).unwrap();
+                let outcome = results.iter().map(|result| Status::from_number(result.status).unwrap());
+                let not_the_cause = [Status::Created, Status::LinkedEventFailed];
+                outcome.clone().find(|status| !not_the_cause.contains(status)).unwrap_or(Status::Created).name()
+            }
+            ExecCommand::CreateAccounts(events) => {
+                let response = self.bank.apply(home, book_kind::CREATE_ACCOUNTS, events.as_bytes());
+                let status = records::unpack_results(&response).unwrap()[0].status;
+                fen_book::CreateAccountStatus::from_number(status).unwrap().name()
+            }
+            ExecCommand::OpenAccounts(events) => {
+                let response = self.bank.apply(home, book_kind::OPEN_ACCOUNTS, events.as_bytes());
+                let outcome = wire::Openings::decode(&response[..]).unwrap().openings.remove(0);
+                leaked(if outcome.transfer_name.is_empty() { outcome.name } else { outcome.transfer_name })
+            }
+            ExecCommand::SetLimits(events) => {
+                let response = self.bank.apply(home, book_kind::SET_LIMITS, events.as_bytes());
+                match leaked(wire::Results::decode(&response[..]).unwrap().results.remove(0).name) {
+                    // It states what is to be, and says so however often.
+                    "set" => "created",
+                    other => other,
+                }
+            }
+            ExecCommand::PostPendingChains(events) => {
+                let response = self.bank.apply(home, book_kind::END_CHAINS, events.as_bytes());
+                leaked(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
+            }
+            ExecCommand::Loans(_, events) => {
+                let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+                self.apply_for_status(home, book_kind::LOANS, &LoanCommand::Orders(commands).encode())
+            }
+            ExecCommand::PutDepositProducts(products) => {
+                let body = AgreementCommand::PutProduct(Box::new(products[0].clone())).encode();
+                all_shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap()
+            }
+            ExecCommand::PutProducts(products) => {
+                let body = LoanCommand::PutProduct(Box::new(products[0].clone())).encode();
+                all_shards.map(|shard| self.apply_for_status(shard, book_kind::LOANS, &body)).last().unwrap()
+            }
+            ExecCommand::Agreements(_, commands) => self.send_agreements(commands),
+            other => panic!("{line}: {other:?}"),
+        }
+    }
+
+    /// The first result of a shard, by name.
+    fn apply_for_status(&mut self, shard: usize, kind: u16, body: &[u8]) -> &'static str {
+        let response = self.bank.apply(shard, kind, body);
+        leaked(wire::LoanReply::decode(&response[..]).unwrap().results.remove(0).name)
+    }
+
+    fn send_agreements(&mut self, mut commands: Vec<AgreementOrder>) -> &'static str {
+        let shards = if commands[0].act.is_the_banks() {
+            0..self.bank.shards.len()
+        } else {
+            let home = self.bank.home(commands[0].account_id);
+            home..home + 1
+        };
+        self.mark_holders(&mut commands, shards.start);
+        let body = AgreementCommand::Orders(commands).encode();
+        let status = shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap();
+        self.pay_for_parts().unwrap_or(status)
+    }
+
+    /// Says of who is to hold a claim whether he is another shard's, as a gateway does.
+    fn mark_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
+        let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else { return };
+        let is_elsewhere = |holder: AccountId| {
+            let is_customer = fen_book::home::home(holder) != fen_book::home::Home::Everywhere;
+            is_customer && self.bank.home(holder) != debtor_shard
+        };
+        match operation {
+            ReceivableAction::Confirm { supplier, is_elsewhere: mark, .. } => {
+                *mark = is_elsewhere(*supplier);
+            }
+            ReceivableAction::Pass(part) | ReceivableAction::Sell { passing: part, .. } => {
+                part.is_elsewhere = is_elsewhere(part.to);
+            }
+            ReceivableAction::Settle { .. } => {}
+        }
+    }
+
+    /// Makes the payments over shards that claims wait for; says why the last one was refused, if it was.
+    pub(super) fn pay_for_parts(&mut self) -> Option<&'static str> {
+        let mut rejected = None;
+        for shard in 0..self.bank.shards.len() {
+            for payment in self.bank.shards[shard].shard().book().receivable_payments(10) {
+                let status = self.bank.pay(steps::mark_ledger_initiated(&payment));
+                let is_paid = status == Status::Created;
+                rejected = (!is_paid).then(|| status.name());
+                assert_eq!(self.settle(&payment, is_paid), "created");
+            }
+        }
+        rejected
+    }
+
+    /// Tells a claim's books what became of a payment for a part of it.
+    pub(super) fn settle(&mut self, payment: &Transfer, is_paid: bool) -> &'static str {
+        let operation = ReceivableAction::Settle { id: payment.id.get(), is_paid };
+        let command = ReceivableOrder { receivable_id: payment.user_data_128, act: operation };
+        let command = AgreementOrder {
+            account_id: AccountId::ZERO,
+            effective_on: fen_book::BusinessDate::default(),
+            act: AgreementAction::Receivable(command),
+        };
+        let body = AgreementCommand::Orders(vec![command]).encode();
+        let debtor_shard = self.bank.home(self.mill);
+        self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body)
+    }
+
+    /// Orders a sale over shards, and leaves its payment to others.
+    pub(super) fn submit_without_payment(&mut self, line: &str) -> Transfer {
+        let ExecCommand::Agreements(_, mut commands) = self.parse(line) else { panic!("{line} is no order") };
+        let debtor_shard = self.bank.home(commands[0].account_id);
+        self.mark_holders(&mut commands, debtor_shard);
+        let body = AgreementCommand::Orders(commands).encode();
+        assert_eq!(self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body), "created");
+        self.bank.shards[debtor_shard].shard().book().receivable_payments(1).remove(0)
+    }
+
+    pub(super) fn send_ok(&mut self, line: &str) {
+        assert_eq!(self.send(line), "created", "{line}");
+    }
+
+    /// What Anna may do, on both of her accounts; where nothing is said, everything.
+    pub(super) fn set_record(&mut self, fields: &str) {
+        for account in ["ANNA", "SECOND"] {
+            let ledger = if fields.contains("ledger") { "" } else { r#","ledger":156"# };
+            let state = if fields.contains("state") { "" } else { r#","state":"active""# };
+            let line = format!(r#"{{"op":"set_customer","account_id":"{account}"{state}{ledger}{fields}}}"#);
+            let status = self.send(&line);
+            assert!(["created", "exists"].contains(&status), "{line}: {status}");
+        }
+    }
+
+    /// Limits in another currency count what was paid in it; the story is told in yuan.
+    pub(super) fn observe_in_yuan(&mut self, circumstance: Condition) -> Observation {
+        if circumstance != Condition::LimitsInDollars {
+            return self.observe();
+        }
+        self.set_record("");
+        let observation = self.observe();
+        self.establish(circumstance, Act::Pay);
+        observation
+    }
+
+    pub(super) fn observe(&self) -> Observation {
+        let sum = |account| self.bank.sum(account).map(|sum| i128::try_from(sum).unwrap());
+        let net = |account| {
+            let [_, debits, _, credits] = sum(account);
+            credits - debits
+        };
+        let signed = |sum: u128| i128::try_from(sum).unwrap();
+        let home = self.bank.home(self.anna);
+        let (agreements, record) = self.bank.shards[home].shard().book().agreed_on(self.anna).unwrap();
+        let claims = self.bank.shards.iter().flat_map(|books| books.shard().book().receivables_of(self.anna));
+        let parts = claims.flat_map(|claim| claim.holdings);
+        let annas_parts = parts.filter(|part| part.account_id == self.anna && !part.is_under_way);
+        Observation {
+            anna: net(self.anna),
+            second: net(self.second),
+            shop: net(self.shop),
+            bank: net(BANK),
+            dollars: net(self.dollars()),
+            reserved: sum(self.anna)[0],
+            used: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
+            spent: (signed(agreements.spent), i128::from(agreements.payments)),
+            parts: annas_parts.map(|part| signed(part.amount.get())).sum(),
+        }
+    }
+
+    /// What has to be there before the act.
+    pub(super) fn set_up(&mut self, operation: Act) {
+        let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
+        let needs_loan_product = matches!(operation.kind(), OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees);
+        if needs_loan_product || operation == Act::RepayAhead {
+            self.send_ok(&product);
+        }
+        for line in requests::prerequisites(operation) {
+            self.send_ok(&line);
+        }
+    }
+
+    /// Pays out all that Anna has and has not reserved.
+    fn withdraw_all(&mut self) {
+        let [pending, debits, _, credits] = self.bank.sum(self.anna);
+        let all = pay(BEFORE + 1, self.anna, BANK, credits - debits - pending);
+        assert_eq!(self.bank.pay(all), Status::Created);
+    }
+
+    fn allow_overdraft(&mut self) {
+        self.send_ok(r#"{"op":"set_limits","events":[{"account_id":"ANNA","limit":"1000"}]}"#);
+    }
+
+    /// Lets a circumstance begin. False where the rules do not let it, as something is left that it would strand.
+    pub(super) fn establish(&mut self, circumstance: Condition, operation: Act) -> bool {
+        match circumstance {
+            Condition::Unrestricted => {}
+            Condition::DaysClosedAtOnce => self.close_through("2026-02-15"),
+            MonthClosed => self.send_ok(r#"{"op":"close_period","through":"2025-12-31"}"#),
+            AccountClosed => {
+                let closes = pay(BEFORE + 2, self.anna, BANK, 0);
+                let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+                assert_eq!(self.bank.pay(Transfer { flags, ..closes }), Status::Created);
+            }
+            CustomerClosed => return self.close_anna(operation),
+            Dormant => self.close_through("2026-03-31"),
+            Blocked => self.set_record(r#","state":"blocked""#),
+            Deceased => self.set_record(r#","state":"deceased""#),
+            Held => self.send_ok(r#"{"op":"hold","account_id":"ANNA","reference":5}"#),
+            Empty => self.withdraw_all(),
+            Condition::Overdrawn => {
+                self.allow_overdraft();
+                self.withdraw_all();
+                assert_eq!(self.bank.pay(pay(BEFORE + 3, self.anna, BANK, 50)), Status::Created);
+            }
+            AtOwedMax => {
+                self.allow_overdraft();
+                self.withdraw_all();
+                self.set_record(r#","owed_max":"1""#);
+            }
+            Condition::LimitsInDollars => self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#),
+            AtDayMax => self.set_record(r#","day_max":"1""#),
+            AtBalanceMax => self.set_record(r#","balance_max":"1""#),
+            AtTotalMax => self.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1"}"#),
+        }
+        true
+    }
+
+    /// Who still has something is not closed; what keeps her from it is named.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "nothing is left of the others")]
+    fn close_anna(&mut self, operation: Act) -> bool {
+        const CLOSE: &str = r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
+        assert!(self.send(CLOSE).starts_with("customer_has_a_"), "she has money");
+        self.withdraw_all();
+        let obstacle = match operation {
+            Act::Post | Act::PostChain | Act::Void | Act::Lapse => Some("customer_has_a_balance"),
+            Act::SetSweep | Act::EndSweep => Some("customer_has_a_deposit"),
+            Act::TakeBackPurchase | Act::SellPart | Act::TakeBackSale | Act::PassPart => {
+                Some("customer_has_a_receivable")
+            }
+            _ if requests::prerequisites(operation).iter().any(|line| line.contains("disburse")) && operation != Act::Recover => {
+                Some("customer_has_a_loan")
+            }
+            _ => None,
+        };
+        if obstacle != Some("customer_has_a_balance") {
+            assert!(obstacle.is_some() || self.send(CLOSE) == "customer_has_a_deposit");
+            self.send_ok(r#"{"op":"close_deposit","account_id":"ANNA"}"#);
+        }
+        let Some(expected_status) = obstacle else {
+            self.set_record(r#","state":"closed""#);
+            return true;
+        };
+        // A claim on another shard's debtor is known there: the gateway asks for it.
+        if expected_status != "customer_has_a_receivable" || self.bank.shards.len() == 1 {
+            assert_eq!(self.send(CLOSE), expected_status, "{operation:?}");
+        }
+        false
+    }
+
+    /// Lets it happen; how its client hears of it.
+    pub(super) fn execute(&mut self, operation: Act) -> &'static str {
+        if operation == Act::Lapse {
+            self.bank.advance_seconds(60);
+            return "created";
+        }
+        self.send(&requests::request_for(operation))
+    }
+
+    /// Takes it back; false where nothing does.
+    pub(super) fn reverse(&mut self, operation: Act, case: &str) -> bool {
+        let Some(reversal) = requests::reversal_request(operation) else { return false };
+        assert_eq!(self.send(&reversal), "created", "{case}, taken back");
+        true
+    }
+
+    /// The books are whole, and tell one story.
+    pub(super) fn check(&self, case: &str) {
+        for books in &self.bank.shards {
+            assert_eq!(books.shard().audit().faults, Vec::<String>::new(), "{case}");
+            history_views::check(books, &[self.anna, self.second, self.shop, self.mill], case);
+        }
+    }
+}
+
+/// Names of statuses are few.
+fn leaked(name: String) -> &'static str {
+    name.leak()
+}

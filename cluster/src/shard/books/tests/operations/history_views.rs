@@ -1,0 +1,119 @@
+//! What can be looked at afterwards tells one story: an account's balance, its statements by days of booking and of value, the change feed, the
+//! export, and the trial balance from which the general ledger is made.
+
+use super::*;
+use fen_book::{Account, BusinessDate};
+use fen_ledger::export::{self, ExportRequest, PageRequest, RecordKind};
+use fen_ledger::feed::{self, Change, FeedRequest};
+use fen_ledger::past::Past;
+use fen_ledger::reports::{accounts, trial_balance_as_of};
+use fen_ledger::statement::statement;
+use fen_ledger::{LedgerResult, Direction, Period, StatementQuery};
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+/// A shard's books, asked between two commands.
+struct ShardHistory<'a>(&'a ShardLedger);
+
+impl Past for ShardHistory<'_> {
+    fn look<T: Send + 'static>(&self, look: impl FnOnce(&fen_book::Book) -> T + Send + 'static) -> LedgerResult<T> {
+        Ok(look(self.0.shard().book()))
+    }
+
+    fn journal(&self) -> Option<&Journal> {
+        Some(self.0.shard().journal())
+    }
+}
+
+fn date(day: &str) -> BusinessDate {
+    BusinessDate::new(Day::parse(day).unwrap().number())
+}
+
+/// What was credited less what was debited.
+fn net(account: &Account) -> i128 {
+    signed(account.credits_posted) - signed(account.debits_posted)
+}
+
+fn signed(amount: Amount) -> i128 {
+    i128::try_from(amount.get()).unwrap()
+}
+
+/// What a record moves, where it does.
+fn moved_amount(record: &Transfer) -> i128 {
+    match RecordKind::of(record) {
+        RecordKind::Posted | RecordKind::PostPending => signed(record.amount),
+        RecordKind::Pending | RecordKind::VoidPending | RecordKind::Expired => 0,
+    }
+}
+
+/// Holds all that a shard tells against what it holds, and the statements of some of its customers.
+pub(super) fn check(books: &ShardLedger, customers: &[AccountId], cell: &str) {
+    let book = books.shard().book();
+    let feed_totals = feed_movements(books);
+    for account in accounts(book) {
+        assert_eq!(
+            feed_totals.get(&account.id).copied().unwrap_or(0),
+            net(&account),
+            "{cell}: the feed of {}",
+            account.id
+        );
+    }
+    for id in customers.iter().filter(|id| book.accounts().serves(**id)) {
+        let Some(account) = book.account(*id) else { continue };
+        let [first, before, after, last] = ["1970-01-01", "2025-12-31", "2026-01-01", "2090-01-01"].map(date);
+        for is_by_value in [false, true] {
+            let period = |first, last| {
+                if is_by_value { Period::Valued { first, last } } else { Period::Booked { first, last } }
+            };
+            let label =
+                format!("{cell}: the statement of {id} by {}", if is_by_value { "value" } else { "booking" });
+            let earlier = period_balances(books, *id, period(first, before), &label);
+            let later = period_balances(books, *id, period(after, last), &label);
+            assert_eq!((earlier.0, earlier.1, later.1), (0, later.0, net(&account)), "{label}");
+        }
+    }
+}
+
+/// What an account had before a period and after it; its entries are the difference.
+fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, label: &str) -> (i128, i128) {
+    let request =
+        StatementQuery { account_id, period, direction: Direction::OldestFirst, after: None, limit: 1_000 };
+    let found = statement(&ShardHistory(books), &request).unwrap().unwrap();
+    let [opening, closing] = [found.opening, found.closing]
+        .map(|balances| balances.unwrap())
+        .map(|balances| signed(balances.credits_posted) - signed(balances.debits_posted));
+    let entry = |line: &fen_ledger::StatementLine| {
+        let is_debit = line.transfer.debit_account_id == account_id;
+        if is_debit { -moved_amount(&line.transfer) } else { moved_amount(&line.transfer) }
+    };
+    assert_eq!(opening + found.lines.iter().map(entry).sum::<i128>(), closing, "{label}");
+    (opening, closing)
+}
+
+/// What the change feed has moved on each account. The export has the same records, and the trial balance of a closed day what was booked
+/// by then.
+fn feed_movements(books: &ShardLedger) -> BTreeMap<AccountId, i128> {
+    let history = ShardHistory(books);
+    let page = feed::page(&history, &FeedRequest::default()).unwrap();
+    assert!(page.is_end && page.gaps.is_empty());
+    let records = page.changes.into_iter().filter_map(|(_, change)| match change {
+        Change::Transfer(record) | Change::Expired(record) => Some(record),
+        Change::Opened(_) | Change::Burned(_) | Change::Applied(_) => None,
+    });
+    let records: Vec<Transfer> = records.collect();
+    let request = PageRequest { lines_max: export::LINES_MAX, ..PageRequest::default() };
+    let exported = export::page(&history, &ExportRequest::default(), request).unwrap();
+    assert_eq!(exported.lines.iter().map(|line| line.record).collect::<Vec<_>>(), records);
+    let mut sums = BTreeMap::new();
+    let mut booked_total = 0;
+    for line in &exported.lines {
+        let amount = moved_amount(&line.record);
+        *sums.entry(line.record.debit_account_id).or_default() -= amount;
+        *sums.entry(line.record.credit_account_id).or_default() += amount;
+        booked_total += if line.booked_on <= date("2026-01-20") { amount } else { 0 };
+    }
+    let balance = trial_balance_as_of(&history, date("2026-01-20")).unwrap();
+    let debits = balance.iter().map(|line| i128::try_from(line.debits.get().unwrap()).unwrap());
+    assert_eq!(debits.sum::<i128>(), booked_total, "the trial balance of a closed day");
+    sums
+}

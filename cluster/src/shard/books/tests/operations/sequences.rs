@@ -1,0 +1,259 @@
+//! What follows on an act, or comes with it: tried again later, sent twice at once, in a linked chain, on to another shard.
+
+use super::requests::request_for;
+use super::fixture::{BEFORE, NOW};
+use super::*;
+use fen_api::wire;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::reversal::{further_reversal_id, reversal_id};
+use prost::Message;
+
+/// As `fen reverse` takes a payment back.
+fn reversal_of(paid: &Transfer) -> Transfer {
+    let id = reversal_id(paid.id);
+    let reversal = pay(id.get(), paid.credit_account_id, paid.debit_account_id, paid.amount.get());
+    Transfer { user_data_128: paid.id.get(), ..reversal }
+}
+
+/// Who was paid has spent the money: it cannot go back now, and can once there is some.
+#[test]
+fn failed_reversal_succeeds_once_funds_are_available() {
+    for layout in [Topology::OneBook, Topology::TwoShards] {
+        let mut fixture = Fixture::new(layout, true);
+        let (paid, before) = (pay(BEFORE, fixture.anna, fixture.shop, SUM), fixture.observe());
+        assert_eq!(fixture.bank.pay(paid), Status::Created);
+        let all = fixture.bank.sum(fixture.shop);
+        assert_eq!(fixture.bank.pay(pay(BEFORE + 1, fixture.shop, BANK, all[3] - all[1])), Status::Created);
+        let first = reversal_of(&paid);
+        assert_eq!(fixture.bank.pay(first), Status::ExceedsCredits);
+        assert_eq!(fixture.bank.pay(first), Status::IdAlreadyFailed);
+        assert_eq!(fixture.bank.pay(pay(BEFORE + 2, BANK, fixture.shop, all[3] - all[1])), Status::Created);
+        let next = Transfer { id: further_reversal_id(paid.id, 1), user_data_64: 1, ..first };
+        for expected in [Status::Created, Status::Exists] {
+            assert_eq!(fixture.bank.pay(next), expected, "{layout:?}");
+            assert_eq!(fixture.observe(), before, "{layout:?}");
+        }
+        fixture.check("taken back later");
+    }
+}
+
+/// It is made once, and takes all that is there, from which node and however often it is asked for.
+#[test]
+fn spending_rule_remainder_is_paid_across_shards() {
+    for anna_moves in [false, true] {
+        let mut fixture = Fixture::new(Topology::OneBook, anna_moves);
+        let rule = r#"{"op":"set_rule","account_id":"ANNA","until":"2026-01-22","rest_to":"SHOP"}"#;
+        fixture.send_ok(rule);
+        fixture.bank.split_shard(|_| ());
+        assert_eq!(fixture.send(rule), "exists");
+        let before = fixture.observe();
+        fixture.close_through("2026-01-22");
+        let home = fixture.bank.home(fixture.anna);
+        let remainders = fixture.bank.shards[home].shard().book().rest_payments(10);
+        assert_eq!(remainders.len(), 1);
+        for _twice in 0..2 {
+            let sent = steps::mark_cross_shard(&steps::mark_ledger_initiated(&remainders[0]), number(fixture.bank.home(fixture.shop)));
+            fixture.bank.apply(home, kind::OUT, sent.as_bytes());
+            fixture.bank.settle();
+            let after = fixture.observe();
+            assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
+            assert_eq!(fixture.bank.shards[home].shard().book().rest_payments(10), []);
+        }
+        fixture.check("the rest of a rule");
+    }
+}
+
+/// What a command with one event twice answers to both.
+#[allow(clippy::wildcard_enum_match_arm, reason = "an act is asked for by one of these")]
+fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
+    let twice = |events: &[u8]| [events, events].concat();
+    let names = |results: Vec<wire::Result>| results.into_iter().map(|result| result.name).collect();
+    let (number, body) = match fixture.parse(&request_for(operation)) {
+        ExecCommand::CreateTransfers(events) => (book_kind::CREATE_TRANSFERS, twice(events.as_bytes())),
+        ExecCommand::CreateAccounts(events) => (book_kind::CREATE_ACCOUNTS, twice(events.as_bytes())),
+        ExecCommand::OpenAccounts(events) => (book_kind::OPEN_ACCOUNTS, twice(events.as_bytes())),
+        ExecCommand::SetLimits(events) => (book_kind::SET_LIMITS, twice(events.as_bytes())),
+        ExecCommand::PostPendingChains(events) => (book_kind::END_CHAINS, twice(events.as_bytes())),
+        ExecCommand::Agreements(_, commands) => {
+            (book_kind::AGREEMENTS, AgreementCommand::Orders([commands.clone(), commands].concat()).encode())
+        }
+        ExecCommand::Loans(_, events) => {
+            let commands = [events.clone(), events].concat();
+            let commands = commands.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+            (book_kind::LOANS, LoanCommand::Orders(commands).encode())
+        }
+        other => panic!("{operation:?}: {other:?}"),
+    };
+    let response = fixture.bank.apply(0, number, &body);
+    match number {
+        book_kind::CREATE_TRANSFERS => {
+            let outcomes = records::unpack_results(&response).unwrap().into_iter();
+            outcomes.map(|outcomes| Status::from_number(outcomes.status).unwrap().name().to_owned()).collect()
+        }
+        book_kind::CREATE_ACCOUNTS => {
+            let outcomes = records::unpack_results(&response).unwrap().into_iter();
+            let name = |status| fen_book::CreateAccountStatus::from_number(status).unwrap().name();
+            outcomes.map(|outcomes| name(outcomes.status).to_owned()).collect()
+        }
+        book_kind::OPEN_ACCOUNTS => {
+            let outcomes = wire::Openings::decode(&response[..]).unwrap().openings;
+            outcomes.into_iter().map(|opening| opening.name).collect()
+        }
+        book_kind::END_CHAINS => {
+            let outcomes = wire::ChainResults::decode(&response[..]).unwrap().results;
+            outcomes.into_iter().map(|chain_result| chain_result.name).collect()
+        }
+        _ => names(wire::LoanReply::decode(&response[..]).unwrap().results),
+    }
+}
+
+/// One command that has an event twice does it once.
+#[test]
+fn duplicate_event_in_a_batch_is_applied_once() {
+    for operation in ACTS.iter().copied().filter(|operation| *operation != Act::Lapse) {
+        let mut fixture = Fixture::new(Topology::OneBook, false);
+        fixture.set_up(operation);
+        let (before, outcomes) = (fixture.observe(), send_duplicated(&mut fixture, operation));
+        let first = expected(operation, Condition::Unrestricted, Topology::OneBook).0;
+        if operation == Act::SetLimit {
+            assert_eq!(outcomes, ["set", "set"]);
+            continue;
+        }
+        assert_eq!(outcomes[0], first, "{operation:?}");
+        let duplicate = &outcomes[outcomes.len() / 2];
+        assert!(duplicate != "created" && (operation.kind() == OperationKind::Agrees || duplicate == "exists"), "{operation:?}: {outcomes:?}");
+        if !matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) {
+            let after = if first == "created" { before + expected_changes(operation, Condition::Unrestricted) } else { before };
+            assert_eq!(fixture.observe(), after, "{operation:?}");
+        }
+    }
+}
+
+/// A transfer of the table.
+fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
+    let ExecCommand::CreateTransfers(events) = fixture.parse(&request_for(operation)) else {
+        panic!("{operation:?} is no transfer")
+    };
+    events[0]
+}
+
+/// Two acts as a linked chain come to what they come to one after the other, or to nothing where one of them would be refused.
+#[test]
+fn chain_is_equivalent_to_sequential_execution() {
+    let chained = [Act::Pay, Act::MoveOwn, Act::Withdraw, Act::PaidByBank, Act::PaidByShop, Act::Reserve];
+    // Anna has enough for one payment, whatever limits her.
+    let tight_limits = [
+        r#","day_max":"150""#,
+        r#","balance_max":"100050""#,
+        r#","owed_max":"1""#,
+        r#","ledger":840,"day_max":"1""#,
+    ];
+    for limits in tight_limits {
+        for (first, second) in
+            chained.iter().flat_map(|first| chained.iter().map(move |second| (*first, *second)))
+        {
+            let case = format!("{first:?} and {second:?}, {limits}");
+            let run = |in_chain: bool| {
+                let mut fixture = Fixture::new(Topology::OneBook, false);
+                fixture.set_record(limits);
+                let before = fixture.observe();
+                let flags = if in_chain { TransferFlags::LINKED } else { TransferFlags::NONE };
+                let one = transfer(&fixture, first);
+                let one = Transfer { flags: one.flags.with(flags), ..one };
+                let other = Transfer { id: TransferId::new(NOW + 1), ..transfer(&fixture, second) };
+                let response = if in_chain {
+                    fixture.bank.apply(0, book_kind::CREATE_TRANSFERS, [one, other].as_bytes())
+                } else {
+                    let parts = [one, other]
+                        .map(|event| fixture.bank.apply(0, book_kind::CREATE_TRANSFERS, event.as_bytes()));
+                    Bytes::from(parts.concat())
+                };
+                let results = records::unpack_results(&response).unwrap();
+                let succeeds = results.iter().all(|result| result.status == Status::Created.number());
+                (succeeds, before, fixture.observe())
+            };
+            let ((succeeds, before, sequential), (is_chained, _, chain)) = (run(false), run(true));
+            assert_eq!(is_chained, succeeds, "{case}");
+            assert_eq!(chain, if succeeds { sequential } else { before }, "{case}");
+            let paid =
+                [first, second].iter().filter(|operation| expected_changes(**operation, Condition::Unrestricted).used > 0).count();
+            if limits.contains("\"150\"") {
+                assert_eq!(succeeds, paid < 2, "{case}: two payments to others exceed 150");
+            }
+        }
+    }
+}
+
+/// Opening balances count together against what a customer may hold, in a chain, too.
+#[test]
+fn linked_openings_count_together() {
+    for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
+        let mut fixture = Fixture::new(Topology::OneBook, false);
+        fixture.set_record(&format!(r#","balance_max":"{balance_max}""#));
+        let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(Act::OpenWithBalance)) else {
+            panic!("an account with a balance")
+        };
+        let (mut first, mut second) = (events[0], events[0]);
+        first.account.flags = AccountFlags::LINKED;
+        second.account.id = AccountId::new(first.account.id.get() + 1);
+        second.transfer_id = TransferId::new(NOW + 1);
+        let response = fixture.bank.apply(0, book_kind::OPEN_ACCOUNTS, [first, second].as_bytes());
+        let openings = wire::Openings::decode(&response[..]).unwrap().openings;
+        let rejected = if succeeds { "" } else { "exceeds_customer_balance_max" };
+        assert_eq!(openings[1].transfer_name, rejected, "{balance_max}");
+        assert_eq!(fixture.bank.sum(first.account.id)[3], if succeeds { SUM } else { 0 });
+    }
+}
+
+/// What an account in another currency is asked for is refused as such, and changes nothing.
+#[test]
+fn no_operation_mixes_currencies() {
+    const TRANSFERS: &str = "accounts_must_have_the_same_ledger";
+    let transfers =
+        [Act::Pay, Act::MoveOwn, Act::Withdraw, Act::Reserve, Act::PaidByBank, Act::PaidByShop, Act::BuyPart];
+    let transfers = transfers.map(|operation| (operation, "ANNA", TRANSFERS));
+    let others = [
+        (Act::ConfirmClaim, "ANNA", TRANSFERS),
+        (Act::Lend, "ANNA", "account_has_different_ledger"),
+        (Act::LendLate, "ANNA", "account_has_different_ledger"),
+        (Act::OpenLine, "ANNA", "account_has_different_ledger"),
+        (Act::OpenDeposit, "SECOND", "account_must_have_the_products_ledger"),
+        (Act::SetSweep, "SECOND", "sweep_account_not_allowed"),
+    ];
+    for layout in [Topology::OneBook, Topology::TwoShards] {
+        // Between shards a gateway looks at the currency of who is to hold a claim.
+        let others = others.iter().filter(|(operation, ..)| layout == Topology::OneBook || *operation != Act::ConfirmClaim);
+        for (operation, account, expected_status) in transfers.iter().chain(others) {
+            let mut fixture = Fixture::new(layout, true);
+            fixture.set_up(*operation);
+            let (before, ledger) = (fixture.observe(), fixture.ledger());
+            let line = request_for(*operation).replace(&format!("\"{account}\""), "\"DOLLARS\"");
+            assert_eq!(fixture.send(&line), *expected_status, "{operation:?}, {layout:?}");
+            assert_eq!((fixture.observe(), fixture.ledger()), (before, ledger), "{operation:?}, {layout:?}");
+            fixture.check("in another currency");
+        }
+        let mut fixture = Fixture::new(layout, true);
+        fixture.set_up(Act::Repay);
+        let line = request_for(Act::Repay).replacen('{', r#"{"account_id":"DOLLARS","#, 1);
+        assert_eq!(fixture.send(&line), "account_has_different_ledger");
+    }
+}
+
+/// Two gateways pay for a part that was sold, each before the other one is heard: the buyer pays once and holds it once.
+#[test]
+fn sale_settled_by_two_gateways_is_applied_once() {
+    for first_status in [Status::Created, Status::ExceedsCredits] {
+        let mut fixture = Fixture::new(Topology::TwoShards, true);
+        fixture.set_up(Act::BuyPart);
+        let before = fixture.observe();
+        let payment = fixture.submit_without_payment(&request_for(Act::BuyPart));
+        let is_paid = fixture.bank.pay(steps::mark_ledger_initiated(&payment)) == Status::Created;
+        assert!(is_paid);
+        assert_eq!(fixture.bank.pay(steps::mark_ledger_initiated(&payment)), Status::Exists, "the other gateway");
+        // What the first one heard may come behind what the other one says.
+        let outcomes = [first_status == Status::Created, true].map(|is_paid| fixture.settle(&payment, is_paid));
+        assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
+        assert_eq!(fixture.observe(), before + expected_changes(Act::BuyPart, Condition::Unrestricted), "{first_status:?}");
+        fixture.check("two gateways");
+    }
+}

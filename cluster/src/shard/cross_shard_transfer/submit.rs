@@ -1,0 +1,186 @@
+//! Submits batches with transfers that cross: puts them into the source's log and waits until they are
+//! decided. Runs where the source's leader is; the caller retries when it was cut off.
+
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
+use crate::shard::cross_shard_transfer::outcome_board::{Milestone, OutcomeBoard, OutcomeListener};
+use crate::shard::cross_shard_transfer::table::OPEN_MAX;
+use crate::shard::proposer::Proposer;
+use bytes::{Bytes, BytesMut};
+use fen_api::records::{PackedResult, RESULT_BYTES};
+use fen_book::clearing::{Step, step_id};
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use std::time::Duration;
+use tokio::time::Instant;
+use zerocopy::IntoBytes;
+
+/// How long one call waits while this node leads: as long as a call that names no deadline.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How often is looked whether it does.
+const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// What an event may have to wait for.
+fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, Milestone)) {
+    let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    if steps::unmark_cross_shard(event).is_some() {
+        visit(event.id, Milestone::Decision);
+    } else if event.flags.intersects(ends) {
+        visit(event.pending_id, Milestone::Decision);
+        visit(event.pending_id, Milestone::End);
+        // What was reserved before its payer or payee got a shard of his own goes by another id.
+        visit(step_id(event.pending_id, Step::Hold), Milestone::End);
+    }
+}
+
+/// What became known of the events that are asked for: a result for each matter, the first to tell counts.
+struct AwaitedOutcomes {
+    listener: OutcomeListener,
+    /// By the listener's places: which event, and what of it.
+    positions: Vec<(usize, Milestone)>,
+    /// By event, its decision and its end.
+    received: Vec<[Option<PackedResult>; 2]>,
+}
+
+impl AwaitedOutcomes {
+    fn listen(board: &OutcomeBoard, events: &[Transfer], submitted: &[usize]) -> Self {
+        let (mut positions, mut all) = (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
+        for index in submitted {
+            milestones(&events[*index], |id, milestone| {
+                positions.push((*index, milestone));
+                all.push((id, milestone));
+            });
+        }
+        Self { listener: board.listen(&all), positions, received: vec![[None; 2]; events.len()] }
+    }
+
+    /// What became of an event, once that is known.
+    async fn wait_for(&mut self, event: usize, milestone: Milestone) -> PackedResult {
+        loop {
+            if let Some(result) = self.received[event][milestone as usize] {
+                return result;
+            }
+            for (position, result) in self.listener.recv().await {
+                let (event, milestone) = self.positions[position];
+                self.received[event][milestone as usize].get_or_insert(result);
+            }
+        }
+    }
+}
+
+/// Answers a batch of `out`: every result is final, or [`Word::Known`].
+pub(crate) async fn submit_cross_shard(
+    proposer: &Proposer,
+    board: &OutcomeBoard,
+    body: Bytes,
+) -> Result<Bytes, ServeError> {
+    let events = steps::copy::<Transfer>(&body).ok_or_else(|| {
+        ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
+    })?;
+    if board.open() >= OPEN_MAX {
+        return Err(ServeError::Busy);
+    }
+    let results = run_batch(proposer, board, &body, &events).await?;
+    let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
+    for (result, disposition) in results {
+        steps::put_result(&mut packed, result, disposition);
+    }
+    Ok(packed.freeze())
+}
+
+fn timed_out() -> ServeError {
+    ServeError::Unavailable("a transfer between shards is still under way".to_owned())
+}
+
+/// Ends when nobody will hear anything here any more, or it has taken too long.
+async fn aborted(proposer: &Proposer) -> ServeError {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
+        let status = proposer.group().status();
+        if !status.is_leader {
+            return ServeError::NotLeader(status.leader);
+        }
+        if Instant::now() >= deadline {
+            return timed_out();
+        }
+    }
+}
+
+/// Some of a batch's events.
+fn records_of(events: &[Transfer], indexes: &[usize]) -> Bytes {
+    let mut body = BytesMut::with_capacity(indexes.len() * size_of::<Transfer>());
+    for index in indexes {
+        body.extend_from_slice(events[*index].as_bytes());
+    }
+    body.freeze()
+}
+
+async fn run_batch(
+    proposer: &Proposer,
+    board: &OutcomeBoard,
+    batch: &Bytes,
+    events: &[Transfer],
+) -> Result<Vec<(PackedResult, Disposition)>, ServeError> {
+    let aborted = aborted(proposer);
+    tokio::pin!(aborted);
+    let malformed = || ServeError::Unavailable("the shard's answer cannot be read".to_owned());
+    let mut final_results: Vec<Option<(PackedResult, Disposition)>> = vec![None; events.len()];
+    let mut remaining: Vec<usize> = (0..events.len()).collect();
+    while !remaining.is_empty() {
+        // Before it is asked, so that no answer is missed.
+        let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
+        let body = if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
+        let command = PackedCommand { kind: kind::OUT, body };
+        let results = steps::results(&proposer.submit(command).await?).ok_or_else(malformed)?;
+        if results.len() != remaining.len() {
+            return Err(malformed());
+        }
+        let mut retries = Vec::new();
+        for (index, (result, disposition)) in remaining.into_iter().zip(results) {
+            let is_end = steps::unmark_cross_shard(&events[index]).is_none();
+            let milestone = match (disposition, is_end) {
+                (Disposition::Final | Disposition::Known | Disposition::NeedsCode, _) => {
+                    final_results[index] = Some((result, disposition));
+                    continue;
+                }
+                (Disposition::RetryNow, _) => {
+                    retries.push(index);
+                    continue;
+                }
+                (Disposition::InFlight | Disposition::AlreadyInFlight, true) => Milestone::End,
+                (Disposition::InFlight | Disposition::AlreadyInFlight, false) | (Disposition::RetryAfterDecision, _) => Milestone::Decision,
+            };
+            let outcome = tokio::select! {
+                biased;
+                outcome = outcomes.wait_for(index, milestone) => outcome,
+                error = &mut given_up => return Err(error),
+            };
+            if disposition == Disposition::RetryAfterDecision {
+                retries.push(index);
+            } else {
+                let settled = if is_end { result } else { outcome };
+                final_results[index] = Some((result_for_caller(settled, disposition), Disposition::Final));
+            }
+        }
+        remaining = retries;
+    }
+    Ok(final_results.into_iter().flatten().collect())
+}
+
+/// A transfer's result, as its first caller hears it or as a later one does.
+fn result_for_caller(result: PackedResult, disposition: Disposition) -> PackedResult {
+    if disposition != Disposition::AlreadyInFlight {
+        return result;
+    }
+    PackedResult { status: status_on_retry(result.status), ..result }
+}
+
+/// The status that a retry hears.
+pub(crate) fn status_on_retry(first: u16) -> u16 {
+    match Status::from_number(first) {
+        Some(Status::Created) => Status::Exists.number(),
+        Some(rejected) if rejected.burns_id() => Status::IdAlreadyFailed.number(),
+        Some(_) | None => first,
+    }
+}

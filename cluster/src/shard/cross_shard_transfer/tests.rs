@@ -1,0 +1,550 @@
+//! Three shards' books, and whatever can happen to the steps between them: late, lost, taken twice, out of order.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use super::steps::{self, LegEnd, LegDecision, Disposition, kind};
+use super::table::{CrossShardTable, Stage};
+use crate::shard::books::ShardLedger;
+use bytes::Bytes;
+use fen_api::records;
+use fen_book::clearing::{Step, as_submitted, clearing_account, step_id};
+use fen_book::command::kind as book_kind;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Behaviour, Code, CreateTransferStatus as Status, LedgerCode,
+    Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+};
+use fen_ledger::shard::Shard;
+use fen_store::checkpoint::PageStore;
+use fen_store::disk::{Disk, MemoryDisk};
+use fen_store::journal::Journal;
+use proptest::prelude::*;
+use std::path::Path;
+use std::sync::Arc;
+use zerocopy::IntoBytes;
+
+mod payments;
+
+const CNY: LedgerCode = LedgerCode::new(156);
+const USD: LedgerCode = LedgerCode::new(840);
+const SHARDS: u32 = 3;
+const CUSTOMERS: u32 = 4;
+const SECOND: u64 = 1_000_000_000;
+
+/// Aligned bytes, as the machine gives them to the books.
+fn aligned(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
+    let mut buffer = vec![0_u128; body.len().div_ceil(16)];
+    buffer.as_mut_bytes()[..body.len()].copy_from_slice(body);
+    apply(&buffer.as_bytes()[..body.len()])
+}
+
+struct Environment {
+    books: Vec<ShardLedger>,
+    now: u64,
+    /// Steps whose answers are still to come, or come again.
+    decisions: Vec<(u32, Bytes)>,
+}
+
+/// Customer `number` of a shard. The last one of each lives in another currency.
+fn customer(shard: u32, number: u32) -> AccountId {
+    AccountId::new((u128::from(shard) << 64) | (u128::from(number) + 1))
+}
+
+const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+
+impl Environment {
+    fn new() -> Self {
+        let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+        let books = |number: u32| {
+            let directory = number.to_string();
+            let store = PageStore::open(disk.clone(), &Path::new(&directory).join("checkpoint")).unwrap();
+            let journal = Arc::new(Journal::open(disk.clone(), &Path::new(&directory).join("journal")).unwrap());
+            ShardLedger::new(number, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None)
+        };
+        for number in 1..=SHARDS {
+            for name in ["checkpoint", "journal"] {
+                disk.create_dir(&Path::new(&number.to_string()).join(name)).unwrap();
+            }
+        }
+        let mut environment =
+            Self { books: (1..=SHARDS).map(books).collect(), now: SECOND, decisions: Vec::new() };
+        for shard in 1..=SHARDS {
+            let account =
+                |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
+            let mut accounts = vec![account(BANK, CNY, AccountFlags::NONE)];
+            for number in 0..CUSTOMERS {
+                let ledger = if number + 1 == CUSTOMERS { USD } else { CNY };
+                accounts.push(account(
+                    customer(shard, number),
+                    ledger,
+                    AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
+                ));
+            }
+            environment.apply(shard, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
+            let pay = |number| plain(u128::from(shard * 10 + number), BANK, customer(shard, number), 1_000);
+            let funds: Vec<Transfer> = (0..CUSTOMERS - 1).map(pay).collect();
+            environment.apply(shard, book_kind::CREATE_TRANSFERS, funds.as_bytes());
+        }
+        environment
+    }
+
+    /// The same by the newest rules.
+    fn newest() -> Self {
+        let mut environment = Self::new();
+        (1..=SHARDS).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
+        environment
+    }
+
+    fn set_behaviour(&mut self, shard: u32, version: Behaviour) {
+        self.apply(shard, kind::BEHAVE, &version.get().to_le_bytes());
+    }
+
+    fn shard_books(&self, shard: u32) -> &ShardLedger {
+        &self.books[shard as usize - 1]
+    }
+
+    fn apply(&mut self, shard: u32, number: u16, body: &[u8]) -> Bytes {
+        let (now, books) = (self.now, &mut self.books[shard as usize - 1]);
+        aligned(body, |body| books.apply(now, number, body).unwrap())
+    }
+
+    fn out(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, Disposition)> {
+        let response = self.apply(shard, kind::OUT, events.as_bytes());
+        let results = steps::results(&response).unwrap().into_iter();
+        results.map(|(result, progress)| (Status::from_number(result.status).unwrap(), progress)).collect()
+    }
+
+    /// Takes the next step of one crossing; its answer may be delivered, kept, or both.
+    fn step(&mut self, source: u32, index: usize, delivery: u32) {
+        let due = self.shard_books(source).due_after(0, 100);
+        let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
+        if entry.stage() == Stage::Out {
+            let legs = steps::encode_step((source, entry.target), &[entry.transfer]);
+            let decisions = self.apply(entry.target, kind::IN, &legs);
+            if delivery.is_multiple_of(2) {
+                self.apply(source, kind::DECIDE, &decisions);
+            }
+            if delivery.is_multiple_of(3) {
+                self.decisions.push((source, decisions));
+            }
+            return;
+        }
+        let end = match entry.stage() {
+            Stage::Posting => LegEnd::post(entry.transfer.id, entry.posted),
+            Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(entry.transfer.id),
+        };
+        let response =
+            self.apply(entry.target, kind::END, &steps::encode_step((source, entry.target), &[end]));
+        let result = records::unpack_results(&response).unwrap()[0];
+        let status = Status::from_number(result.status).unwrap();
+        assert!(matches!(status, Status::Created | Status::Exists), "a leg can be ended: {status}");
+        if delivery.is_multiple_of(2) {
+            self.apply(source, kind::ENDED, entry.transfer.id.as_bytes());
+        }
+    }
+
+    fn deliver_late(&mut self, index: usize) {
+        if let Some((source, decisions)) = self.decisions.get(index % self.decisions.len().max(1)).cloned() {
+            self.apply(source, kind::DECIDE, &decisions);
+        }
+    }
+
+    /// Until nothing waits for a step.
+    fn settle(&mut self) {
+        for index in 0..self.decisions.len() {
+            self.deliver_late(index);
+        }
+        for source in 1..=SHARDS {
+            while !self.shard_books(source).due_after(0, 1).is_empty() {
+                self.step(source, 0, 0);
+            }
+        }
+    }
+
+    fn record(&self, shard: u32, id: TransferId) -> Option<Transfer> {
+        self.shard_books(shard).shard().find_record(id).unwrap().filter(Transfer::is_transfer)
+    }
+
+    /// Debits equal credits everywhere, clearing adds up to nothing, and what left a payer is what reached a payee.
+    fn check(&self, sent: &[(u32, u32, Transfer)]) {
+        for books in &self.books {
+            assert_eq!(books.shard().audit().faults, Vec::<String>::new());
+            assert!(books.cross_shard_transfers().is_empty());
+        }
+        for (source, target) in (1..=SHARDS).flat_map(|one| (1..=SHARDS).map(move |other| (one, other))) {
+            for ledger in [CNY, USD] {
+                let Some(id) = clearing_account(source, target, ledger) else { continue };
+                let part = |shard| self.shard_books(shard).shard().book().account(id).unwrap_or_default();
+                let (on_target, on_source) = (part(target), part(source));
+                assert_eq!(on_source.credits_posted, on_target.debits_posted, "{source} to {target}");
+                for account in [on_source, on_target] {
+                    assert_eq!(
+                        (account.credits_pending, account.debits_pending),
+                        (Amount::ZERO, Amount::ZERO)
+                    );
+                }
+            }
+        }
+        for (source, target, transfer) in sent {
+            let [paid, arrived] = [*source, *target].map(|shard| {
+                let record = self.record(shard, transfer.id);
+                record.filter(|record| record.flags.intersects(TransferFlags::ELSEWHERE))
+            });
+            if paid.is_some() || arrived.is_some() {
+                let normalized = |record: Option<Transfer>| {
+                    record.map(|record| Transfer { timestamp: Timestamp::ZERO, ..as_submitted(&record) })
+                };
+                assert_eq!(normalized(paid), normalized(arrived), "a payment is the same on both sides");
+                continue;
+            }
+            let Some(hold) = self.record(*source, transfer.id) else { continue };
+            let leg = self.record(*target, step_id(transfer.id, Step::Leg));
+            let settled = self.record(*source, step_id(transfer.id, Step::Settle));
+            let ended = self.record(*target, step_id(transfer.id, Step::LegEnd));
+            let posts = |record: Option<Transfer>| {
+                let posts =
+                    record.filter(|record| record.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
+                posts.map(|record| record.amount)
+            };
+            match leg {
+                None => {
+                    let released = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                    assert!(released.is_some() && posts(released).is_none(), "refused: the payer has it back");
+                }
+                Some(leg) if leg.flags.contains(TransferFlags::PENDING) => {
+                    let resolution = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                    assert_eq!(posts(resolution), posts(ended), "both ends of a reservation agree");
+                }
+                Some(leg) => assert_eq!(posts(settled), Some(leg.amount), "posted once, on both sides alike"),
+            }
+        }
+    }
+}
+
+fn plain(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        debit_account_id: debit,
+        credit_account_id: credit,
+        amount: Amount::new(amount),
+        ledger: CNY,
+        code: Code::new(1),
+        ..Transfer::default()
+    }
+}
+
+fn flagged(flags: TransferFlags, transfer: Transfer) -> Transfer {
+    Transfer { flags, ..transfer }
+}
+
+/// Splitmix: as random as a story needs.
+fn next_random(seed: &mut u64) -> u32 {
+    *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let mut bits = *seed;
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    u32::try_from((bits ^ (bits >> 31)) >> 33).unwrap()
+}
+
+/// A random transfer from one shard to another.
+fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
+    let source = next_random(seed) % SHARDS + 1;
+    let target = (source + next_random(seed) % (SHARDS - 1)) % SHARDS + 1;
+    // Sometimes a currency that does not fit, or an account that is not there.
+    let (payer, payee) = (next_random(seed) % CUSTOMERS, next_random(seed) % (CUSTOMERS + 1));
+    let flags = match next_random(seed) % 8 {
+        0..=2 => TransferFlags::PENDING,
+        3 => TransferFlags::BALANCING_DEBIT,
+        4 => TransferFlags::PENDING.with(TransferFlags::CLOSING_CREDIT),
+        5 => TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT),
+        _plain => TransferFlags::NONE,
+    };
+    let amount = u128::from(next_random(seed) % 700);
+    let transfer = plain(id, customer(source, payer), customer(target, payee), amount);
+    let reserves = flags.contains(TransferFlags::PENDING);
+    let timeout = TimeoutSeconds::new(if reserves { next_random(seed) % 3 } else { 0 });
+    (source, target, Transfer { timeout, ..flagged(flags, transfer) })
+}
+
+fn run_scenario(mut seed: u64) {
+    let mut environment = Environment::new();
+    let mut sent: Vec<(u32, u32, Transfer)> = Vec::new();
+    let mut end_id = 1 << 100;
+    // Some begin by earlier rules, and one shard after the other comes to the newest.
+    let upgrade_at = if next_random(&mut seed).is_multiple_of(2) { 0 } else { next_random(&mut seed) % 40 };
+    for event in 0..120 {
+        environment.now += u64::from(next_random(&mut seed)) % SECOND;
+        for shard in (1..=SHARDS).filter(|shard| event == upgrade_at + 9 * (shard - 1)) {
+            environment.set_behaviour(shard, Behaviour::NEWEST);
+        }
+        match next_random(&mut seed) % 8 {
+            0..=2 => {
+                let retry = sent.get(next_random(&mut seed) as usize % (sent.len() + 3)).copied();
+                let (source, target, transfer) = retry.unwrap_or_else(|| {
+                    let generated = random_transfer(&mut seed, 1_000 + sent.len() as u128);
+                    sent.push(generated);
+                    generated
+                });
+                environment.out(source, &[steps::mark_cross_shard(&transfer, target)]);
+            }
+            3 => {
+                let Some((source, _, transfer)) = sent.get(next_random(&mut seed) as usize % (sent.len() + 1)).copied()
+                else {
+                    continue;
+                };
+                end_id += 1;
+                let posts = next_random(&mut seed).is_multiple_of(2);
+                let (flags, amount) = if posts {
+                    (
+                        TransferFlags::POST_PENDING_TRANSFER,
+                        u128::from(next_random(&mut seed)) % (transfer.amount.get() + 1),
+                    )
+                } else {
+                    (TransferFlags::VOID_PENDING_TRANSFER, 0)
+                };
+                let credit =
+                    if next_random(&mut seed).is_multiple_of(2) { AccountId::ZERO } else { transfer.credit_account_id };
+                let end = Transfer {
+                    pending_id: transfer.id,
+                    ..plain(end_id, transfer.debit_account_id, credit, amount)
+                };
+                environment.out(source, &[flagged(flags, end)]);
+            }
+            4 => environment.deliver_late(next_random(&mut seed) as usize),
+            5 => {
+                let shard = next_random(&mut seed) % SHARDS + 1;
+                environment.apply(shard, book_kind::PULSE, &[]);
+            }
+            _step => {
+                let (source, index, delivery) = (next_random(&mut seed) % SHARDS + 1, next_random(&mut seed), next_random(&mut seed));
+                environment.step(source, index as usize, delivery);
+            }
+        }
+    }
+    environment.settle();
+    for source in 1..=SHARDS {
+        let open: Vec<Transfer> = environment.shard_books(source).cross_shard_transfers().iter().map(|open| open.transfer).collect();
+        for transfer in open {
+            end_id += 1;
+            let void = Transfer { pending_id: transfer.id, id: TransferId::new(end_id), ..Transfer::default() };
+            let results = environment.out(source, &[flagged(TransferFlags::VOID_PENDING_TRANSFER, void)]);
+            assert!(matches!(results[0].0, Status::Created | Status::PendingTransferExpired), "{results:?}");
+        }
+    }
+    environment.settle();
+    environment.check(&sent);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
+    #[test]
+    fn reordered_and_duplicated_steps_move_money_once(seed: u64) {
+        run_scenario(seed);
+    }
+}
+
+fn run_to_decision(environment: &mut Environment, source: u32, target: u32, transfer: Transfer) -> Status {
+    let first = environment.out(source, &[steps::mark_cross_shard(&transfer, target)])[0];
+    if first.1 == Disposition::Final {
+        return first.0;
+    }
+    let entry = environment.shard_books(source).cross_shard_transfers().get(transfer.id).copied().unwrap();
+    let decisions =
+        environment.apply(target, kind::IN, &steps::encode_step((source, entry.target), &[entry.transfer]));
+    let response = environment.apply(source, kind::DECIDE, &decisions);
+    Status::from_number(steps::results(&response).unwrap()[0].0.status).unwrap()
+}
+
+#[test]
+fn rejections_match_local_statuses_and_are_final() {
+    let mut environment = Environment::new();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let missing = customer(2, CUSTOMERS + 7);
+    let cases = [
+        (plain(101, anna, bea, 2_000), Status::ExceedsCredits),
+        (plain(102, anna, missing, 10), Status::CreditAccountNotFound),
+        (plain(103, customer(1, CUSTOMERS + 7), bea, 10), Status::DebitAccountNotFound),
+        (plain(104, anna, customer(2, CUSTOMERS - 1), 10), Status::AccountsMustHaveTheSameLedger),
+        (plain(105, customer(1, CUSTOMERS - 1), bea, 10), Status::AccountsMustHaveTheSameLedger),
+        (
+            Transfer { timeout: TimeoutSeconds::new(1), ..plain(106, anna, bea, 1) },
+            Status::TimeoutReservedForPendingTransfer,
+        ),
+        (
+            flagged(TransferFlags::CLOSING_DEBIT, plain(107, anna, bea, 1)),
+            Status::ClosingTransferMustBePending,
+        ),
+        (Transfer { ledger: LedgerCode::ZERO, ..plain(108, anna, bea, 1) }, Status::LedgerMustNotBeZero),
+        (Transfer { code: Code::ZERO, ..plain(109, anna, bea, 1) }, Status::CodeMustNotBeZero),
+        (plain(110, anna, bea, 100), Status::Created),
+    ];
+    for (transfer, status) in cases {
+        assert_eq!(run_to_decision(&mut environment, 1, 2, transfer), status);
+        let retry = environment.out(1, &[steps::mark_cross_shard(&transfer, 2)])[0];
+        let recorded = environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
+        if status == Status::Created {
+            assert_eq!(retry, (Status::Exists, Disposition::Known));
+            // Its payee has moved meanwhile.
+            assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
+            let more = Transfer { amount: Amount::new(111), ..transfer };
+            let more = environment.out(1, &[steps::mark_cross_shard(&more, 3)])[0];
+            assert_eq!(more, (Status::ExistsWithDifferentAmount, Disposition::Final));
+        } else if let Some(recorded) = recorded {
+            assert_eq!(retry, (Status::Exists, Disposition::Known));
+            assert_eq!(recorded.status(), Some(status), "the target keeps its reason");
+        } else {
+            let expected = if status.burns_id() { Status::IdAlreadyFailed } else { status };
+            assert_eq!(retry, (expected, Disposition::Final));
+        }
+    }
+    // Opened after it was refused: the refusal stands.
+    let account = Account { id: missing, ledger: CNY, code: Code::new(1), ..Account::default() };
+    environment.apply(2, book_kind::CREATE_ACCOUNTS, account.as_bytes());
+    let stale = Transfer { timestamp: Timestamp::new(5), ..plain(102, anna, missing, 10) };
+    let decision = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[stale]));
+    let decision = steps::copy::<LegDecision>(&decision).unwrap()[0];
+    assert_eq!(decision.status(), Some(Status::CreditAccountNotFound));
+    let (payer, payee) =
+        (environment.shard_books(1).shard().book().account(anna), environment.shard_books(2).shard().book().account(bea));
+    assert_eq!((payer.unwrap().debits_posted.get(), payee.unwrap().credits_posted.get()), (100, 1_100));
+}
+
+#[test]
+fn reservation_is_held_and_ended_on_both_shards() {
+    let mut environment = Environment::new();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let pending = flagged(TransferFlags::PENDING, plain(1, anna, bea, 400));
+    let end = |id, flags, amount| {
+        flagged(flags, Transfer { pending_id: TransferId::new(1), ..plain(id, anna, bea, amount) })
+    };
+    // A post that comes with the reservation waits for it.
+    let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
+    let progress: Vec<Disposition> =
+        environment.out(1, &[steps::mark_cross_shard(&pending, 2), post]).into_iter().map(|(_, progress)| progress).collect();
+    assert_eq!(progress, [Disposition::InFlight, Disposition::RetryAfterDecision]);
+    assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
+    let reserved = |environment: &Environment| {
+        let (payer, payee) =
+            (environment.shard_books(1).shard().book().account(anna), environment.shard_books(2).shard().book().account(bea));
+        (payer.unwrap().debits_pending.get(), payee.unwrap().credits_pending.get())
+    };
+    assert_eq!(reserved(&environment), (400, 400));
+    let too_much = end(3, TransferFlags::POST_PENDING_TRANSFER, 401);
+    assert_eq!(environment.out(1, &[too_much])[0], (Status::ExceedsPendingTransferAmount, Disposition::Final));
+    assert_eq!(environment.out(1, &[post])[0], (Status::Created, Disposition::InFlight));
+    assert_eq!(environment.out(1, &[post])[0], (Status::Exists, Disposition::AlreadyInFlight));
+    environment.settle();
+    assert_eq!(reserved(&environment), (0, 0));
+    assert_eq!(environment.shard_books(2).shard().book().account(bea).unwrap().credits_posted.get(), 1_150);
+    let late = end(4, TransferFlags::VOID_PENDING_TRANSFER, 0);
+    assert_eq!(environment.out(1, &[late])[0], (Status::PendingTransferAlreadyPosted, Disposition::Final));
+    environment.check(&[(1, 2, pending)]);
+}
+
+#[test]
+fn reserve_and_void_batch_can_be_retried_at_any_stage() {
+    let mut environment = Environment::new();
+    let hold =
+        steps::mark_cross_shard(&flagged(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)), 2);
+    let unfunded = steps::mark_cross_shard(
+        &flagged(TransferFlags::PENDING, plain(910, customer(1, 0), customer(2, 0), 100_000)),
+        2,
+    );
+    let end = |id, pending_id| Transfer {
+        id: TransferId::new(id),
+        pending_id: TransferId::new(pending_id),
+        flags: TransferFlags::VOID_PENDING_TRANSFER,
+        ..Transfer::default()
+    };
+    let (void, void_unfunded) = (end(901, 900), end(911, 910));
+    let retry_later = (Status::PendingTransferNotFound, Disposition::RetryAfterDecision);
+    let retry_now = (Status::PendingTransferNotFound, Disposition::RetryNow);
+    assert_eq!(environment.out(1, &[hold, void]), [(Status::Created, Disposition::InFlight), retry_later]);
+    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::AlreadyInFlight), retry_later]);
+    // What the payer's shard refuses, nobody will ever decide.
+    assert_eq!(environment.out(1, &[unfunded, void_unfunded]), [(Status::ExceedsCredits, Disposition::Final), retry_now]);
+    assert_eq!(environment.out(1, &[void_unfunded]), [(Status::PendingTransferNotFound, Disposition::Final)]);
+    environment.settle();
+    // Reserved on both sides by now, for every caller.
+    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::Final), retry_now]);
+    assert_eq!(environment.out(1, &[void]), [(Status::Created, Disposition::InFlight)]);
+    environment.settle();
+    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::Known), retry_now]);
+    assert_eq!(environment.out(1, &[void]), [(Status::Exists, Disposition::Final)]);
+}
+
+#[test]
+fn balancing_transfer_is_limited_by_both_sides() {
+    let mut environment = Environment::new();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let all = flagged(TransferFlags::BALANCING_DEBIT, plain(1, anna, bea, u128::MAX));
+    assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
+    assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
+    // Bea has 2,000 in credits and no debits: there is no room for more under a balancing credit.
+    let carla = customer(1, 1);
+    let none = flagged(TransferFlags::BALANCING_CREDIT, plain(2, carla, bea, 300));
+    assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
+    let account = environment.shard_books(1).shard().book().account(carla).unwrap();
+    assert_eq!((account.debits_posted.get(), account.debits_pending.get()), (0, 0));
+    environment.check(&[(1, 2, all), (1, 2, none)]);
+}
+
+#[test]
+fn table_round_trips_through_pages() {
+    let mut environment = Environment::new();
+    for id in 0..900_u128 {
+        let transfer = flagged(TransferFlags::PENDING, plain(1_000 + id, customer(1, 0), customer(2, 0), 1));
+        let transfer = Transfer { timeout: TimeoutSeconds::new(u32::try_from(id).unwrap()), ..transfer };
+        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
+        if id.is_multiple_of(2) {
+            environment.step(1, 0, 2);
+        }
+    }
+    let crossings = environment.shard_books(1).cross_shard_transfers();
+    let mut restored = CrossShardTable::default();
+    for page in crossings.pages() {
+        restored.restore(&page).unwrap();
+    }
+    assert!(crossings.iter().eq(restored.iter()));
+    assert_eq!(crossings.due_after(0).count(), restored.due_after(0).count());
+    assert!(crossings.pages().len() > 2);
+    for (index, byte) in [(0, 0xff), (160 + 16 - 4, 9)] {
+        let mut page = crossings.pages().remove(0);
+        page[index] = byte;
+        page[index + 1] = byte;
+        assert!(CrossShardTable::default().restore(&page).is_err(), "byte {index}");
+    }
+}
+
+/// A client has taken the ids of steps before they come to them.
+#[test]
+fn payment_completes_when_step_ids_are_taken() {
+    let mut environment = Environment::newest();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let occupy_step_ids = |environment: &mut Environment, shard, pending_id: u128, step| {
+        let id = step_id(TransferId::new(pending_id), step);
+        for id in [id, step_id(id, step)] {
+            let local = plain(id.get(), customer(shard, 1), customer(shard, 2), 1);
+            assert_eq!(environment.out(shard, &[local]), [(Status::Created, Disposition::Final)]);
+        }
+    };
+    occupy_step_ids(&mut environment, 1, 71, Step::Settle);
+    assert_eq!(run_to_decision(&mut environment, 1, 2, plain(71, anna, bea, 100)), Status::Created);
+    // The payee's shard has no id for the money to come in under: the payer has it back.
+    let local = plain(72, customer(2, 1), customer(2, 2), 1);
+    assert_eq!(environment.out(2, &[local]), [(Status::Created, Disposition::Final)]);
+    let rejected = run_to_decision(&mut environment, 1, 2, plain(72, anna, bea, 10));
+    assert!(rejected.tells_of_the_id(), "{rejected}");
+    // Reserved, and the ids are taken while it is open.
+    let pending = flagged(TransferFlags::PENDING, plain(73, anna, bea, 400));
+    assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
+    occupy_step_ids(&mut environment, 1, 73, Step::Settle);
+    occupy_step_ids(&mut environment, 2, 73, Step::LegEnd);
+    let post = Transfer { pending_id: TransferId::new(73), ..plain(74, anna, bea, 150) };
+    environment.out(1, &[flagged(TransferFlags::POST_PENDING_TRANSFER, post)]);
+    environment.settle();
+    let account = |shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
+    let (payer, payee) = (account(1, anna), account(2, bea));
+    assert_eq!((payer.debits_posted.get(), payer.debits_pending.get()), (250, 0));
+    assert_eq!((payee.credits_posted.get(), payee.credits_pending.get()), (1_250, 0));
+    environment.check(&[]);
+}

@@ -1,0 +1,162 @@
+//! Payments that have one record on each side.
+
+use super::*;
+
+/// The first answer, the verdict, and what the client hears in the end.
+fn run_payment(environment: &mut Environment, transfer: Transfer) -> (Status, Bytes) {
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Created, Disposition::InFlight)]);
+    let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
+    let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[open.transfer]));
+    let response = environment.apply(1, kind::DECIDE, &decisions);
+    (Status::from_number(steps::results(&response).unwrap()[0].0.status).unwrap(), decisions)
+}
+
+fn record_count(environment: &Environment, shard: u32) -> usize {
+    environment.shard_books(shard).shard().book().tail().open_chunk().records.len()
+}
+
+#[test]
+fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
+    let mut environment = Environment::newest();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let transfer = Transfer { user_data_128: 17, ..plain(50, anna, bea, 400) };
+    let before = [1, 2].map(|shard| record_count(&environment, shard));
+    environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
+    let account =
+        |environment: &Environment, shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
+    let payer = account(&environment, 1, anna);
+    assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (400, 0));
+    assert_eq!(record_count(&environment, 1), before[0], "nothing has happened yet");
+    let position = environment.shard_books(1).shard().book().position(anna).unwrap();
+    assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
+    // What is on its way cannot be spent, and its id is nobody else's.
+    let too_much = plain(51, anna, customer(1, 1), 601);
+    assert_eq!(environment.out(1, &[too_much])[0].0, Status::ExceedsCredits);
+    let other = plain(50, customer(1, 1), customer(1, 2), 1);
+    assert_eq!(environment.out(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
+    assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Exists, Disposition::AlreadyInFlight)]);
+
+    environment.settle();
+    let recorded = |shard| Transfer {
+        timestamp: Timestamp::ZERO,
+        ..as_submitted(&environment.shard_books(shard).shard().find_record(transfer.id).unwrap().unwrap())
+    };
+    assert_eq!([recorded(1), recorded(2)], [transfer; 2], "from payer to payee, on both sides");
+    assert_eq!(record_count(&environment, 2), before[1] + 1);
+    let (payer, payee) = (account(&environment, 1, anna), account(&environment, 2, bea));
+    assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
+    assert_eq!(payee.credits_posted.get(), 1_400);
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Exists, Disposition::Final)]);
+    // Its payee has moved meanwhile.
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)]), [(Status::Exists, Disposition::Final)]);
+    let more = Transfer { amount: Amount::new(401), ..transfer };
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&more, 2)])[0].0, Status::ExistsWithDifferentAmount);
+    let void = Transfer { pending_id: transfer.id, id: TransferId::new(52), ..Transfer::default() };
+    let void = flagged(TransferFlags::VOID_PENDING_TRANSFER, void);
+    assert_eq!(environment.out(1, &[void])[0].0, Status::PendingTransferNotPending);
+    environment.check(&[(1, 2, transfer)]);
+}
+
+#[test]
+fn rejection_by_payee_shard_is_final_and_moves_nothing() {
+    let mut environment = Environment::newest();
+    let (anna, missing) = (customer(1, 0), customer(2, CUSTOMERS + 7));
+    let in_dollars = customer(2, CUSTOMERS - 1);
+    let cases = [
+        (plain(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
+        (
+            plain(61, anna, in_dollars, 10),
+            Status::AccountsMustHaveTheSameLedger,
+            Status::AccountsMustHaveTheSameLedger,
+        ),
+    ];
+    for (transfer, first, on_retry) in cases {
+        let (status, decisions) = run_payment(&mut environment, transfer);
+        assert_eq!(status, first);
+        assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(on_retry, Disposition::Final)]);
+        // A step that comes late finds nothing to do, and the other shard says the same again.
+        let late = environment.apply(1, kind::DECIDE, &decisions);
+        assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
+        let sent = flagged(TransferFlags::TO_ELSEWHERE, transfer);
+        let response = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[sent]));
+        assert_eq!(response, decisions);
+    }
+    let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
+    assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 0));
+    environment.check(&[]);
+}
+
+/// A payment at which the payee's shard fails each time is refused there for good; one that has come in is not.
+#[test]
+fn payment_is_aborted_unless_already_credited() {
+    let mut environment = Environment::newest();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let (fails, arrives) = (plain(90, anna, bea, 400), plain(91, anna, bea, 100));
+    environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
+    let sent = [fails, arrives].map(|transfer| environment.shard_books(1).cross_shard_transfers().get(transfer.id).unwrap().transfer);
+    let credited = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &sent[1..]));
+    let aborted = environment.apply(2, kind::ABANDON, &steps::encode_step((1, 2), &sent));
+    let decisions = steps::copy::<LegDecision>(&aborted).unwrap();
+    assert_eq!(decisions[0].status(), Some(Status::IdAlreadyFailed));
+    assert_eq!(decisions[1].as_bytes(), &credited[..], "what has come in stays");
+    // However often it is given up, and wherever the step comes late, it is the same.
+    let legs = steps::encode_step((1, 2), &sent);
+    assert_eq!(environment.apply(2, kind::ABANDON, &legs), aborted);
+    assert_eq!(environment.apply(2, kind::IN, &legs), aborted);
+    environment.apply(1, kind::DECIDE, &aborted);
+    let on_retry = [(Status::IdAlreadyFailed, Disposition::Final), (Status::Exists, Disposition::Final)];
+    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]), on_retry);
+    let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
+    assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 100));
+    environment.check(&[(1, 2, arrives)]);
+}
+
+#[test]
+fn clients_cannot_set_cross_shard_flags() {
+    let mut environment = Environment::newest();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    for flag in [TransferFlags::TO_ELSEWHERE, TransferFlags::FROM_ELSEWHERE] {
+        let local = flagged(flag, plain(70, anna, customer(1, 1), 1));
+        let across = steps::mark_cross_shard(&flagged(flag, plain(71, anna, bea, 1)), 2);
+        let valid = steps::mark_cross_shard(&plain(72 + u128::from(flag.bits()), anna, bea, 1), 2);
+        let response = environment.out(1, &[local, across, valid]);
+        let rejected = (Status::ReservedFlag, Disposition::Final);
+        assert_eq!(response, [rejected, rejected, (Status::Created, Disposition::InFlight)]);
+        let post = flagged(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain(73, anna, bea, 1));
+        assert_eq!(environment.out(1, &[post]), [rejected]);
+    }
+    environment.settle();
+    environment.check(&[]);
+}
+
+/// Who asked is told with the record, which comes when another shard has decided.
+#[test]
+fn history_records_payment_initiator() {
+    let mut environment = Environment::newest();
+    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
+        let initiator = crate::shard::books::grants::CallerEntry::encode(0, name);
+        environment.apply(1, kind::CALLER, &initiator);
+        environment.out(1, &[steps::mark_cross_shard(&plain(id, anna, bea, 1), 2)]);
+    }
+    environment.apply(1, kind::CALLER, &[]);
+    let mut restored = CrossShardTable::default();
+    environment.shard_books(1).cross_shard_transfers().pages().iter().for_each(|page| restored.restore(page).unwrap());
+    restored.restore_initiators(environment.shard_books(1).cross_shard_transfers().initiators().all().to_vec());
+    let names = |crossings: &CrossShardTable| {
+        let name =
+            |open: &crate::shard::cross_shard_transfer::table::CrossShardTransfer| crossings.initiators().name(open.initiator()).to_owned();
+        crossings.iter().map(name).collect::<Vec<_>>()
+    };
+    assert_eq!(names(&restored), names(environment.shard_books(1).cross_shard_transfers()));
+    let legs: Vec<Transfer> = environment.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer).collect();
+    let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &legs));
+    environment.apply(1, kind::DECIDE, &decisions);
+    let book = environment.shard_books(1).shard().book();
+    for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
+        let record = book.tail().find(TransferId::new(id)).unwrap();
+        let number = book.tail_number_at_stamp(record.timestamp).unwrap();
+        assert_eq!(book.tail_caller_before(number).as_deref(), Some(name));
+    }
+}

@@ -1,0 +1,89 @@
+//! Pieces of a shard's snapshot and of its segments, for a member that repairs its own.
+
+use super::ShardReader;
+use crate::error::ServeError;
+use bytes::{BufMut, Bytes, BytesMut};
+use fen_api::wire;
+use fen_raft::StateSnapshot;
+use std::io;
+
+/// The longest piece.
+pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
+
+/// What begins the answer to a snapshot's piece: the place of the log up to which it goes, as term and index, and its size.
+pub(crate) const STATE_SNAPSHOT_HEAD_BYTES: usize = 24;
+/// What begins the answer to a segment's piece: its hash and its size.
+pub(crate) const SEGMENT_HEAD_BYTES: usize = 40;
+
+fn unavailable(message: &str) -> ServeError {
+    ServeError::Unavailable(message.to_owned())
+}
+
+/// How much of what there is at an offset goes into one piece.
+fn chunk_len(offset: u64, size: u64) -> io::Result<usize> {
+    let rest = size.checked_sub(offset).ok_or(io::ErrorKind::UnexpectedEof)?;
+    Ok(usize::try_from(rest).map_or(CHUNK_BYTES_MAX, |rest| rest.min(CHUNK_BYTES_MAX)))
+}
+
+impl ShardReader<'_> {
+    /// A piece of the snapshot that was lent last; the first piece lends it anew. One that is too old is made anew first.
+    pub(super) async fn state_snapshot_chunk(
+        &self,
+        request: wire::ImagePieceRequest,
+    ) -> Result<Bytes, ServeError> {
+        let state_snapshot = if request.offset == 0 {
+            let state_snapshot = self.proposer.group().read_local(fen_raft::StateMachine::state_snapshot).await?;
+            let state_snapshot =
+                state_snapshot.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+            let is_recent_enough = |state_snapshot: &StateSnapshot| {
+                state_snapshot.meta.position.is_some_and(|position| position.index >= request.at_least)
+            };
+            let Some(state_snapshot) = state_snapshot.filter(is_recent_enough) else {
+                self.proposer.group().trigger_snapshot().await?;
+                return Err(unavailable("the snapshot is being made"));
+            };
+            self.proposer.retain_snapshot(state_snapshot.clone());
+            state_snapshot
+        } else {
+            self.proposer.retained_snapshot().ok_or_else(|| unavailable("no snapshot is lent"))?
+        };
+        let position = state_snapshot.meta.position.unwrap_or_default();
+        if request.offset > 0 && (position.term, position.index) != (request.term, request.index) {
+            return Err(unavailable("another snapshot is lent by now"));
+        }
+        let read = move || {
+            let size = state_snapshot.content.size()?;
+            let requested_bytes = usize::try_from(request.bytes).ok().filter(|requested_bytes| *requested_bytes > 0);
+            let bytes = chunk_len(request.offset, size)?.min(requested_bytes.unwrap_or(usize::MAX));
+            let mut response = BytesMut::with_capacity(STATE_SNAPSHOT_HEAD_BYTES + bytes);
+            response.put_u64_le(position.term);
+            response.put_u64_le(position.index);
+            response.put_u64_le(size);
+            response.resize(STATE_SNAPSHOT_HEAD_BYTES + bytes, 0);
+            state_snapshot
+                .content
+                .read(request.offset, &mut response[STATE_SNAPSHOT_HEAD_BYTES..])
+                .map(|()| response.freeze())
+        };
+        let read = self.proposer.executor().run_blocking(read).await.flatten();
+        read.map_err(|error| ServeError::Unavailable(error.to_string()))
+    }
+
+    /// A piece of a segment, whose bytes are its hash's.
+    pub(super) async fn segment_chunk(&self, request: wire::SegmentPieceRequest) -> Result<Bytes, ServeError> {
+        let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
+        let read = move || journal.read_segment(request.number);
+        let read = self.proposer.executor().run_blocking(read).await;
+        let (hash, segment) = read
+            .map_err(|error| ServeError::Unavailable(error.to_string()))?
+            .map_err(|error| ServeError::Unavailable(error.to_string()))?;
+        let size = segment.len() as u64;
+        let bytes = chunk_len(request.offset, size).map_err(|_| unavailable("a piece behind the end"))?;
+        let start = usize::try_from(request.offset).map_err(|_| unavailable("a piece behind the end"))?;
+        let mut response = BytesMut::with_capacity(SEGMENT_HEAD_BYTES + bytes);
+        response.put_slice(hash.bytes());
+        response.put_u64_le(size);
+        response.put_slice(&segment[start..start + bytes]);
+        Ok(response.freeze())
+    }
+}

@@ -1,0 +1,133 @@
+//! The search that needs nothing but this toolchain: known inputs, changed at random, one after the other.
+//!
+//! The same seed tries the same inputs. What brings a decoder down is kept, to be a test of that decoder once it is
+//! repaired.
+
+use crate::Decoder;
+use fastrand::Rng;
+use std::any::Any;
+use std::panic::catch_unwind;
+use std::time::{Duration, Instant};
+
+/// How long an input may become.
+const BYTES_MAX: usize = 1 << 20;
+/// Numbers at which lengths and offsets go wrong.
+const BOUNDARY_VALUES: [u64; 8] = [0, 1, 0x7f, 0xff, 0xffff, 0x7fff_ffff, 0xffff_ffff, u64::MAX];
+
+/// When to stop.
+#[derive(Clone, Copy, Debug)]
+pub enum StopCondition {
+    /// After so many inputs.
+    Tries(u64),
+    /// After this long.
+    Time(Duration),
+}
+
+/// What became of a search.
+pub struct FuzzResult {
+    /// Inputs tried.
+    pub tries: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// The input that brought the decoder down, and what it said.
+    pub crash: Option<(Vec<u8>, String)>,
+}
+
+/// Tries a decoder's known inputs, and then changed ones.
+pub fn fuzz(decoder: &Decoder, seed: u64, until: StopCondition) -> FuzzResult {
+    let (corpus, mut rng, started) = ((decoder.seeds)(), Rng::with_seed(seed), Instant::now());
+    assert!(!corpus.is_empty(), "a search begins from something");
+    let mut result = FuzzResult { tries: 0, bytes: 0, crash: None };
+    loop {
+        let is_finished = match until {
+            StopCondition::Tries(tries) => result.tries >= tries,
+            StopCondition::Time(time) => started.elapsed() >= time,
+        };
+        if is_finished {
+            return result;
+        }
+        let unmutated = usize::try_from(result.tries).ok().and_then(|index| corpus.get(index));
+        let input = unmutated.cloned().unwrap_or_else(|| mutated_input(&corpus, &mut rng));
+        result.tries += 1;
+        result.bytes += input.len() as u64;
+        if let Err(panic) = catch_unwind(|| (decoder.decode)(&input)) {
+            result.crash = Some((input, panic_message(panic.as_ref())));
+            return result;
+        }
+    }
+}
+
+fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words").to_owned()
+}
+
+/// One of the known inputs, with a few changes.
+fn mutated_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
+    let mut input = corpus[rng.usize(..corpus.len())].clone();
+    for _mutation in 0..rng.usize(1..=4) {
+        mutate(&mut input, &corpus[rng.usize(..corpus.len())], rng);
+    }
+    input.truncate(BYTES_MAX);
+    input
+}
+
+fn mutate(input: &mut Vec<u8>, other: &[u8], rng: &mut Rng) {
+    // Heads decide most, so half of the changes lie there.
+    let offset_max = if rng.bool() { input.len().min(64) } else { input.len() };
+    let offset = rng.usize(..=offset_max);
+    let end = (offset + rng.usize(..=32)).min(input.len());
+    match rng.u8(..8) {
+        0 => input.truncate(offset),
+        1 => drop(input.drain(offset..end)),
+        2 => {
+            let chunk = input[offset..end].to_vec();
+            input.splice(offset..offset, chunk);
+        }
+        3 => {
+            let from = rng.usize(..=other.len());
+            let to = (from + rng.usize(..=64)).min(other.len());
+            input.splice(offset..end, other[from..to].iter().copied());
+        }
+        4 => {
+            let width = [1, 2, 4, 8][rng.usize(..4)];
+            let boundary = BOUNDARY_VALUES[rng.usize(..BOUNDARY_VALUES.len())].to_le_bytes();
+            let to = (offset + width).min(input.len());
+            input.splice(offset..to, boundary[..width].iter().copied());
+        }
+        5 => {
+            for byte in &mut input[offset..end] {
+                *byte = rng.u8(..);
+            }
+        }
+        _ => {
+            if let Some(byte) = input.get_mut(offset) {
+                *byte ^= 1 << rng.u8(..8);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::DECODERS;
+
+    #[test]
+    fn no_decoder_panics() {
+        for decoder in DECODERS {
+            let result = fuzz(decoder, 1, StopCondition::Tries(2_000));
+            assert!(result.crash.is_none(), "{}: {:?}", decoder.name, result.crash);
+        }
+    }
+
+    #[test]
+    fn panicking_decoder_is_detected() {
+        fn read(bytes: &[u8]) {
+            assert!(bytes.first() != Some(&b'x'), "the planted one");
+        }
+        let buggy = Decoder { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
+        let (input, message) = fuzz(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
+        assert_eq!((input[0], message.as_str()), (b'x', "the planted one"));
+    }
+}

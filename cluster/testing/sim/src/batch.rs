@@ -1,0 +1,235 @@
+//! Many seeds, each in a process of its own, and what they came to.
+
+use crate::marks::MARKS;
+use crate::plan::RunPlan;
+use crate::run::RunOutcome;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitCode, Stdio};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+/// What a seed may take of the clock on the wall.
+const SEED_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// How often processes are looked at.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Everything, added up.
+#[derive(Default)]
+struct SeedTotals {
+    seeds: u64,
+    virtual_ms: u64,
+    acknowledged: u64,
+    faults: BTreeMap<String, u64>,
+    marks: BTreeMap<String, u64>,
+    failed: Vec<(u64, String)>,
+}
+
+impl SeedTotals {
+    /// What was wrong, if anything was.
+    fn add(&mut self, outcome: RunOutcome) -> Option<String> {
+        self.seeds += 1;
+        self.virtual_ms += outcome.virtual_ms;
+        self.acknowledged += outcome.acknowledged;
+        for (into, from) in [(&mut self.faults, outcome.faults), (&mut self.marks, outcome.marks)] {
+            for (name, count) in from {
+                *into.entry(name).or_default() += count;
+            }
+        }
+        outcome.failure
+    }
+}
+
+/// Seeds that failed once, each with a line of its story; they are run first.
+const REGRESSION_SEEDS: &str = include_str!("../seeds.txt");
+/// The same of two sites.
+const SITE_REGRESSION_SEEDS: &str = include_str!("../site_seeds.txt");
+
+fn parse_seeds(list: &str) -> impl Iterator<Item = u64> {
+    list.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok())
+}
+
+/// Where the stories of seeds that failed are kept.
+const TRACE_DIR: &str = "target/sim";
+
+/// How many seeds.
+#[derive(Clone, Copy, Debug)]
+pub enum SeedBudget {
+    /// So many.
+    Seeds(u64),
+    /// As many as begin within so long.
+    Within(Duration),
+}
+
+/// Which seeds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SeedKind {
+    /// All.
+    Any,
+    /// Those in which a node comes back on an older image of its disk.
+    OldDisks,
+    /// All, with two sites.
+    Sites,
+}
+
+impl SeedKind {
+    fn includes(self, seed: u64) -> bool {
+        self != Self::OldDisks || RunPlan::generate(seed).restores_disk_image()
+    }
+}
+
+/// Runs them and prints the summary. The first seed comes once more at the end, and must run as it did before.
+pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -> ExitCode {
+    let seed_from_clock = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
+    let start_seed = from.unwrap_or_else(seed_from_clock);
+    let first = (start_seed..=u64::MAX).find(|seed| kind.includes(*seed)).unwrap_or(start_seed);
+    println!("the seeds that failed once, then from {first} on");
+    let started = Instant::now();
+    let count = if let SeedBudget::Seeds(seeds) = budget { seeds } else { u64::MAX };
+    let is_in_time = |seed: &u64| match budget {
+        SeedBudget::Seeds(_) => true,
+        SeedBudget::Within(time) => *seed == first || started.elapsed() < time,
+    };
+    let (regression_seeds, arguments): (_, &[&str]) = match kind {
+        SeedKind::Any | SeedKind::OldDisks => (parse_seeds(REGRESSION_SEEDS), &[]),
+        SeedKind::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
+    };
+    let new_seeds = (first..).filter(|seed| kind.includes(*seed)).zip(0..count).map(|(seed, _)| seed);
+    let (mut totals, mut first_hash) = (SeedTotals::default(), None);
+    let all = regression_seeds.chain(new_seeds.take_while(is_in_time)).chain([first]);
+    run_each(all, jobs, arguments, |seed, outcome| {
+        let failure = match outcome {
+            Ok(outcome) if seed == first && first_hash.is_some_and(|hash| hash != outcome.hash) => {
+                Some("it ran otherwise the second time".to_owned())
+            }
+            Ok(_unchanged) if seed == first && first_hash.is_some() => None,
+            Ok(outcome) => {
+                first_hash = first_hash.or(Some(outcome.hash).filter(|_| seed == first));
+                totals.add(outcome)
+            }
+            Err(message) => Some(message),
+        };
+        if let Some(message) = failure {
+            println!("seed {seed} FAILED: {message}");
+            totals.failed.push((seed, message));
+        }
+        true
+    });
+    print_summary(&totals, started.elapsed());
+    for (seed, _) in &totals.failed {
+        match save_trace(*seed, arguments) {
+            Ok(path) => println!("the story of seed {seed} is in {}", path.display()),
+            Err(error) => println!("the story of seed {seed} cannot be kept: {error}"),
+        }
+    }
+    ExitCode::from(u8::from(!totals.failed.is_empty()))
+}
+
+/// Runs a seed once more, aloud, into a file.
+fn save_trace(seed: u64, arguments: &[&str]) -> std::io::Result<PathBuf> {
+    let path = Path::new(TRACE_DIR).join(format!("{seed}.txt"));
+    std::fs::create_dir_all(TRACE_DIR)?;
+    let (out, started) = (File::create(&path)?, Instant::now());
+    let mut command = Command::new(std::env::current_exe()?);
+    let mut child =
+        command.arg(seed.to_string()).args(arguments).stdout(out.try_clone()?).stderr(out).spawn()?;
+    while child.try_wait()?.is_none() {
+        if started.elapsed() > SEED_TIMEOUT {
+            child.kill()?;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(path)
+}
+
+/// After how many seeds, from 0 on, an oracle speaks.
+pub fn first_failure(seeds: u64, jobs: usize, arguments: &[&str]) -> Option<(u64, String)> {
+    let (mut completed, mut found) = (0, None);
+    run_each(0..seeds, jobs, arguments, |_seed, outcome| {
+        completed += 1;
+        let failure = outcome.map_or_else(Some, |outcome| outcome.failure);
+        found = failure.map(|failure| (completed, failure));
+        found.is_none()
+    });
+    found
+}
+
+/// Each seed in a process of its own, some at once, until there are no more or `done` wants none.
+fn run_each(
+    seeds: impl Iterator<Item = u64>,
+    jobs: usize,
+    arguments: &[&str],
+    mut on_result: impl FnMut(u64, Result<RunOutcome, String>) -> bool,
+) {
+    let mut pending = seeds.peekable();
+    let mut running: Vec<(u64, Child, Instant)> = Vec::new();
+    while pending.peek().is_some() || !running.is_empty() {
+        while running.len() < jobs.max(1)
+            && let Some(seed) = pending.next()
+        {
+            match start(seed, arguments) {
+                Ok(child) => running.push((seed, child, Instant::now())),
+                Err(error) => drop(on_result(seed, Err(error.to_string()))),
+            }
+        }
+        let mut should_continue = true;
+        let mut still_running = Vec::new();
+        for (seed, mut child, started) in running {
+            match child.try_wait() {
+                Ok(None) if started.elapsed() < SEED_TIMEOUT => still_running.push((seed, child, started)),
+                Ok(None) => {
+                    drop(child.kill());
+                    should_continue &= on_result(seed, Err("it does not end".to_owned()));
+                }
+                Ok(Some(_)) | Err(_) => {
+                    let outcome = outcome(child).ok_or_else(|| "it ended without a word".to_owned());
+                    should_continue &= on_result(seed, outcome);
+                }
+            }
+        }
+        running = still_running;
+        if !should_continue {
+            for (_, child, _) in &mut running {
+                drop(child.kill());
+            }
+            return;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn start(seed: u64, arguments: &[&str]) -> std::io::Result<Child> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(seed.to_string()).arg("--quiet").args(arguments);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()
+}
+
+fn outcome(mut child: Child) -> Option<RunOutcome> {
+    let mut text = String::new();
+    child.stdout.take()?.read_to_string(&mut text).ok()?;
+    serde_json::from_str(text.lines().last()?).ok()
+}
+
+fn print_summary(totals: &SeedTotals, wall_time: Duration) {
+    let hours = totals.virtual_ms / 3_600_000;
+    let minutes = totals.virtual_ms / 60_000 % 60;
+    println!(
+        "{} seeds in {:.0} s: {hours} h {minutes} min of virtual time, {} transfers acknowledged",
+        totals.seeds,
+        wall_time.as_secs_f64(),
+        totals.acknowledged
+    );
+    println!("faults:");
+    totals.faults.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
+    println!("reached:");
+    totals.marks.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
+    for name in MARKS.iter().filter(|name| !totals.marks.contains_key(**name)) {
+        println!("    never  {name}");
+    }
+    println!("failed: {}", totals.failed.len());
+    for (seed, failure) in &totals.failed {
+        println!("  seed {seed}: {failure}");
+    }
+}

@@ -1,0 +1,387 @@
+//! Claims and rules: nobody holds a part twice, parts add up to what was confirmed, money and claim never part, and no payment has
+//! passed a rule that forbids it.
+//!
+//! Each claim's own history is followed once more, by hand, and everyone's money is added up from what was paid. Rules are held
+//! against the payments of the shards' logs, without the shipped code that judges by them.
+
+use crate::clients::History;
+use crate::clients::trader::{SubmittedReceivableCommand, TradeHistory};
+use crate::oracle::shadow_book::AppliedCommand;
+use crate::oracle::{INSPECT_TIMEOUT, shard_of_account};
+use crate::sim_cluster::SimCluster;
+use crate::trace::Trace;
+use fen_api::{records, wire};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand};
+use fen_book::agreement::status::AgreementStatus;
+use fen_book::command::kind;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::receivables::order::ReceivableAction;
+use fen_book::receivables::status::ReceivableStatus;
+use fen_book::receivables::view::{How, ReceivableView};
+use fen_book::{Account, AccountFlags, AccountId, CreateTransferStatus as Status, Transfer, TransferId};
+use fen_cluster::directory::Directory;
+use fen_cluster::shard::cross_shard_transfer::steps;
+use fen_raft::GroupId;
+use prost::Message;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Debits and credits posted.
+type PostedSums = BTreeMap<AccountId, (u128, u128)>;
+
+/// What the books of all shards have.
+#[derive(Default)]
+struct ReceivableState {
+    claims: BTreeMap<u128, ReceivableView>,
+    balances: PostedSums,
+    /// Accounts of the bank's own, which earn the discount of what they buy: it is posted from there to income.
+    bank_accounts: BTreeSet<AccountId>,
+}
+
+impl ReceivableState {
+    /// What an account of the bank can have earned by the claims that went through it, at least and at most. On several shards a
+    /// part earns nothing where its debtor is elsewhere, and a shard's split can bring that about between any two of its handovers.
+    fn gain_of(&self, account: AccountId, sim_cluster: &SimCluster) -> (i128, i128) {
+        if !self.bank_accounts.contains(&account) {
+            return (0, 0);
+        }
+        let has_one_shard = sim_cluster.shards == 1;
+        let gain_range = if sim_cluster.has_split { losses_and_gains_of } else { gain_of };
+        let gains = self.claims.values().map(|claim| gain_range(claim, account));
+        gains.fold((0, 0), |(min_gain, max_gain), (low, high)| {
+            if has_one_shard { (min_gain + low, max_gain + high) } else { (min_gain + low.min(0), max_gain + high.max(0)) }
+        })
+    }
+}
+
+/// What was got for parts of a claim beyond what was paid for them. Parts that are still held have earned some of their discount.
+fn gain_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
+    let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
+    let held = claim.holdings.iter().filter(|holding| holding.account_id == holder);
+    let held: i128 = held.map(|holding| signed(holding.amount)).sum();
+    let (mut gain, mut discounts) = (held, 0);
+    for assignment in claim.handovers.iter().filter(|item| !item.has_failed) {
+        let has_price = matches!(assignment.how, How::Sold | How::Paid | How::Returned);
+        let value = signed(if has_price { assignment.price } else { assignment.amount });
+        if assignment.from == holder && assignment.how != How::Confirmed {
+            gain += value;
+        }
+        if assignment.to == holder && assignment.how != How::Paid {
+            gain -= value;
+            discounts += (signed(assignment.amount) - value).max(0);
+        }
+    }
+    (if held > 0 { gain - discounts } else { gain }, gain)
+}
+
+/// All that single handovers of a claim can have lost, and all that they can have gained.
+fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
+    let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
+    let priced =
+        claim.handovers.iter().filter(|item| matches!(item.how, How::Sold | How::Paid | How::Returned));
+    priced.filter(|item| !item.has_failed).fold((0, 0), |(losses, gains), item| {
+        let premium = signed(item.price) - signed(item.amount);
+        let gain = premium * (i128::from(item.from == holder) - i128::from(item.to == holder));
+        (losses + gain.min(0), gains + gain.max(0))
+    })
+}
+
+/// Holds what was traded against the books, as one member of each shard has them.
+pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
+    let (trace, trade) = (&sim_cluster.trace, &history.trade);
+    if trade.accounts.is_empty() {
+        return;
+    }
+    let state = read_state(sim_cluster, trade).await;
+    let mut balances = PostedSums::new();
+    for payment in &trade.payments {
+        match payment.status {
+            Some(Status::Created | Status::Exists) => pay(&mut balances, &payment.transfer),
+            Some(rejected) if is_rule_violation(rejected) => trace.cover("a rule refused a payment"),
+            Some(_rejected) => {}
+            None => trace.fail(&format!("payment {} was never answered", payment.transfer.id)),
+        }
+    }
+    for claim in state.claims.values() {
+        if let Err(message) = replay_receivable(claim, &mut balances, trace) {
+            trace.fail(&format!("receivable {}: {message}: {claim:?}", claim.id));
+        }
+    }
+    for account in &trade.accounts {
+        let (paid, actual) = (balances.get(account), state.balances.get(account));
+        let (expected_sum, actual_sum) = (paid.copied().unwrap_or_default(), actual.copied().unwrap_or_default());
+        let excess = |actual_sum: u128, expected_sum: u128| i128::try_from(actual_sum.checked_sub(expected_sum)?).ok();
+        // Income goes from the account that bought, and a loss to it.
+        let (min_gain, max_gain) = state.gain_of(*account, sim_cluster);
+        let earned = excess(actual_sum.0, expected_sum.0).zip(excess(actual_sum.1, expected_sum.1)).map(|(gain, loss)| gain - loss);
+        if earned.is_none_or(|earned| earned < min_gain || earned > max_gain) {
+            let assignments =
+                state.claims.values().flat_map(|claim| claim.handovers.iter().map(|item| (claim.id, item)));
+            for (claim, assignment) in assignments.filter(|(_, item)| [item.from, item.to].contains(account)) {
+                trace.log(&format!("receivable {claim}: {assignment:?}"));
+            }
+            trace.fail(&format!("money and claims part: {account} should have {paid:?} and have earned {min_gain} to {max_gain}, and has {actual:?}"));
+        }
+    }
+    for request in &trade.claims {
+        if let Err(message) = check_response(request, &state) {
+            trace.fail(&format!("{message}: {request:?}"));
+        }
+    }
+}
+
+fn is_rule_violation(status: Status) -> bool {
+    matches!(
+        status,
+        Status::PayeeNotAllowed
+            | Status::ExceedsPaymentMax
+            | Status::ExceedsTotalMax
+            | Status::ExceedsPaymentsMax
+    )
+}
+
+fn pay(balances: &mut PostedSums, transfer: &Transfer) {
+    balances.entry(transfer.debit_account_id).or_default().0 += transfer.amount.get();
+    balances.entry(transfer.credit_account_id).or_default().1 += transfer.amount.get();
+}
+
+async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> ReceivableState {
+    let mut state = ReceivableState::default();
+    for shard in 1..=sim_cluster.shards {
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
+        let mut proposers =
+            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+        let Some(proposer) = proposers.next() else { continue };
+        let ids = trade.accounts.clone();
+        let inspection = proposer.group().read_local(move |machine| {
+            let book = machine.shard().book();
+            let account = |id: &AccountId| Some(book.accounts().get(book.accounts().slot_of(*id)?));
+            let accounts: Vec<&Account> = ids.iter().filter_map(account).collect();
+            let is_bank_account =
+                |item: &&&Account| !item.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+            let bank_accounts: Vec<AccountId> = accounts.iter().filter(is_bank_account).map(|item| item.id).collect();
+            let balances = accounts.iter().map(|item| (item.id, (item.debits_posted.get(), item.credits_posted.get())));
+            let claims = ids.iter().flat_map(|id| book.receivables_of(*id));
+            (
+                balances.collect::<Vec<_>>(),
+                bank_accounts,
+                claims.map(|claim| (claim.id, claim)).collect::<BTreeMap<_, _>>(),
+            )
+        });
+        let Ok(Ok((balances, bank_accounts, claims))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
+            sim_cluster.trace.fail(&format!("shard {shard} lets nobody look into it"));
+            continue;
+        };
+        state.balances.extend(balances);
+        state.bank_accounts.extend(bank_accounts);
+        for (id, claim) in claims {
+            match state.claims.entry(id) {
+                Entry::Vacant(new) => {
+                    new.insert(claim);
+                }
+                Entry::Occupied(_) => {
+                    sim_cluster.trace.fail(&format!("receivable {id} is held on two shards"));
+                }
+            }
+        }
+    }
+    state
+}
+
+/// Follows a claim from hand to hand, and what was paid for it; in words, what cannot be.
+fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &Trace) -> Result<(), String> {
+    let mut held: BTreeMap<AccountId, u128> = BTreeMap::new();
+    let mut paid = 0;
+    for assignment in &claim.handovers {
+        if assignment.is_under_way {
+            return Err("a payment never came to its end".to_owned());
+        }
+        if assignment.has_failed {
+            trace.cover("a payment for a claim was refused");
+            continue;
+        }
+        let amount = assignment.amount.get();
+        if assignment.how != How::Confirmed {
+            let from = held.entry(assignment.from).or_default();
+            *from = from.checked_sub(amount).ok_or("somebody holds a part twice")?;
+        }
+        if assignment.how == How::Paid {
+            paid += amount;
+        } else {
+            *held.entry(assignment.to).or_default() += amount;
+        }
+        trace.cover(match assignment.how {
+            How::Confirmed => "a claim was confirmed",
+            How::Passed => "a part of a claim was passed on",
+            How::Sold => "a part of a claim was sold",
+            How::Paid => "a claim was paid when it was due",
+            How::Returned => "who answered for a claim paid",
+        });
+        if matches!(assignment.how, How::Sold | How::Paid | How::Returned) {
+            let (debit_account_id, credit_account_id) = (assignment.to, assignment.from);
+            pay(
+                balances,
+                &Transfer {
+                    debit_account_id,
+                    credit_account_id,
+                    amount: assignment.price,
+                    ..Transfer::default()
+                },
+            );
+        }
+    }
+    held.retain(|_, amount| *amount > 0);
+    let mut holdings: BTreeMap<AccountId, u128> = BTreeMap::new();
+    for holding in &claim.holdings {
+        *holdings.entry(holding.account_id).or_default() += holding.amount.get();
+    }
+    let outstanding: u128 = held.values().sum();
+    if held != holdings {
+        return Err(format!("its history leads to {held:?}"));
+    }
+    if outstanding != claim.outstanding.get() || outstanding + paid != claim.amount.get() {
+        return Err("its parts do not add up to what was confirmed".to_owned());
+    }
+    Ok(())
+}
+
+/// What was acknowledged is there, and what was refused is not.
+fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState) -> Result<(), &'static str> {
+    let response = request.status.ok_or("an order was never answered")?;
+    let is_successful =
+        matches!(response, AgreementStatus::Receivable(ReceivableStatus::Created | ReceivableStatus::Exists));
+    let claim = state.claims.get(&request.order.receivable_id);
+    let is_applied = match &request.order.act {
+        ReceivableAction::Confirm { amount, .. } => claim.is_some_and(|claim| claim.amount == *amount),
+        ReceivableAction::Pass(passing) | ReceivableAction::Sell { passing, .. } => {
+            let mut assignments = claim.into_iter().flat_map(|claim| &claim.handovers);
+            assignments.any(|assignment| assignment.id == passing.id && !assignment.has_failed)
+        }
+        ReceivableAction::Settle { .. } => return Ok(()),
+    };
+    match (is_successful, is_applied) {
+        (true, false) => Err("an order was acknowledged, and is not done"),
+        (false, true) => Err("an order was refused, and is done"),
+        (true, true) | (false, false) => Ok(()),
+    }
+}
+
+/// What a firm has spent under its rule.
+struct Spent {
+    rule: SpendingRule,
+    sum: u128,
+    payments: u32,
+}
+
+/// The rules of one shard's log, as far as it has been read.
+struct RuleReader<'a> {
+    shard: u32,
+    directory: &'a Directory,
+    rules: BTreeMap<AccountId, Spent>,
+    /// Payments to other shards, which may come back.
+    in_flight: BTreeMap<TransferId, Transfer>,
+}
+
+/// Holds every payment of a shard's log against the rule that its payer had then.
+pub fn check_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &[AppliedCommand]) {
+    let mut reader = RuleReader { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
+    for command in commands {
+        if let Err(message) = reader.read(command) {
+            trace.fail(&format!("shard {shard}: {message}"));
+        }
+    }
+}
+
+impl RuleReader<'_> {
+    fn read(&mut self, command: &AppliedCommand) -> Result<(), String> {
+        match command.kind {
+            kind::AGREEMENTS => self.read_agreements(command),
+            kind::CREATE_TRANSFERS => {
+                let transfers = steps::copy::<Transfer>(&command.body).unwrap_or_default();
+                let results = records::unpack_results(&command.response).unwrap_or_default();
+                let done = transfers.iter().zip(results);
+                let mut done = done.filter(|(_, result)| result.status == Status::Created.number());
+                done.try_for_each(|(transfer, _)| self.spend(transfer))
+            }
+            steps::kind::OUT => {
+                let transfers = steps::copy::<Transfer>(&command.body).unwrap_or_default();
+                let results = steps::results(&command.response).unwrap_or_default();
+                for (transfer, (result, state)) in transfers.iter().zip(results) {
+                    let is_successful = result.status == Status::Created.number()
+                        && matches!(state, steps::Disposition::Final | steps::Disposition::InFlight);
+                    if !is_successful {
+                        continue;
+                    }
+                    if steps::unmark_cross_shard(transfer).is_some() {
+                        self.in_flight.insert(transfer.id, *transfer);
+                    }
+                    // What is due of a claim is owed.
+                    if !steps::is_due(transfer) {
+                        self.spend(transfer)?;
+                    }
+                }
+                Ok(())
+            }
+            steps::kind::DECIDE => {
+                for decision in steps::copy::<steps::LegDecision>(&command.body).unwrap_or_default() {
+                    let in_flight = self.in_flight.remove(&decision.id).filter(|in_flight| !steps::is_due(in_flight));
+                    let in_flight = in_flight.filter(|_| decision.status() != Some(Status::Created));
+                    let Some(in_flight) = in_flight else { continue };
+                    if let Some(spent) = self.rules.get_mut(&in_flight.debit_account_id) {
+                        spent.sum = spent.sum.saturating_sub(in_flight.amount.get());
+                        spent.payments = spent.payments.saturating_sub(1);
+                    }
+                }
+                Ok(())
+            }
+            _other => Ok(()),
+        }
+    }
+
+    fn read_agreements(&mut self, command: &AppliedCommand) -> Result<(), String> {
+        let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(&command.body) else {
+            return Ok(());
+        };
+        let results = wire::LoanReply::decode(&command.response[..]).map_err(|error| error.to_string())?.results;
+        for (order, result) in orders.into_iter().zip(results) {
+            if result.name != "created" {
+                continue;
+            }
+            if order.act == AgreementAction::EndRule {
+                self.rules.remove(&order.account_id);
+            } else if let AgreementAction::SetRule(rule) = order.act {
+                self.rules.insert(order.account_id, Spent { rule: *rule, sum: 0, payments: 0 });
+            } else if let AgreementAction::Receivable(order) = order.act
+                && let ReceivableAction::Sell { passing, price } = order.act
+            {
+                let is_local = |account| shard_of_account(self.directory, account) == Some(self.shard);
+                // Over shards the payment is in a log of its own.
+                if is_local(passing.from) && is_local(passing.to) {
+                    self.spend(&Transfer {
+                        debit_account_id: passing.to,
+                        credit_account_id: passing.from,
+                        amount: price,
+                        ..Transfer::default()
+                    })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn spend(&mut self, transfer: &Transfer) -> Result<(), String> {
+        let Some(spent) = self.rules.get_mut(&transfer.debit_account_id) else { return Ok(()) };
+        spent.sum += transfer.amount.get();
+        spent.payments += 1;
+        let rule = &spent.rule;
+        let exceeds = |limit: Option<fen_book::Amount>, sum: u128| limit.is_some_and(|limit| sum > limit.get());
+        let violates_rule = (!rule.payees.is_empty() && !rule.payees.contains(&transfer.credit_account_id))
+            || exceeds(rule.payment_max, transfer.amount.get())
+            || exceeds(rule.total_max, spent.sum)
+            || rule.payments_max.is_some_and(|limit| spent.payments > limit);
+        if violates_rule {
+            return Err(format!("a payment has passed a rule that forbids it: {transfer:?} under {rule:?}"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,198 @@
+//! The clients' answers against the naive model, and what they read against the order in which all was done.
+
+use crate::clients::{BANK, BalanceReading, CNY, History};
+use crate::oracle::shard_of_account;
+use crate::oracle::trail::{SentPayment, Trail, TrailEvent};
+use crate::sim_cluster::SimCluster;
+use crate::trace::Trace;
+use fen_book::clearing::clearing_account;
+use fen_book::{
+    Account, AccountFlags, AccountId, Code, Command, CreateTransferStatus, LedgerCode, Reply, Timestamp,
+    Transfer, TransferFlags,
+};
+use fen_model::Model;
+use std::collections::BTreeMap;
+
+/// The clearing accounts of a simulated cluster in a currency, every pair's.
+pub fn clearing_accounts(shards: u32, ledger: LedgerCode) -> Vec<AccountId> {
+    let pairs = (1..=shards).flat_map(|source| (1..=shards).map(move |target| (source, target)));
+    pairs.filter_map(|(source, target)| clearing_account(source, target, ledger)).collect()
+}
+
+/// Everything that needs no look into a node: each shard's model after all that was done.
+pub fn check_responses(
+    sim_cluster: &SimCluster,
+    trail: &Trail,
+    history: &History,
+    accounts: &[AccountId],
+) -> BTreeMap<u32, Model> {
+    let mut models = BTreeMap::new();
+    for shard in 1..=sim_cluster.shards {
+        let events = trail.events.get(&shard).map_or(&[][..], Vec::as_slice);
+        check_real_time_order(&sim_cluster.trace, events);
+        let (mut model, opened) = initial_model(sim_cluster.shards, accounts);
+        let sent = trail.sent.get(&shard).map_or(&[][..], Vec::as_slice);
+        let states = check_shard(&sim_cluster.trace, &mut model, opened, (events, sent));
+        check_reads(sim_cluster, &states, history, shard);
+        models.insert(shard, model);
+    }
+    models
+}
+
+/// Nothing is stamped before what was answered before it was asked for.
+fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
+    let mut latest_request_ms = 0;
+    for event in events {
+        let Some((requested_ms, responded_ms)) = event.window else { continue };
+        if responded_ms < latest_request_ms {
+            trace.fail(&format!(
+                "transfer {} was answered before one that is stamped earlier was asked for",
+                event.transfers[0].id.get()
+            ));
+        }
+        latest_request_ms = latest_request_ms.max(requested_ms);
+    }
+}
+
+/// Books with all accounts, and the stamp of the last.
+fn initial_model(shards: u32, accounts: &[AccountId]) -> (Model, Timestamp) {
+    let customers = accounts.iter().filter(|id| **id != BANK).copied();
+    let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+    let account = |id, flags| Account { id, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
+    let opened: Vec<Account> = std::iter::once(BANK)
+        .chain(clearing_accounts(shards, CNY))
+        .map(|id| account(id, AccountFlags::NONE))
+        .chain(customers.map(|id| account(id, flags)))
+        .collect();
+    let mut model = Model::new();
+    let timestamp = Timestamp::new(opened.len() as u64 + 1);
+    model.apply(&Command::CreateAccounts(&opened), timestamp);
+    (model, timestamp)
+}
+
+/// What an account held after an event that touched it, and when that was asked for and answered.
+struct AccountState {
+    posted: (u128, u128),
+    requested_ms: u64,
+    responded_ms: u64,
+}
+
+type States = BTreeMap<AccountId, Vec<AccountState>>;
+
+fn posted(model: &Model, account: AccountId) -> (u128, u128) {
+    let balances = model.balances(account);
+    (balances.debits_posted.get(), balances.credits_posted.get())
+}
+
+/// Whether a payer's money did not suffice only because some of it was on its way to other shards: what is, is reserved, and history does
+/// not tell from when on.
+fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[SentPayment]) -> bool {
+    let rejected = event.expected.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
+    let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.window) else { return false };
+    let (before, requested) = (&event.transfers[..rejected], &event.transfers[rejected]);
+    let payer = requested.debit_account_id;
+    let is_in_flight = |sent: &&SentPayment| {
+        sent.payer == payer
+            && sent.window.0 <= responded_ms
+            && sent.window.1 >= requested_ms
+            && sent.posted.is_none_or(|posted| posted > event.timestamp)
+    };
+    let in_flight: u128 = sent.iter().filter(is_in_flight).map(|sent| sent.amount).sum();
+    let balances = model.balances(payer);
+    let sum = |account_of: fn(&Transfer) -> AccountId| -> u128 {
+        before.iter().filter(|transfer| account_of(transfer) == payer).map(|transfer| transfer.amount.get()).sum()
+    };
+    let credits = balances.credits_posted.get() + sum(|transfer| transfer.credit_account_id);
+    let debits = balances.debits_posted.get() + balances.debits_pending.get();
+    let debits = debits + sum(|transfer| transfer.debit_account_id) + requested.amount.get();
+    debits <= credits && debits + in_flight > credits
+}
+
+fn check_shard(
+    trace: &Trace,
+    model: &mut Model,
+    opened: Timestamp,
+    (events, sent): (&[TrailEvent], &[SentPayment]),
+) -> States {
+    let mut states = States::new();
+    for event in events {
+        if is_blocked_by_in_flight_funds(model, event, sent) {
+            trace.cover("money on its way to another shard could not be spent");
+            continue;
+        }
+        // A refusal's mark has no stamp where it is the shard's first record.
+        let timestamp = event.timestamp.max(opened);
+        let Reply::Transfers(outcomes) = model.apply(&Command::CreateTransfers(&event.transfers), timestamp)
+        else {
+            continue;
+        };
+        for ((outcome, expected), transfer) in outcomes.iter().zip(&event.expected).zip(&event.transfers) {
+            if outcome.status != *expected {
+                trace.fail(&format!(
+                    "transfer {} at {}: the cluster says {expected}, the model {}",
+                    transfer.id.get(),
+                    outcome.timestamp.get(),
+                    outcome.status
+                ));
+            }
+        }
+        let (requested_ms, responded_ms) = event.window.unwrap_or((0, u64::MAX));
+        for transfer in &event.transfers {
+            // Who ends a reservation of a transfer between shards need not name its accounts.
+            let posts_pending = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+            let reserved = if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
+            let effective = reserved.as_ref().unwrap_or(transfer);
+            for account in [effective.debit_account_id, effective.credit_account_id] {
+                let posted = posted(model, account);
+                let account_states = states.entry(account).or_default();
+                if account_states.last().map_or((0, 0), |state| state.posted) != posted {
+                    account_states.push(AccountState { posted, requested_ms, responded_ms });
+                }
+            }
+        }
+    }
+    states
+}
+
+/// What each reading saw must be what the books held between its question and its answer, and never older than what
+/// an earlier reading saw.
+fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, shard: u32) {
+    let trace = &sim_cluster.trace;
+    let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
+    let directory = running.0.context().router.directory();
+    let mut reads: BTreeMap<AccountId, Vec<&BalanceReading>> = BTreeMap::new();
+    for read in &history.readings {
+        if shard_of_account(&directory, read.account) == Some(shard) {
+            reads.entry(read.account).or_default().push(read);
+        }
+    }
+    for (account, mut reads) in reads {
+        reads.sort_by_key(|read| read.requested_ms);
+        let changes = states.get(&account).map_or(&[][..], Vec::as_slice);
+        // Zero is what was before anything happened.
+        let state_index = |posted: (u128, u128)| match changes.iter().position(|state| state.posted == posted) {
+            None if posted == (0, 0) => Some(0),
+            running => running.map(|running| running + 1),
+        };
+        for (number, read) in reads.iter().enumerate() {
+            let Some(seen) = state_index(read.posted) else {
+                trace.fail(&format!(
+                    "a reading of account {account:?} saw what never was: {:?}",
+                    read.posted
+                ));
+                continue;
+            };
+            let too_old = changes[seen..].iter().any(|later| later.responded_ms < read.requested_ms);
+            let too_new = changes[..seen].iter().any(|earlier| earlier.requested_ms > read.responded_ms);
+            let is_non_monotonic = reads[..number]
+                .iter()
+                .any(|earlier| state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms);
+            if too_old || is_non_monotonic {
+                trace.fail(&format!("a reading of account {account:?} was stale"));
+            }
+            if too_new {
+                trace.fail(&format!("a reading of account {account:?} saw the future"));
+            }
+        }
+    }
+}

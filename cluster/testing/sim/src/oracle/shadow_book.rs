@@ -1,0 +1,166 @@
+//! A second book of each shard, which applies the shard's log once more, from nothing, on a disk that nothing befalls.
+//!
+//! **Invariant.** The second book stands as every replica stood that somebody looked into, at the same place; so checkpoints, snapshots,
+//! restarts and repairs have changed nothing. That of a shard that was split off begins with its parent's, at the command behind which
+//! its copy was made.
+
+use super::Digests;
+use super::grants::GrantReader;
+use crate::log_recorder::{LogRecorder, ShardLog};
+use crate::rng::Rng;
+use bytes::Bytes;
+use fen_book::BusinessDate;
+use fen_book::command::kind;
+use fen_cluster::entry_batch;
+use fen_cluster::log_time::Cut;
+use fen_cluster::shard::books::{WRONG_SHARD, ShardLedger, parse_rejection, split_command};
+use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
+use fen_cluster::shard::shard_dir::ShardDir;
+use fen_ledger::shard::Shard;
+use fen_net::{INITIAL_BEHAVIOUR, Release};
+use fen_raft::EntryBatch;
+use fen_store::disk::MemoryDisk;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, PoisonError};
+use zerocopy::IntoBytes;
+
+/// A command as a shard's log has it, and what the second book answered.
+#[derive(Clone, Debug)]
+pub struct AppliedCommand {
+    /// Its kind's number.
+    pub kind: u16,
+    /// Its records.
+    pub body: Bytes,
+    /// The answer, as it goes to a client.
+    pub response: Bytes,
+}
+
+/// What a shard's log came to.
+pub struct ReplayedLog {
+    /// Its commands.
+    pub commands: Vec<AppliedCommand>,
+    /// The business date at its end.
+    pub date: Option<BusinessDate>,
+}
+
+impl LogRecorder {
+    /// Applies a shard's log to the second book, and says what that answered.
+    pub fn replay(&self, shard: u32, digests: &Digests) -> ReplayedLog {
+        let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut book, mut commands, mut compared) = (self.initial_state(&logs, shard), Vec::new(), 0);
+        let mut grants = GrantReader::default();
+        for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
+            if let Err(fault) = apply(&mut book, entry_batch, &mut commands, &mut grants) {
+                self.trace
+                    .fail(&format!("shard {shard}: a second book does not take entry {index}: {fault}"));
+                break;
+            }
+            let shard_book = book.shard();
+            if let Some(seen) = digests.at(shard, shard_book.applied().get()) {
+                compared += 1;
+                if seen != (shard_book.digest(), shard_book.book().clock().get()) {
+                    self.trace.fail(&format!(
+                        "shard {shard} after entry {index}: the replicas are not what their log comes to"
+                    ));
+                    break;
+                }
+            }
+        }
+        for violation in &grants.violations {
+            self.trace.fail(&format!("shard {shard}: {violation}"));
+        }
+        if grants.rejected > 0 {
+            self.trace.cover("a shard refused what its log's grants forbid");
+        }
+        if compared == 0 && !commands.is_empty() {
+            self.trace.fail(&format!("shard {shard}: no replica stands where its log leads"));
+        }
+        for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
+            self.trace.cover("a pulse let time pass");
+        }
+        ReplayedLog { commands, date: book.shard().book().loans().business_date() }
+    }
+
+    /// The books of all shards at some moment of the run, by their logs alone: as `fen cluster restore --until` brings them there.
+    pub fn restore_at_random_time(&self, rng: &mut Rng) -> Vec<ShardLedger> {
+        let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let entries = || logs.values().flat_map(|log| log.values());
+        let times: Vec<u64> =
+            entries().map(|(_, entry_batch)| entry_batch::log_time(&entry_batch.body)).collect();
+        let until = times.get(rng.index(times.len().max(1))).copied().unwrap_or_default();
+        let restore_shard = |shard: u32| {
+            let (mut book, mut cut) = (self.initial_state(&logs, shard), Cut::new(until, 0));
+            for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
+                if !cut.includes(entry_batch::log_time(&entry_batch.body)) {
+                    break;
+                }
+                if let Err(fault) =
+                    apply(&mut book, entry_batch, &mut Vec::new(), &mut GrantReader::default())
+                {
+                    self.trace.fail(&format!("shard {shard}: its archived entry {index}: {fault}"));
+                    break;
+                }
+            }
+            book
+        };
+        let last = logs.keys().next_back().copied().unwrap_or_default();
+        (1..=last).map(restore_shard).collect()
+    }
+
+    /// What a shard's log was first applied to: nothing, or what its parent was.
+    fn initial_state(&self, logs: &BTreeMap<u32, ShardLog>, shard: u32) -> ShardLedger {
+        let copied = self.copies.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
+        let Some((parent, applied)) = copied else { return empty(shard) };
+        let (mut book, mut has_released) = (self.initial_state(logs, parent), false);
+        for (_, entry_batch) in logs.get(&parent).into_iter().flatten().map(|(_, entry)| entry) {
+            // Not every command counts: the one by which customers are let go may not.
+            if has_released && book.shard().applied().get() >= applied {
+                break;
+            }
+            let mut replayed = Vec::new();
+            if apply(&mut book, entry_batch, &mut replayed, &mut GrantReader::default()).is_err() {
+                break;
+            }
+            has_released |= replayed.iter().any(|replayed| replayed.kind == split_command::kind::RELEASE);
+        }
+        if book.shard().applied().get() != applied {
+            self.trace.fail(&format!("shard {shard}: its parent was never what it began with"));
+        }
+        book.copied_for(shard)
+    }
+}
+
+/// Applies an entry batch and notes what was answered.
+fn apply(
+    book: &mut ShardLedger,
+    entry_batch: &EntryBatch,
+    commands: &mut Vec<AppliedCommand>,
+    grants: &mut GrantReader,
+) -> std::io::Result<()> {
+    for command in entry_batch::unpack(entry_batch.body.clone()).unwrap_or_default() {
+        let bytes = command.body.len();
+        let mut aligned = vec![0_u128; bytes.div_ceil(size_of::<u128>())];
+        let body = &mut aligned.as_mut_bytes()[..bytes];
+        body.copy_from_slice(&command.body);
+        let response = book.apply(entry_batch.timestamp, command.kind, body)?;
+        grants.read(command.kind, &command.body, &response);
+        // What came to the wrong shard was sent to another one, and what is not granted was refused.
+        if response != WRONG_SHARD && parse_rejection(&response).is_none() {
+            commands.push(AppliedCommand { kind: command.kind, body: command.body, response });
+        }
+    }
+    Ok(())
+}
+
+/// Books in which nothing has happened.
+fn empty(shard: u32) -> ShardLedger {
+    let shard_dir = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("second"));
+    let opened = shard_dir.and_then(|shard_dir| {
+        let store = shard_dir.store()?;
+        Shard::restore(&store, Arc::new(shard_dir.journal()?)).map_err(std::io::Error::other)
+    });
+    let shard_book = opened.expect("an empty disk in memory can be opened");
+    let books = ShardLedger::new(shard, shard_book, CrossShardTable::default(), None);
+    books.with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour).expect("it knows what there is")
+}

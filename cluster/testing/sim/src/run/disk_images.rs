@@ -1,0 +1,103 @@
+//! Machines that are restored from an image: any node, an image of any age.
+//!
+//! **The promise.** Where the other nodes run and can be heard, they know of every later start, and of every committed entry that the
+//! image lacks. So the node is refused, and replaced like one whose disk is lost; or the image lacks nothing that anybody relies on.
+//! Either way nothing that was answered is missing at the end.
+
+use super::membership::OperatorRequest;
+use super::{FaultEnd, SimRun};
+use fen_api::wire;
+use fen_net::NodeId;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A node that was started again has been heard by its peers after this.
+const PEER_CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
+/// So long the operator waits for a quiet moment.
+const QUIESCENCE_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl SimRun {
+    /// Whether any other node refuses this one for its disk.
+    fn is_rejected(&self, id: u64) -> bool {
+        let others = self.sim_cluster.hosts.iter().filter(|host| host.id != id);
+        let others = others.filter_map(|host| host.running.as_ref());
+        let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
+        rejected.any(|(rejected, reason)| rejected == id && reason.contains("older copy of its disk"))
+    }
+
+    pub(super) fn make_disk_image(&mut self, node: usize) {
+        let host = &mut self.sim_cluster.hosts[node];
+        if host.running.is_some() {
+            host.image = Some((host.disk.image(), host.starts));
+        }
+    }
+
+    /// Whether there is an image, every other node runs, and all hear each other: so that who knows better can be heard.
+    fn can_restore(&self, node: usize) -> bool {
+        let disconnects = |end: &FaultEnd| {
+            !matches!(end, FaultEnd::Slow(_) | FaultEnd::SlowDisk(_) | FaultEnd::LongOutage(_))
+        };
+        let (host, directory) = (&self.sim_cluster.hosts[node], self.directory());
+        let is_member =
+            |id: u64| directory.as_ref().is_some_and(|directory| directory.nodes.contains_key(&id));
+        host.image.is_some()
+            // With one that has lied, most of a shard's disks would be gone.
+            && self.sim_cluster.hosts.iter().all(|host| !host.disk_corrupted || !is_member(host.id))
+            && directory.as_ref().is_some_and(|directory| directory.is_identified(NodeId(host.id)))
+            && self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || !is_member(host.id))
+            && self.sim_cluster.last_start.elapsed() > PEER_CONTACT_TIMEOUT
+            && self.can_lose_a_voter()
+            && !self.fault_ends.iter().any(|(_, end)| disconnects(end))
+    }
+
+    /// Whether every shard goes on without any one of its voters: one that was split off a moment ago has two.
+    fn can_lose_a_voter(&self) -> bool {
+        let running = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
+        let proposers = running.flat_map(|(node, _)| node.context().router.proposers());
+        let mut leader_statuses = proposers.map(|proposer| proposer.group().status()).filter(|status| status.is_leader);
+        leader_statuses.all(|status| status.voters.len() > 2)
+    }
+
+    pub(super) async fn restore_disk_image(&mut self, node: usize) {
+        let id = self.sim_cluster.hosts[node].id;
+        let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
+        while !self.can_restore(node) || !self.is_reconciled().await || !self.can_restore(node) {
+            if self.sim_cluster.hosts[node].image.is_none() || Instant::now() > deadline {
+                return self.trace.cover("an older copy of a disk was not tried");
+            }
+            self.supervise().await;
+        }
+        let host = &mut self.sim_cluster.hosts[node];
+        let Some((image, starts)) = host.image.take() else { return };
+        let was_started_since = host.starts > starts;
+        self.sim_cluster.stop(node, true).await;
+        self.update_client_endpoint(node);
+        self.sim_cluster.hosts[node].disk = image;
+        let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
+        self.start(node).await;
+        // Its disk may fail as any other does, and the node is started once more.
+        while self.sim_cluster.hosts[node].running.is_none()
+            && !self.is_rejected(id)
+            && Instant::now() < deadline
+        {
+            self.supervise().await;
+        }
+        if let Some((started, _)) = &self.sim_cluster.hosts[node].running {
+            // A peer that was busy says it a little later.
+            let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.failed()).await;
+        }
+        if self.is_rejected(id) {
+            self.trace.cover("a node that ran on an older copy of its disk was refused");
+            self.sim_cluster.stop(node, true).await;
+            self.pending_restarts.remove(&node);
+            self.update_client_endpoint(node);
+            self.sim_cluster.hosts[node].lost = Some("its disk is an older copy".to_owned());
+            let new_node = self.start_new_node().await;
+            self.spawn_request(OperatorRequest::Replace(wire::ReplaceNodeRequest { lost: id, node: Some(new_node) }));
+        } else if was_started_since {
+            self.trace.fail("a node runs on an older copy of its disk, and nobody refuses it");
+        } else {
+            self.trace.cover("an older copy of a disk lacked nothing");
+        }
+    }
+}

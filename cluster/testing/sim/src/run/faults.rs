@@ -1,0 +1,228 @@
+//! What goes wrong in a run, as its plan says: nodes, disks, clocks and the network between them.
+
+use super::{FaultEnd, SimRun};
+use crate::disk::BadWrite;
+use crate::plan::PlannedFault;
+use fen_cluster::Node;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use fen_store::disk::{Call, Disk, InjectedFault as DiskTrouble, Effect};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// A cluster that is founded has written more to its log than this.
+const LOG_PREFIX_BYTES: u64 = 32 << 10;
+
+impl SimRun {
+    /// Lets one thing go wrong.
+    pub(super) async fn inject(&mut self, fault: PlannedFault) {
+        let description = format!("{fault:?}");
+        let kind =
+            description.trim_start_matches("Members(").split([' ', ')']).next().unwrap_or_default().to_owned();
+        if self.has_target(fault) {
+            self.trace.fault(&kind, &description);
+        } else {
+            self.trace.log(&format!("{description} strikes nobody"));
+        }
+        match fault {
+            PlannedFault::Kill { node, down_ms } => {
+                self.stop(node, false, Duration::from_millis(down_ms)).await;
+            }
+            PlannedFault::PowerLoss { node, after_calls: None, down_ms } => {
+                self.stop(node, true, Duration::from_millis(down_ms)).await;
+            }
+            PlannedFault::PowerLoss { node, after_calls: Some(calls), .. } => {
+                if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
+                    disk_session.lose_power_after(calls);
+                }
+            }
+            PlannedFault::ClusterPowerLoss { down_ms } => {
+                for node in 0..self.sim_cluster.hosts.len() {
+                    let downtime = self.rng.delay(0, down_ms);
+                    self.stop(node, true, downtime).await;
+                }
+            }
+            PlannedFault::Partition { sides, duration_ms } => {
+                self.block(links_between(sides, self.sim_cluster.hosts.len()), duration_ms);
+            }
+            PlannedFault::OneWay { from, to, duration_ms } => {
+                self.block(vec![(from as u64 + 1, to as u64 + 1)], duration_ms);
+            }
+            PlannedFault::DirectoryCutOff { random, duration_ms } => {
+                let links = self.link_from_directory_leader(random).into_iter().collect();
+                self.block(links, duration_ms);
+            }
+            PlannedFault::DegradedNetwork { conditions, duration_ms } => {
+                self.sim_cluster.network.set_conditions(conditions);
+                self.schedule_fault_end(duration_ms, FaultEnd::DegradedNetwork);
+            }
+            PlannedFault::Slow { node, delay_ms_max, duration_ms } => {
+                self.sim_cluster.hosts[node].latency.set_delay_ms_max(delay_ms_max);
+                self.schedule_fault_end(duration_ms, FaultEnd::Slow(node));
+            }
+            PlannedFault::SlowDisk { node, delay_ms_max, duration_ms } => {
+                self.sim_cluster.hosts[node].latency.set_disk_delay_ms_max(delay_ms_max);
+                self.schedule_fault_end(duration_ms, FaultEnd::SlowDisk(node));
+            }
+            PlannedFault::ClockSkew { node, skew_ms } => self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms),
+            PlannedFault::TransferLeadership { shard, to } => self.transfer_leadership(shard, to as u64 + 1).await,
+            PlannedFault::StateSnapshot { node } => self.trigger_snapshots(node).await,
+            PlannedFault::DiskFull { node, duration_ms } => {
+                let disk = &self.sim_cluster.hosts[node].disk;
+                disk.set_capacity(Some(disk.used_bytes()));
+                self.schedule_fault_end(duration_ms, FaultEnd::DiskFull(node));
+            }
+            PlannedFault::DiskError { node, after_calls, torn } => {
+                let effect = if torn { Effect::Tear(self.seed) } else { Effect::Fail };
+                let call = Some(if torn { Call::Write } else { Call::Sync });
+                self.sim_cluster.hosts[node].disk.fail(DiskTrouble { call, after: after_calls, effect });
+            }
+            PlannedFault::SilentCorruption { node, after_writes, mode } => self.inject_silent_corruption(node, after_writes, mode).await,
+            PlannedFault::BitRot { node, bits } => self.inject_bit_rot(node, bits).await,
+            PlannedFault::LongOutage { node, down_ms } => {
+                self.stop(node, false, Duration::from_millis(down_ms)).await;
+                self.schedule_fault_end(down_ms.saturating_sub(200), FaultEnd::LongOutage(node));
+            }
+            PlannedFault::DiskImage { node } => self.make_disk_image(node),
+            PlannedFault::RestoreDiskImage { node } => self.restore_disk_image(node).await,
+            PlannedFault::Membership(change) => self.change(change).await,
+            PlannedFault::Backups { count } => self.back_up(count),
+        }
+    }
+
+    /// Whether there is anybody whom it strikes.
+    fn has_target(&self, fault: PlannedFault) -> bool {
+        let is_running = |node: usize| self.sim_cluster.hosts[node].running.is_some();
+        match fault {
+            PlannedFault::Kill { node, .. }
+            | PlannedFault::PowerLoss { node, .. }
+            | PlannedFault::Slow { node, .. }
+            | PlannedFault::SlowDisk { node, .. }
+            | PlannedFault::ClockSkew { node, .. }
+            | PlannedFault::StateSnapshot { node }
+            | PlannedFault::DiskFull { node, .. }
+            | PlannedFault::DiskError { node, .. }
+            | PlannedFault::SilentCorruption { node, .. }
+            | PlannedFault::BitRot { node, .. }
+            | PlannedFault::LongOutage { node, .. }
+            | PlannedFault::DiskImage { node } => is_running(node),
+            PlannedFault::RestoreDiskImage { node } => self.sim_cluster.hosts[node].image.is_some(),
+            PlannedFault::Partition { sides, .. } => {
+                !links_between(sides, self.sim_cluster.hosts.len()).is_empty()
+            }
+            PlannedFault::OneWay { from, to, .. } => from != to,
+            PlannedFault::DirectoryCutOff { random, .. } => self.link_from_directory_leader(random).is_some(),
+            PlannedFault::ClusterPowerLoss { .. }
+            | PlannedFault::DegradedNetwork { .. }
+            | PlannedFault::TransferLeadership { .. }
+            | PlannedFault::Backups { .. }
+            | PlannedFault::Membership(_) => true,
+        }
+    }
+
+    /// The way from the directory's leader to one of the others, by the nodes' ids.
+    fn link_from_directory_leader(&self, random: usize) -> Option<(u64, u64)> {
+        let running =
+            self.sim_cluster.hosts.iter().filter_map(|host| Some((host.id, host.running.as_ref()?)));
+        let is_leader =
+            |node: &Node| node.context().router.directory_group().is_some_and(|group| group.status().is_leader);
+        let (leaders, others): (Vec<_>, Vec<_>) = running.partition(|(_, (node, _))| is_leader(node));
+        let (leader, _) = leaders.first()?;
+        let (other, _) = others.get(random.checked_rem(others.len())?)?;
+        Some((*leader, *other))
+    }
+
+    fn block(&mut self, links: Vec<(u64, u64)>, duration_ms: u64) {
+        self.sim_cluster.network.block(&links);
+        self.schedule_fault_end(duration_ms, FaultEnd::Partition(links));
+    }
+
+    /// The one disk that may lie does.
+    async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: BadWrite) {
+        self.sim_cluster.hosts[node].disk_corrupted = true;
+        if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
+            disk_session.inject_bad_write(writes, mode);
+        }
+        self.trigger_snapshots(node).await;
+    }
+
+    /// The power goes, and some bits of the books rot meanwhile.
+    async fn inject_bit_rot(&mut self, node: usize, bits: u64) {
+        self.sim_cluster.hosts[node].disk_corrupted = true;
+        self.stop(node, true, Duration::from_millis(500)).await;
+        let disk = self.sim_cluster.hosts[node].disk.clone();
+        let ledger_files = files_in(&disk, "shards");
+        for _bit in 0..bits {
+            let Some((path, size)) = ledger_files.get(self.rng.index(ledger_files.len())) else { break };
+            let (offset, bit) = (self.rng.below(*size), u8::try_from(self.rng.below(8)).unwrap_or(0));
+            if disk.flip(path, offset, bit) {
+                self.trace.cover("a bit of the books rotted");
+            }
+        }
+        // Not in what was written last, which a crash may have cut short.
+        let log = files_in(&disk, "log");
+        if self.rng.chance(200_000)
+            && let Some((path, size)) = log.iter().min()
+            && disk.flip(path, self.rng.below(LOG_PREFIX_BYTES.min(*size)), 0)
+        {
+            self.trace.cover("a bit of the log rotted");
+        }
+    }
+
+    async fn transfer_leadership(&self, shard: u32, to: u64) {
+        for host in &self.sim_cluster.hosts {
+            let Some((node, _)) = &host.running else { continue };
+            let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+            let status = proposer.group().status();
+            if status.is_leader && status.voters.contains(&NodeId(to)) {
+                let result = proposer.group().transfer_leadership(NodeId(to)).await;
+                self.trace.cover(if result.is_ok() {
+                    "leadership was handed over"
+                } else {
+                    "a hand-over was refused"
+                });
+                return;
+            }
+        }
+    }
+
+    pub(super) async fn trigger_snapshots(&self, node: usize) {
+        let Some((node, _)) = &self.sim_cluster.hosts[node].running else { return };
+        for shard in 1..=self.sim_cluster.shards {
+            if let Some(proposer) = node.context().router.proposer(GroupId(shard)) {
+                let result = proposer.group().trigger_snapshot().await;
+                self.trace.cover(if result.is_ok() {
+                    "an image was asked for"
+                } else {
+                    "an image was refused"
+                });
+            }
+        }
+    }
+}
+
+/// The ways from one side to the other, both ways, by the nodes' ids.
+fn links_between(sides: u64, nodes: usize) -> Vec<(u64, u64)> {
+    let nodes = nodes as u64;
+    let links = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
+    links.filter(|(from, to)| (sides >> from ^ sides >> to) & 1 == 1)
+        .map(|(from, to)| (from + 1, to + 1))
+        .collect()
+}
+
+/// The files in a folder and below it that are not empty.
+fn files_in(disk: &dyn Disk, directory: &str) -> Vec<(PathBuf, u64)> {
+    let mut files = Vec::new();
+    let mut directories = vec![PathBuf::from(directory)];
+    while let Some(directory) = directories.pop() {
+        for name in disk.list(&directory).unwrap_or_default() {
+            let path = directory.join(name);
+            match disk.open(Path::new(&path)).and_then(|file| file.size()) {
+                Ok(size) if size > 0 => files.push((path, size)),
+                Ok(_empty) => {}
+                Err(_directory) => directories.push(path),
+            }
+        }
+    }
+    files
+}

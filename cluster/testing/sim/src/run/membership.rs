@@ -1,0 +1,236 @@
+//! The operator: who belongs to the cluster changes while everything else goes on, and goes wrong.
+//!
+//! Each change is asked of any node until it is kept; the reconciler on the directory's leader carries it out, and may
+//! be killed at any step.
+
+use super::SimRun;
+use crate::clients::SimClient;
+use crate::oracle::backups;
+use crate::plan::MembershipChange;
+use crate::sim_cluster::{SimHost, address};
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
+use fen_cluster::directory::Directory;
+use fen_cluster::gateway::Gateway;
+use fen_net::{NodeId, Release};
+use fen_store::disk::MemoryDisk;
+use std::sync::Arc;
+use std::time::Duration;
+use tonic::{Request, Status};
+
+/// A node that is silent for so long will not have what was ordered for it.
+const RETRIES_MAX: u32 = 10;
+/// A backup that takes longer is given up.
+const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What the operator asks for.
+#[derive(Clone, Debug)]
+pub(super) enum OperatorRequest {
+    Join(wire::Node),
+    Replace(wire::ReplaceNodeRequest),
+    Move(wire::MoveReplicaRequest),
+    Upgrade(wire::UpgradeRequest),
+    AddShard(wire::AddShardRequest),
+}
+
+async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Result<(), Status> {
+    match operator_request {
+        OperatorRequest::Join(node) => gateway.add_node(Request::new(node)).await,
+        OperatorRequest::Replace(request) => gateway.replace_node(Request::new(request)).await,
+        OperatorRequest::Move(request) => gateway.move_replica(Request::new(request)).await,
+        OperatorRequest::Upgrade(request) => gateway.upgrade(Request::new(request)).await,
+        OperatorRequest::AddShard(request) => gateway.add_shard(Request::new(request)).await,
+    }
+    .map(|_response| ())
+}
+
+impl SimRun {
+    /// The directory as the first node that runs has it.
+    pub(super) fn directory(&self) -> Option<Arc<Directory>> {
+        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
+        running.map(|(node, _)| node.context().router.directory())
+    }
+
+    pub(super) async fn change(&mut self, change: MembershipChange) {
+        let operator_request = match change {
+            MembershipChange::Replace { node } => self.replace(node, false).await,
+            MembershipChange::Wipe { node } => self.replace(node, true).await,
+            MembershipChange::Join => Some(OperatorRequest::Join(self.start_new_node().await)),
+            MembershipChange::Move { shard, random } => self.move_request(shard, random),
+            MembershipChange::InstallRelease { node } => {
+                self.sim_cluster.hosts[node].release = Release::NEXT;
+                let downtime = self.rng.delay(0, 1_000);
+                return self.stop(node, false, downtime).await;
+            }
+            MembershipChange::Upgrade => Some(OperatorRequest::Upgrade(wire::UpgradeRequest::default())),
+            MembershipChange::Split { random } => self.split_request(random),
+        };
+        match operator_request {
+            Some(operator_request) => self.spawn_request(operator_request),
+            None => self.trace.cover("a change of members was not possible"),
+        }
+    }
+
+    /// The operator asks for a change until it is kept.
+    pub(super) fn spawn_request(&mut self, operator_request: OperatorRequest) {
+        let number = 300 + self.clients.len() as u64;
+        let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
+        self.clients.push(tokio::spawn(async move {
+            let mut result = operator.try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone())).await;
+            // A node that is to have a part in it may be down or cut off at the moment: the operator sees to that, and asks again.
+            for _retry in 0..RETRIES_MAX {
+                if !result.as_ref().is_err_and(|reason| reason.contains("does not answer")) {
+                    break;
+                }
+                operator.context.trace.cover("a change was refused while a node was silent");
+                tokio::time::sleep(operator.rng.delay(100, 1_000)).await;
+                result = operator.try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone())).await;
+            }
+            operator.context.trace.cover(match (&operator_request, result) {
+                (OperatorRequest::Upgrade(_), Err(_rejected)) => {
+                    "an upgrade was refused while a node did not know it"
+                }
+                (_, Err(_rejected)) => "a change of members was refused",
+                (OperatorRequest::Join(_), _) => "a node joined",
+                (OperatorRequest::Replace(_), _) => "a lost node was replaced",
+                (OperatorRequest::Move(_), _) => "a replica moved",
+                (OperatorRequest::Upgrade(_), _) => "a newer release's ways came into force",
+                (OperatorRequest::AddShard(_), _) => "a shard was asked for",
+            });
+        }));
+    }
+
+    /// Backups, taken at any node; where one cannot be had, the next is tried.
+    pub(super) fn back_up(&mut self, count: u64) {
+        let number = 300 + self.clients.len() as u64;
+        let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
+        self.clients.push(tokio::spawn(async move {
+            for _backup in 0..count {
+                tokio::time::sleep(operator.rng.delay(0, 200)).await;
+                let endpoint = operator.context.random_endpoint(&mut operator.rng);
+                let Some(endpoint) = endpoint else { continue };
+                let trace = operator.context.trace.clone();
+                let result = tokio::select! {
+                    biased;
+                    () = endpoint.disk_session.ended() => Err("the node is gone".to_owned()),
+                    result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check(&endpoint, &trace)) => {
+                        result.unwrap_or_else(|_elapsed| Err("it takes too long".to_owned()))
+                    }
+                };
+                if let Err(reason) = result {
+                    trace.log(&format!("there is no backup: {reason}"));
+                }
+            }
+        }));
+    }
+
+    /// Whether the newer release's ways are in force, where there is one: by now every node has it. Of a member that is given up
+    /// nobody can say what it knows, and the old ways stay.
+    pub(super) async fn is_upgraded(&self) -> bool {
+        let Some(directory) = self.directory() else { return false };
+        let is_old = self.sim_cluster.hosts.iter().all(|host| host.release == Release::CURRENT);
+        if is_old || self.has_unreplaced_node(&directory) {
+            return true;
+        }
+        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
+        let Some((node, _)) = running else { return false };
+        send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default())).await.is_ok()
+    }
+
+    /// Whether a member will never come back, and nobody has its place yet.
+    fn has_unreplaced_node(&self, directory: &Directory) -> bool {
+        let is_lost = |host: &SimHost| host.lost.is_some() && directory.nodes.contains_key(&host.id);
+        self.sim_cluster.hosts.iter().any(is_lost)
+    }
+
+    /// A node that nobody has seen before, with an empty disk.
+    pub(super) async fn start_new_node(&mut self) -> wire::Node {
+        let index = self.sim_cluster.add_host();
+        self.client_context.add_endpoint();
+        self.start(index).await;
+        let id = self.sim_cluster.hosts[index].id;
+        let address = address(id).to_string();
+        wire::Node { id, peer_address: address.clone(), client_address: address }
+    }
+
+    /// A node is gone with its disk. Not while another one's place is still being taken: of every shard a majority
+    /// keeps its disks.
+    async fn replace(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
+        let id = self.sim_cluster.hosts[node].id;
+        let directory = self.directory()?;
+        // Its folder is written down a moment after it has joined.
+        if restarts_empty && !directory.is_identified(NodeId(id)) {
+            return None;
+        }
+        // That one is lost is planned for only once the directory has heard of it.
+        let can_replace = directory.nodes.contains_key(&id) && !self.has_unreplaced_node(&directory);
+        if !can_replace || !self.is_reconciled().await {
+            return None;
+        }
+        self.sim_cluster.stop(node, true).await;
+        self.pending_restarts.remove(&node);
+        self.update_client_endpoint(node);
+        if restarts_empty {
+            self.restart_with_empty_disk(node).await;
+        }
+        self.sim_cluster.hosts[node].lost = Some("its disk is gone".to_owned());
+        Some(OperatorRequest::Replace(wire::ReplaceNodeRequest {
+            lost: id,
+            node: Some(self.start_new_node().await),
+        }))
+    }
+
+    /// An operator who knows no better starts a node that has lost its disk once more.
+    async fn restart_with_empty_disk(&mut self, node: usize) {
+        self.sim_cluster.hosts[node].disk = MemoryDisk::new();
+        self.sim_cluster.start(node).await;
+        tokio::time::sleep(self.rng.delay(500, 3_000)).await;
+        let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
+        let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
+        if rejected.any(|(_, reason)| reason.contains("another data folder")) {
+            self.trace.cover("a node that had lost its disk was refused");
+        }
+        self.sim_cluster.stop(node, true).await;
+    }
+
+    /// Nodes that can take something in: not those that are gone, nor the one whose disk lies.
+    fn eligible_nodes(&self, directory: &Directory) -> Vec<u64> {
+        let is_eligible = |node: &u64| {
+            let host = self.sim_cluster.hosts.iter().find(|host| host.id == *node);
+            !directory.leaving.contains(node)
+                && host.is_some_and(|host| host.lost.is_none() && Some(host.id) != self.plan.corrupting_node)
+        };
+        directory.nodes.keys().copied().filter(is_eligible).collect()
+    }
+
+    /// A further shard, on three nodes that can take it in.
+    fn split_request(&mut self, random: usize) -> Option<OperatorRequest> {
+        let directory = self.directory()?;
+        let mut nodes = self.eligible_nodes(&directory);
+        let count = nodes.len();
+        nodes.rotate_left(random.checked_rem(count)?);
+        nodes.truncate(3);
+        let group = directory.next_shard();
+        Some(OperatorRequest::AddShard(wire::AddShardRequest { group, nodes, from: 0 }))
+    }
+
+    /// How many shards there are, now that nothing is planned and every node knows what the directory says.
+    pub(super) fn update_shard_count(&mut self) {
+        let Some(directory) = self.directory() else { return };
+        let highest = directory.shards.iter().map(|shard| shard.group).max().unwrap_or(0);
+        if highest > self.sim_cluster.shards {
+            self.trace.cover("a shard was born");
+            (self.sim_cluster.shards, self.sim_cluster.has_split) = (highest, true);
+        }
+    }
+
+    fn move_request(&self, shard: u32, random: usize) -> Option<OperatorRequest> {
+        let directory = self.directory()?;
+        let replicas = &directory.shards.iter().find(|entry| entry.group == shard)?.wanted;
+        let others: Vec<u64> =
+            self.eligible_nodes(&directory).into_iter().filter(|node| !replicas.contains(node)).collect();
+        let from = *replicas.get(random % replicas.len().max(1))?;
+        let to = *others.get(random % others.len().max(1))?;
+        Some(OperatorRequest::Move(wire::MoveReplicaRequest { group: shard, from, to }))
+    }
+}

@@ -1,0 +1,244 @@
+//! What must hold once the second site has taken over, and once the first one is back.
+
+use super::{NODES, FAILOVER_TIMEOUT, TwoSiteRun, copy_file, collect_files};
+use crate::clients::{POST_OR_VOID, History, status_of};
+use crate::oracle;
+use fen_api::wire::cluster_server::Cluster;
+use fen_api::wire::ledger_server::Ledger;
+use fen_api::{records, wire};
+use fen_book::{CreateTransferStatus, TransferId};
+use fen_raft::GroupId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::PoisonError;
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::Request;
+
+/// What customers know of a payment. They send some again, alone or in a chain that fails.
+#[derive(Clone, Copy, Default)]
+struct SentPayment {
+    /// When they heard first that it is made.
+    acked_ms: Option<u64>,
+    /// When they heard first that it is refused.
+    rejected_ms: Option<u64>,
+    /// Whether it was sent without an answer.
+    is_unacknowledged: bool,
+    /// Whether it ends a reservation.
+    resolves_pending: bool,
+}
+
+impl SentPayment {
+    fn all(history: &History) -> BTreeMap<TransferId, Self> {
+        let mut payments: BTreeMap<TransferId, Self> = BTreeMap::new();
+        for order in &history.transfers {
+            let sent = payments.entry(order.transfer.id).or_default();
+            sent.resolves_pending |= order.transfer.flags.intersects(POST_OR_VOID);
+            let Some((at, result)) = order.response else {
+                sent.is_unacknowledged = true;
+                continue;
+            };
+            let is_created = match status_of(result) {
+                Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => true,
+                // A chain that an earlier attempt posted says so at one member, and leaves the others aside.
+                Some(CreateTransferStatus::LinkedEventFailed) => {
+                    let chain = &history.transfers[order.chain.clone()];
+                    let mut statuses = chain.iter().filter_map(|event| status_of(event.response?.1));
+                    statuses.any(|status| status == CreateTransferStatus::Exists)
+                }
+                _ => false,
+            };
+            let first_result_ms = if is_created { &mut sent.acked_ms } else { &mut sent.rejected_ms };
+            *first_result_ms = Some(first_result_ms.map_or(at, |before| before.min(at)));
+        }
+        payments
+    }
+}
+
+impl TwoSiteRun {
+    /// Nothing is on its way between the second site's shards any more, and all members have applied the same.
+    async fn is_quiescent(&self) -> bool {
+        let mut applied: BTreeMap<u32, u64> = BTreeMap::new();
+        for host in &self.sites[1].hosts {
+            let Some((node, _)) = &host.running else { continue };
+            for group in node.context().status().groups {
+                let expected = *applied.entry(group.group).or_insert(group.last_index);
+                if group.applied_index != expected || group.last_index != expected {
+                    return false;
+                }
+            }
+            for shard in 1..=self.sites[1].shards {
+                let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+                let in_flight = proposer.group().read_local(|machine| machine.books().cross_shard_transfers().len()).await;
+                if !in_flight.is_ok_and(|in_flight| in_flight == 0) {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+
+    /// Payments that were answered and are not there; none of them may be one that was promised, and no refused one is there.
+    async fn missing_payments(&mut self) -> Result<BTreeSet<TransferId>, String> {
+        let payments: Vec<(TransferId, SentPayment)> = {
+            let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+            SentPayment::all(&history).into_iter().collect()
+        };
+        let mut missing_payments = BTreeSet::new();
+        for chunk in payments.chunks(200) {
+            let found = self.look_up(chunk.iter().map(|(id, _)| *id)).await?;
+            for ((id, sent), found) in chunk.iter().zip(found) {
+                let number = id.get();
+                match (sent.acked_ms, found.transfer.is_some()) {
+                    (Some(acked_ms), false) if acked_ms <= self.recovery_point_ms => {
+                        return Err(format!(
+                            "transfer {number} was answered at {acked_ms} ms and is lost, though promised until {}",
+                            self.recovery_point_ms
+                        ));
+                    }
+                    (Some(_), false) if !sent.resolves_pending => {
+                        missing_payments.insert(*id);
+                    }
+                    // What was under way when the site was lost is decided anew: its refusal may be lost, too.
+                    (None, true)
+                        if !sent.is_unacknowledged && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
+                    {
+                        return Err(format!(
+                            "transfer {number} was refused at {:?} ms and is there",
+                            sent.rejected_ms
+                        ));
+                    }
+                    (Some(_) | None, _) => {}
+                }
+            }
+        }
+        Ok(missing_payments)
+    }
+
+    async fn look_up(
+        &mut self,
+        ids: impl Iterator<Item = TransferId>,
+    ) -> Result<Vec<wire::FoundTransfer>, String> {
+        let request =
+            wire::Ids { ids: ids.map(|id| records::halves(id.get()).unwrap_or_default()).collect() };
+        let started = Instant::now();
+        while started.elapsed() < FAILOVER_TIMEOUT {
+            if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)
+                && let Ok(found) =
+                    Ledger::lookup_transfers(&endpoint.gateway, Request::new(request.clone())).await
+            {
+                return Ok(found.into_inner().found);
+            }
+            self.supervise().await;
+        }
+        Err("nobody looks transfers up".to_owned())
+    }
+
+    /// The books of the second site are right, and no payment is half there.
+    pub(super) async fn check_second_site(&mut self) -> Result<BTreeSet<TransferId>, String> {
+        let started = Instant::now();
+        while !self.is_quiescent().await {
+            if started.elapsed() > FAILOVER_TIMEOUT {
+                return Err("payments stay on their way between shards".to_owned());
+            }
+            self.supervise().await;
+        }
+        oracle::check_clearing(&self.sites[1]).await;
+        let verified = loop {
+            if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)
+                && let Ok(verified) = endpoint.gateway.verify(Request::new(wire::VerifyRequest {})).await
+            {
+                break verified.into_inner();
+            }
+            self.supervise().await;
+        };
+        let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
+        let unresponsive_errors: Vec<String> = lost.map(|host| format!("node {} does not answer", host.id)).collect();
+        let is_expected = |fault: &str| unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors));
+        if let Some(fault) = oracle::verify_errors(&verified).into_iter().find(|fault| !is_expected(fault)) {
+            return Err(format!("the second site's books: {fault}"));
+        }
+        self.missing_payments().await
+    }
+
+    /// Every machine of the first site of which there is an image. Where most are, no living peer may know what their logs held since: the one
+    /// case in which entries can be lost. What members apply from then on is still held against each other.
+    fn restore_first_from_images(&mut self) {
+        let mut restored = 0;
+        for host in &mut self.sites[0].hosts {
+            if let Some((image, _)) = host.image.take() {
+                self.trace.fault("OldDisk", &format!("the first site's node {}", host.id));
+                host.disk = image;
+                restored += 1;
+            }
+        }
+        if restored > NODES / 2 {
+            self.sites[0].log_record.clear();
+        }
+    }
+
+    /// The first site's machines start again, some of them from older images, and find the fence.
+    pub(super) async fn restart_first_site(
+        &mut self,
+        feed: &str,
+        missing_payments: &BTreeSet<TransferId>,
+    ) -> Result<(), String> {
+        let mut found = Vec::new();
+        collect_files(&self.copy, Path::new(""), &mut found);
+        if found.is_empty() {
+            // Nothing ever came of its archive, so it has to be shut out by hand (`fen cluster fence`).
+            self.trace.cover("a site was not shut out by its archive");
+            return Ok(());
+        }
+        let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("there is no fence")?;
+        copy_file(&self.copy, fence, &self.archive);
+        let has_stale_disks = self.rng.chance(300_000);
+        if has_stale_disks {
+            self.restore_first_from_images();
+        }
+        for index in 0..NODES {
+            self.sites[0].start(index).await;
+        }
+        let first_payment = {
+            let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+            history.transfers.first().map(|order| order.transfer)
+        };
+        let started = Instant::now();
+        let mut listed = BTreeSet::new();
+        let mut from = feed.to_owned();
+        while started.elapsed() < FAILOVER_TIMEOUT {
+            for index in 0..NODES {
+                let Some(endpoint) = self.sites[0].endpoint(index) else { continue };
+                let packed = records::pack_transfers(first_payment.as_slice());
+                let pay = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records: packed };
+                if Ledger::submit(&endpoint.gateway, Request::new(pay)).await.is_ok() {
+                    return Err(format!("node {} of the first site serves customers", index + 1));
+                }
+                let page = Cluster::list_lost(
+                    &endpoint.gateway,
+                    Request::new(wire::LostRequest { from: from.clone() }),
+                );
+                let Ok(Ok(page)) = tokio::time::timeout(Duration::from_secs(5), page).await else { continue };
+                let page = page.into_inner();
+                let ids = page.transfers.iter().filter_map(|transfer| records::transfer(transfer).ok());
+                listed.extend(ids.map(|transfer| transfer.id));
+                from = page.position;
+                if page.is_end {
+                    self.trace.log(&format!(
+                        "{} payments are missing, {} listed",
+                        missing_payments.len(),
+                        listed.len()
+                    ));
+                    let unlisted = missing_payments.difference(&listed).next().filter(|_| !has_stale_disks);
+                    return match unlisted {
+                        Some(id) => Err(format!("transfer {} is lost, and on no list", id.get())),
+                        None => Ok(()),
+                    };
+                }
+            }
+            self.supervise().await;
+        }
+        // On older copies of most disks nobody may be there to tell.
+        if has_stale_disks { Ok(()) } else { Err("the first site does not say what was lost".to_owned()) }
+    }
+}

@@ -1,0 +1,509 @@
+//! Transfers between shards, over three whole nodes, while the nodes that lead go away in mid-step.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use crate::test_cluster;
+
+use fen_api::wire::FeedRequest;
+use fen_api::{Client, ClientError, Feed};
+use fen_book::clearing::{Step, clearing_account, step_id};
+use fen_book::home::{Home, SLOTS, home};
+use fen_book::reversal::reversal_id;
+use fen_book::{
+    Account, AccountFilter, AccountId, Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer,
+    TransferFlags, TransferId,
+};
+use fen_cluster::Limits;
+use fen_ledger::export::ExportRequest;
+use fen_ledger::search::Bounds;
+use fen_ledger::{
+    AccountSearch, Change, Direction, Period, Split, StatementQuery, TransferSearch, TurnoverQuery,
+};
+use fen_proof::TreeHash;
+use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use test_cluster::{BANK, CNY, TestCluster, customer, pay_until_stopped, pay, post};
+
+const SHARDS: u32 = 3;
+const CUSTOMERS: u64 = 24;
+
+/// Everybody has a thousand.
+async fn funded_cluster() -> TestCluster {
+    let limits = Limits { replay_mb: 1, ..Limits::default() };
+    let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits).await;
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000);
+    let funds: Vec<Transfer> = (1..=CUSTOMERS).map(fund).collect();
+    for outcome in test_cluster.client.create_transfers(&funds).await.unwrap() {
+        assert!(matches!(outcome.status, Status::Created | Status::Exists));
+    }
+    test_cluster
+}
+
+/// Waits until nothing is in flight, then adds up every clearing account over all shards.
+async fn wait_for_clearing(client: &Client) {
+    let pairs =
+        (1..=SHARDS).flat_map(|one| (1..=SHARDS).filter_map(move |other| clearing_account(one, other, CNY)));
+    let pairs: Vec<_> = pairs.collect();
+    let settled = async {
+        loop {
+            let accounts = client.lookup_accounts(&pairs).await.unwrap();
+            let is_balanced = |account: &Account| {
+                account.debits_posted == account.credits_posted
+                    && (account.debits_pending, account.credits_pending) == (Amount::ZERO, Amount::ZERO)
+            };
+            if accounts.iter().flatten().all(is_balanced) {
+                return;
+            }
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(20), settled).await.expect("clearing comes to nothing");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cross_shard_transfer_behaves_like_a_local_one() {
+    let test_cluster = funded_cluster().await;
+    let client = &test_cluster.client;
+    let batch: Vec<Transfer> = (0..200_u64)
+        .map(|event| {
+            let (debit, credit) = (event % CUSTOMERS, (event * 7 + 1 + event % CUSTOMERS) % CUSTOMERS);
+            let credit = if credit == debit { (credit + 1) % CUSTOMERS } else { credit };
+            pay(1_000 + u128::from(event), customer(debit + 1), customer(credit + 1), 3)
+        })
+        .collect();
+    let first = client.create_transfers(&batch).await.unwrap();
+    assert!(first.iter().all(|outcome| outcome.status == Status::Created), "{first:?}");
+    let retried = client.create_transfers(&batch).await.unwrap();
+    assert!(
+        retried
+            .iter()
+            .zip(&first)
+            .all(|(retried, first)| { (retried.status, retried.timestamp) == (Status::Exists, first.timestamp) })
+    );
+    let ids: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();
+    for ((found, request), outcome) in
+        client.lookup_transfers(&ids).await.unwrap().into_iter().zip(&batch).zip(&first)
+    {
+        assert_eq!(
+            found,
+            Some(Transfer { timestamp: outcome.timestamp, ..*request }),
+            "shown as it was asked for"
+        );
+    }
+    let other = Transfer { amount: Amount::new(4), ..batch[0] };
+    assert_eq!(post(client, other).await, Status::ExistsWithDifferentAmount);
+    let unused_customer = (1..=CUSTOMERS).map(customer).find(|id| {
+        !batch.iter().any(|transfer| [transfer.debit_account_id, transfer.credit_account_id].contains(id))
+    });
+    assert_eq!(unused_customer, None, "everybody takes part");
+    wait_for_clearing(client).await;
+    assert_history_has_no_duplicates(client, &batch).await;
+
+    // The payee sees who has paid him, under the id that the payer knows.
+    let (anna, bea) = cross_shard_pair();
+    let paid = Transfer { user_data_64: 9, ..pay(5_000, anna, bea, 1) };
+    assert_eq!(post(client, paid).await, Status::Created);
+    for account_id in [anna, bea] {
+        let newest = StatementQuery {
+            account_id,
+            period: Period::All,
+            direction: Direction::NewestFirst,
+            after: None,
+            limit: 1,
+        };
+        let (statement, _) = client.statement(&newest, "").await.unwrap().unwrap();
+        let line = statement.lines[0].transfer;
+        assert_eq!(Transfer { timestamp: paid.timestamp, ..line }, paid);
+        let filter = AccountFilter { reversed: true, limit: 1, ..AccountFilter::of(account_id) };
+        assert_eq!(client.account_transfers(&filter).await.unwrap(), [line]);
+    }
+
+    // What crosses is refused as it would be at home, and stays refused.
+    assert_eq!(post(client, pay(6_000, anna, bea, 100_000)).await, Status::ExceedsCredits);
+    assert_eq!(post(client, pay(6_000, anna, bea, 100_000)).await, Status::IdAlreadyFailed);
+    let missing_account = fen_book::AccountId::new(bea.get() + 1);
+    assert_eq!(post(client, pay(6_001, anna, missing_account, 1)).await, Status::CreditAccountNotFound);
+    assert_eq!(post(client, pay(6_001, anna, missing_account, 1)).await, Status::IdAlreadyFailed);
+    assert_eq!(client.lookup_transfers(&[TransferId::new(6_001)]).await.unwrap(), [None]);
+    let linked = Transfer { flags: TransferFlags::LINKED, ..pay(6_002, anna, bea, 1) };
+    let chain = client.create_transfers(&[linked, pay(6_003, anna, BANK, 1)]).await.unwrap();
+    assert!(chain.iter().all(|outcome| outcome.status == Status::LinkedEventsCrossShards));
+    let clearing = clearing_account(1, 2, CNY).unwrap();
+    let to_clearing = client.create_transfers(&[pay(6_004, anna, clearing, 1)]).await;
+    assert!(matches!(to_clearing, Err(ClientError::Refused(reason)) if reason.contains("event 0")));
+    wait_for_clearing(client).await;
+    let sums = client.turnover(&TurnoverQuery::default()).await.unwrap();
+    assert_eq!(
+        sums.lines.iter().map(|line| line.reserved_count).sum::<u64>(),
+        0,
+        "refused, so never reserved"
+    );
+    let held = Transfer { flags: TransferFlags::PENDING, ..pay(6_005, anna, bea, 2) };
+    assert_eq!(post(client, held).await, Status::Created);
+    let sums = client.turnover(&TurnoverQuery::default()).await.unwrap();
+    assert_eq!(
+        (sums.lines[0].reserved_count, sums.lines[0].reserved.get()),
+        (1, Some(2)),
+        "a customer's own"
+    );
+    let void =
+        Transfer { pending_id: held.id, flags: TransferFlags::VOID_PENDING_TRANSFER, ..Transfer::default() };
+    assert_eq!(post(client, Transfer { id: TransferId::new(6_006), ..void }).await, Status::Created);
+    wait_for_clearing(client).await;
+    let found = client.verify(&|_loans| ()).await.unwrap();
+    assert!(found.faults.is_empty(), "{:?}", found.faults);
+    assert!(found.crossed > 50, "{} of 200 have crossed", found.crossed);
+}
+
+/// Sums count a transfer between shards once; searches and exports tell every record of every shard once; and each
+/// record is proved against its shard's head.
+async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
+    let paid = CUSTOMERS + u64::try_from(batch.len()).unwrap();
+    let moved = u128::from(CUSTOMERS) * 1_000 + 3 * u128::try_from(batch.len()).unwrap();
+    for split in [Split::Whole, Split::Days] {
+        let sums = client.turnover(&TurnoverQuery { split, ..TurnoverQuery::default() }).await.unwrap();
+        let [line] = &sums.lines[..] else { panic!("one code, one day: {sums:?}") };
+        assert_eq!((line.posted_count, line.posted.get()), (paid, Some(moved)));
+        assert_eq!((line.reserved_count, line.reserved.get()), (0, Some(0)));
+    }
+    let account_id = customer(1);
+    let involves_account =
+        |transfer: &&Transfer| [transfer.debit_account_id, transfer.credit_account_id].contains(&account_id);
+    let entries = 1 + u64::try_from(batch.iter().filter(involves_account).count()).unwrap();
+    let request = TurnoverQuery { account_id: Some(account_id), ..TurnoverQuery::default() };
+    let sums = client.turnover(&request).await.unwrap();
+    assert_eq!((sums.lines[0].posted_count, sums.lines[0].reserved_count), (entries, 0));
+
+    for direction in [Direction::OldestFirst, Direction::NewestFirst] {
+        let search = TransferSearch { direction, limit: 7, ..TransferSearch::default() };
+        let (mut seen, mut timestamps, mut after) = (BTreeSet::new(), Vec::new(), Some(String::new()));
+        while let Some(from) = after {
+            let (page, next) = client.search_transfers(&search, &Period::All, &from).await.unwrap();
+            for transfer in page.transfers {
+                assert!(seen.insert(transfer.id.get()), "{transfer:?} is told twice");
+                timestamps.push(transfer.timestamp);
+            }
+            after = next;
+        }
+        assert!(batch.iter().all(|transfer| seen.contains(&transfer.id.get())));
+        if direction == Direction::NewestFirst {
+            timestamps.reverse();
+        }
+        assert!(timestamps.is_sorted());
+    }
+    let bank_search = AccountSearch { debits_posted: Bounds::only(Amount::new(24_000)), ..AccountSearch::default() };
+    let bank_search = AccountSearch { limit: 10, ..bank_search };
+    let (found, _) = client.search_accounts(&bank_search, &Period::All, "").await.unwrap();
+    assert_eq!(found.iter().map(|account| account.id).collect::<Vec<_>>(), [BANK], "the sum of its parts");
+
+    let (mut rows, mut after) = (BTreeMap::new(), String::new());
+    loop {
+        let page = client.export(&ExportRequest::default(), &after).await.unwrap();
+        for message in &page.lines {
+            let (shard, line) = fen_api::export::export_line(message).unwrap();
+            assert!(rows.insert((shard, line.number.get()), line.record).is_none(), "told twice");
+        }
+        if page.next.is_empty() {
+            break;
+        }
+        after = page.next;
+    }
+    let heads = client.heads(0, true).await.unwrap();
+    assert_eq!(heads.iter().map(|(_, head)| head.head.size).sum::<u64>(), u64::try_from(rows.len()).unwrap());
+    let id = batch[0].id;
+    for (shard, head) in &heads {
+        let proof = client.inclusion(*shard, id, head.head.size).await.unwrap();
+        let is_on_shard = rows.iter().any(|((record_shard, _), record)| record_shard == shard && record.id == id);
+        assert_eq!(is_on_shard, proof.is_covered);
+        if is_on_shard {
+            let path = fen_api::proofs::path(&proof.path).unwrap();
+            let leaf = TreeHash::leaf(&proof.record);
+            check_inclusion(&leaf, proof.index, head.head.size, &path, &head.head.root).unwrap();
+        }
+        let older = head.head.size / 2;
+        let proof = client.consistency(*shard, older, head.head.size).await.unwrap();
+        let path = fen_api::proofs::path(&proof.path).unwrap();
+        let older = TreeHead { size: older, root: fen_api::proofs::hash(&proof.older_root).unwrap() };
+        check_consistency(&older, &head.head, &path).unwrap();
+    }
+}
+
+/// Where a customer is. As a cluster is founded, the k-th shard begins at slot 4,096 k / shards.
+fn shard_of(account: AccountId) -> u32 {
+    match home(account) {
+        Home::Slot(slot) => ((u32::from(slot.number()) + 1) * SHARDS - 1) / u32::from(SLOTS),
+        Home::Everywhere | Home::Inherited => panic!("a customer has a slot"),
+    }
+}
+
+/// Two customers on different shards.
+fn cross_shard_pair() -> (AccountId, AccountId) {
+    let anna = customer(1);
+    let bea = (2..=CUSTOMERS).map(customer).find(|other| shard_of(*other) != shard_of(anna));
+    (anna, bea.expect("24 customers are on more than one shard"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cross_shard_receivable_parts_follow_single_shard_rules() {
+    let test_cluster = funded_cluster().await;
+    let client = &test_cluster.client;
+    let customer_on = |shard: u32| (1..=CUSTOMERS).map(customer).find(|one| shard_of(*one) == shard).unwrap();
+    let [debtor, holder, buyer] = [0, 1, 2].map(customer_on);
+    let execute = |line: String| async move { client.execute(&line).await.unwrap() };
+    let state = |account: AccountId, state: &str| {
+        execute(format!(r#"{{"op":"set_customer","account_id":"{account}","state":"{state}"}}"#))
+    };
+    let part = |op: &str, id: u128, [from, to]: [AccountId; 2], rest: &str| {
+        execute(format!(
+            r#"{{"op":"{op}_receivable","id":"{id}","receivable_id":1,"from_account_id":"{from}","to_account_id":"{to}","amount":10{rest}}}"#
+        ))
+    };
+    let assert_status = |reply: String, status: &str| {
+        assert!(reply.contains(&format!("\"status\":\"{status}\"")), "{status}: {reply}");
+    };
+    let price = r#","price":9"#;
+    let claim = format!(
+        r#"{{"op":"confirm_receivable","id":1,"debtor_account_id":"{debtor}","supplier_account_id":"{holder}","amount":100,"due_on":"2090-01-01"}}"#
+    );
+    assert_status(state(holder, "closed").await, "customer_has_a_balance");
+    assert_status(execute(claim.clone()).await, "created");
+    assert_status(part("sell", 500, [holder, buyer], price).await, "created");
+
+    // Who is blocked pays with nothing; what was done before is answered as it was.
+    assert_status(state(holder, "blocked").await, "created");
+    assert_status(part("pass", 501, [holder, buyer], "").await, "customer_may_not_pay");
+    assert_status(part("sell", 502, [holder, buyer], price).await, "customer_may_not_pay");
+    assert_status(part("sell", 500, [holder, buyer], price).await, "exists");
+    assert_status(execute(claim).await, "exists");
+    assert_status(state(holder, "active").await, "created");
+    assert_status(part("pass", 501, [holder, buyer], "").await, "created");
+    let closed_customer = customer(CUSTOMERS + 1);
+    test_cluster.open(&[closed_customer]).await;
+    assert_status(state(closed_customer, "closed").await, "created");
+    assert_status(part("pass", 503, [holder, closed_customer], "").await, "customer_is_closed");
+
+    // A sale goes back whole, or not at all.
+    let reversal = reversal_id(TransferId::new(500));
+    let partial_reversal = Transfer { id: reversal, user_data_128: 500, ..pay(0, holder, buyer, 9) };
+    assert_eq!(post(client, partial_reversal).await, Status::TakesBackAPart);
+    let before = Transfer { flags: TransferFlags::LINKED, ..pay(504, holder, buyer, 1) };
+    let chain = client.create_transfers(&[before, partial_reversal]).await.unwrap();
+    assert_eq!(chain[0].status, Status::LinkedEventFailed);
+    assert_eq!(chain[1].status, Status::TakesBackAPart);
+    let receipts = client.create_transfers_with_balances(&[partial_reversal]).await.unwrap();
+    assert_eq!(receipts[0].outcome.status, Status::TakesBackAPart);
+    // The bank does that, whatever the buyer may.
+    assert_status(state(buyer, "blocked").await, "created");
+    assert_status(part("sell", reversal.get(), [buyer, holder], price).await, "created");
+    assert_eq!([test_cluster.balance(holder).await, test_cluster.balance(buyer).await], [1_000, 1_000]);
+    wait_for_clearing(client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
+    let test_cluster = funded_cluster().await;
+    let client = &test_cluster.client;
+    let (anna, bea) = cross_shard_pair();
+    let pending = |id| Transfer { flags: TransferFlags::PENDING, ..pay(id, anna, bea, 40) };
+    let resolve = |id, pending_id: u128, flags, amount| Transfer {
+        pending_id: TransferId::new(pending_id),
+        amount: Amount::new(amount),
+        flags,
+        ..Transfer { id: TransferId::new(id), ..Transfer::default() }
+    };
+    let (post_flag, void) = (TransferFlags::POST_PENDING_TRANSFER, TransferFlags::VOID_PENDING_TRANSFER);
+    let before = (test_cluster.balance(anna).await, test_cluster.balance(bea).await);
+    assert_eq!(post(client, pending(100)).await, Status::Created);
+    let (account, pendings) = client.position(bea).await.unwrap().unwrap();
+    assert_eq!((account.credits_pending.get(), pendings.len()), (40, 1));
+    // The payee's shard has a half of its own, which nobody ends there: money would be there for one side alone.
+    assert_eq!(pendings[0].id, TransferId::new(100), "as the payer knows it");
+    let leg_id = step_id(TransferId::new(100), Step::Leg).get();
+    for (id, action) in [(110, post_flag), (111, void)] {
+        assert_eq!(post(client, resolve(id, leg_id, action, 0)).await, Status::PendingTransferNotFound);
+    }
+    let receipts = client.create_transfers_with_balances(&[resolve(112, leg_id, post_flag, 40)]).await.unwrap();
+    assert_eq!(receipts[0].outcome.status, Status::PendingTransferNotFound);
+    let chain = format!(r#"{{"op":"post_pending_chains","events":[{{"id":"113","pending_id":"{leg_id}"}}]}}"#);
+    assert!(client.execute(&chain).await.unwrap().contains("not_found"));
+    assert_eq!(post(client, resolve(101, 100, post_flag, 25)).await, Status::Created);
+    assert_eq!(post(client, resolve(101, 100, post_flag, 25)).await, Status::Exists);
+    assert_eq!(
+        (test_cluster.balance(anna).await, test_cluster.balance(bea).await),
+        (before.0 - 25, before.1 + 25)
+    );
+    assert_eq!(post(client, resolve(102, 100, void, 0)).await, Status::PendingTransferAlreadyPosted);
+    // Named in full, reserved and voided in one batch.
+    let explicit_void = Transfer { pending_id: TransferId::new(200), flags: void, ..pay(201, anna, bea, 0) };
+    let both = client.create_transfers(&[pending(200), explicit_void]).await.unwrap();
+    assert!(both.iter().all(|outcome| outcome.status == Status::Created), "{both:?}");
+    let found = client.lookup_transfers(&[TransferId::new(200), TransferId::new(201)]).await.unwrap();
+    assert!(
+        found.iter().flatten().all(|transfer| (transfer.debit_account_id, transfer.credit_account_id) == (anna, bea))
+    );
+    assert_eq!(found.iter().flatten().count(), 2);
+    let short = Transfer { timeout: TimeoutSeconds::new(1), ..pending(300) };
+    assert_eq!(post(client, short).await, Status::Created);
+    wait_for_clearing(client).await;
+    assert_eq!(post(client, resolve(301, 300, post_flag, 1)).await, Status::PendingTransferExpired);
+    assert_eq!(
+        (test_cluster.balance(anna).await, test_cluster.balance(bea).await),
+        (before.0 - 25, before.1 + 25)
+    );
+    assert_agreements_apply_across_shards(&test_cluster, anna, bea).await;
+}
+
+/// A rule knows payees on other shards by their codes, and holders of a receivable are paid there.
+async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna: AccountId, bea: AccountId) {
+    let client = &test_cluster.client;
+    let execute_ok = |line: String| async move {
+        let reply = client.execute(&line).await.unwrap();
+        assert!(reply.contains("\"status\":\"created\""), "{line}: {reply}");
+    };
+    let codes = client.lookup_accounts(&[bea]).await.unwrap();
+    let code = codes[0].unwrap().code.get();
+    execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payee_codes":[{}]}}"#, code + 1)).await;
+    assert_eq!(post(client, pay(400, anna, bea, 1)).await, Status::PayeeNotAllowed);
+    execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payee_codes":[{code}]}}"#)).await;
+    assert_eq!(post(client, pay(401, anna, bea, 1)).await, Status::Created);
+    assert_eq!(post(client, pay(401, anna, bea, 1)).await, Status::Exists);
+    execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payees":["{bea}"]}}"#)).await;
+    assert_eq!(post(client, pay(402, anna, bea, 1)).await, Status::Created);
+    execute_ok(format!(r#"{{"op":"end_rule","account_id":"{anna}"}}"#)).await;
+
+    let others = (2..=CUSTOMERS).map(customer).filter(|other| *other != bea).take(4);
+    let participants: Vec<AccountId> = [anna, bea].into_iter().chain(others).collect();
+    let mut before = Vec::new();
+    for account in &participants {
+        before.push(test_cluster.balance(*account).await);
+    }
+    execute_ok(format!(
+        r#"{{"op":"confirm_receivable","id":1,"debtor_account_id":"{anna}","supplier_account_id":"{bea}","amount":100,"due_on":"2090-01-01"}}"#
+    ))
+    .await;
+    let part = |op: &str, id: u64, to: AccountId, rest: &str| {
+        format!(
+            r#"{{"op":"{op}","id":{id},"receivable_id":1,"from_account_id":"{bea}","to_account_id":"{to}","amount":10{rest}}}"#
+        )
+    };
+    execute_ok(part("pass_receivable", 500, participants[2], "")).await;
+    // Who holds a part is not closed, on whichever shard the claim is.
+    let holders = [CUSTOMERS + 1, CUSTOMERS + 2, CUSTOMERS + 3].map(customer);
+    test_cluster.open(&holders).await;
+    for (id, holder) in (510..).zip(holders) {
+        execute_ok(part("pass_receivable", id, holder, "").replace(r#""amount":10"#, r#""amount":1"#)).await;
+        let close = format!(r#"{{"op":"set_customer","account_id":"{holder}","state":"closed"}}"#);
+        assert!(client.execute(&close).await.unwrap().contains("customer_has_a_receivable"));
+    }
+    for (id, buyer) in (501..).zip(&participants[3..]) {
+        execute_ok(part("sell_receivable", id, *buyer, r#","price":9"#)).await;
+    }
+    // What is due is owed, wherever the holder is: neither a rule nor a day's limit keeps it back.
+    execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payees":["{BANK}"],"day_max":1}}"#)).await;
+    execute_ok(format!(r#"{{"op":"set_customer","account_id":"{anna}","ledger":{},"day_max":1}}"#, CNY.get()))
+        .await;
+    assert_eq!(post(client, pay(403, anna, bea, 2)).await, Status::ExceedsCustomerDayMax);
+    execute_ok(r#"{"op":"day_end","through":"2090-01-01"}"#.to_owned()).await;
+    let response = client.execute(r#"{"op":"lookup_receivables","ids":[1]}"#).await.unwrap();
+    assert!(response.contains(r#""outstanding":"0""#) && response.contains(r#""holdings":[]"#), "{response}");
+    let mut after = Vec::new();
+    for account in &participants {
+        after.push(test_cluster.balance(*account).await);
+    }
+    let gains = [57 + 27, 10, 1, 1, 1];
+    assert_eq!(after[0], before[0] - 100);
+    for ((after, before), gain) in after[1..].iter().zip(&before[1..]).zip(gains) {
+        assert_eq!(*after, before + gain);
+    }
+    wait_for_clearing(client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transfers_settle_exactly_once_despite_node_crashes() {
+    let mut test_cluster = funded_cluster().await;
+    let (stop, stopped) = tokio::sync::watch::channel(false);
+    let clients: Vec<_> = (1..=3)
+        .map(|number| {
+            tokio::spawn(pay_until_stopped(test_cluster.client.clone(), (number, CUSTOMERS), stopped.clone()))
+        })
+        .collect();
+    for round in 0..6_u32 {
+        let leader = loop {
+            if let Some(leader) = test_cluster
+                .leader_of(round % SHARDS + 1)
+                .filter(|index| test_cluster.nodes[*index].is_some())
+            {
+                break leader;
+            }
+            tokio::task::yield_now().await;
+        };
+        test_cluster.kill(leader);
+        test_cluster.start(leader).await;
+    }
+    stop.send(true).unwrap();
+    let mut acknowledged = Vec::new();
+    for client in clients {
+        acknowledged.extend(client.await.unwrap());
+    }
+    wait_for_clearing(&test_cluster.client).await;
+    test_cluster.check_payments(CUSTOMERS, &acknowledged).await;
+    println!("{} transfers, each settled once", acknowledged.len());
+}
+
+/// What a feed tells of transfers from a position on, as often as it is told, until all is told or `wanted` are; and the
+/// position of the last page.
+async fn read_feed(mut feed: Feed, expected_count: usize) -> (BTreeMap<u128, u32>, String) {
+    let (mut seen, mut position) = (BTreeMap::new(), String::new());
+    while seen.len() < expected_count {
+        let Some(page) = feed.page().await.unwrap() else { break };
+        for change in &page.changes {
+            if let Some(Change::Transfer(transfer)) = fen_api::feed::change(change).unwrap() {
+                *seen.entry(transfer.id.get()).or_default() += 1;
+            }
+        }
+        position = page.position;
+    }
+    (seen, position)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn feed_delivers_each_change_once_and_follows_new_ones() {
+    let mut test_cluster = funded_cluster().await;
+    let client = test_cluster.client.clone();
+    let feed_request = |from: &str, follow| FeedRequest { from: from.to_owned(), follow, ..FeedRequest::default() };
+    let (all, position) = read_feed(client.feed(feed_request("", false)), usize::MAX).await;
+    assert_eq!(all, (1..=CUSTOMERS).map(|id| (u128::from(id), 1)).collect());
+    let (none, same) = read_feed(client.feed(feed_request(&position, false)), usize::MAX).await;
+    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "nothing happened since");
+    let filtered = FeedRequest { code: Some(99), ..feed_request("", false) };
+    let (none, same) = read_feed(client.feed(filtered), usize::MAX).await;
+    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "what is left out moves it on too");
+    for position in ["9:0.0.0", "1:9999.0.7", "what"] {
+        let mut feed = client.feed(feed_request(position, false));
+        // Other shards may have told theirs before one refuses its mark.
+        let rejected = loop {
+            match feed.page().await {
+                Ok(Some(_others)) => {}
+                result => break result,
+            }
+        };
+        assert!(matches!(&rejected, Err(ClientError::Refused(_))), "{position}: {rejected:?}");
+    }
+
+    let reader = tokio::spawn(read_feed(client.feed(feed_request(&position, true)), 60));
+    for id in 0..60_u64 {
+        if id == 30 {
+            let leader = test_cluster.leader_of(1).unwrap();
+            test_cluster.kill(leader);
+            test_cluster.start(leader).await;
+        }
+        let transfer = pay(u128::from(2_000 + id), BANK, customer(1 + id % CUSTOMERS), 1);
+        assert!(matches!(post(&client, transfer).await, Status::Created | Status::Exists));
+    }
+    let reader = tokio::time::timeout(Duration::from_secs(30), reader);
+    let (followed, _) = reader.await.expect("what happens is told").unwrap();
+    assert_eq!(followed, (2_000..2_060).map(|id| (id, 1)).collect());
+}

@@ -1,0 +1,47 @@
+//! Nodes that come back on an older copy of their own disk, such as an image of their machine.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use crate::test_cluster::{BANK, TestCluster, customer, pay, post};
+use fen_book::CreateTransferStatus;
+use fen_cluster::Limits;
+use fen_store::disk::MemoryDisk;
+use std::sync::Arc;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The image lacks a payment that its node has acknowledged. One peer that knows is enough, the other one is down.
+#[tokio::test(flavor = "multi_thread")]
+async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
+    let disks = (0..3).map(|_| Arc::new(MemoryDisk::new())).collect();
+    let mut cluster = TestCluster::bootstrap_on(disks, 1, None, &Limits::default()).await;
+    let anna = customer(1);
+    cluster.open(&[BANK, anna]).await;
+    let leader = cluster.leader_of(1).unwrap();
+    let (stale, offline) = ((leader + 1) % 3, (leader + 2) % 3);
+    // While it runs, as snapshots of virtual machines are made.
+    let image = Arc::new(cluster.disks[stale].image());
+    cluster.stop(offline).await;
+    assert_eq!(post(&cluster.client, pay(1, BANK, anna, 100)).await, CreateTransferStatus::Created);
+    let newest = cluster.disks[stale].clone();
+    cluster.stop(stale).await;
+    cluster.disks[stale] = image;
+    let (message, node) = (cluster.startup_error(stale).await, cluster.configs[stale].node);
+    assert!(message.starts_with(&format!("node {node} runs on an older copy of its disk")), "{message}");
+    assert!(message.contains(&format!("fen cluster replace-node --lost {node}")), "{message}");
+    let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
+    assert!(rejected.iter().any(|(rejected, _)| *rejected == node), "its peer names it: {rejected:?}");
+
+    // On its newest disk it is welcome.
+    cluster.disks[stale] = newest;
+    cluster.start(stale).await;
+    assert_eq!(tokio::time::timeout(TIMEOUT, cluster.balance(anna)).await.unwrap(), 100);
+    // Its peer tells of the refusal until it has asked this start who it is.
+    let rejection_cleared = async {
+        while !cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers().is_empty() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, rejection_cleared).await.expect("nobody is refused any more");
+}

@@ -1,0 +1,212 @@
+//! A standby site follows a cluster whose customers pay between two shards, and takes over when that site is gone: no payment is half there, what was
+//! answered some seconds before is there, and what was not is listed once the first site's disks can be read again. That site then serves nobody.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use crate::test_cluster;
+
+use fen_api::{Client, ClientOptions, records, wire};
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
+use fen_cluster::backup::{self, Progress};
+use fen_cluster::{ArchiveConfig, Limits};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use test_cluster::{BANK, TestCluster, customer, pay, post};
+use tokio::time::Instant;
+
+const CUSTOMERS: u64 = 24;
+const FUNDS: u128 = 1_000_000;
+const TIMEOUT: Duration = Duration::from_mins(3);
+/// What a lost site may cost where the machines have time.
+const RECOVERY_POINT_OBJECTIVE: Duration = Duration::from_secs(5);
+
+fn ignore_progress(_progress: Progress) {}
+
+async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let waiting = async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{message}"));
+}
+
+/// A site whose logs are archived every second.
+async fn primary_site(archive: &Path) -> TestCluster {
+    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
+    let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+        for config in configs {
+            config.archive = Some(archive.clone());
+        }
+    })
+    .await;
+    let entries = test_cluster.configs.iter().map(|config| wire::Node {
+        id: config.node,
+        peer_address: config.peer_address.to_string(),
+        client_address: config.client_address.to_string(),
+    });
+    test_cluster.client.init(entries.collect(), 2).await.unwrap();
+    test_cluster
+}
+
+/// A site that follows it.
+async fn standby(backups: &Path, archive: &Path) -> TestCluster {
+    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+        for config in configs.iter_mut() {
+            "feed".clone_into(&mut config.cluster);
+        }
+        let started = backup::restore_standby(backups, (None, "north", archive), configs, None, &ignore_progress).unwrap();
+        assert_eq!(started.shards, 2);
+    })
+    .await
+}
+
+/// Each payment that was sent, and when it was answered, if it was.
+type Sent = Arc<Mutex<Vec<(Transfer, Option<Instant>)>>>;
+
+/// Pays from customer to customer until nobody answers any more.
+async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent) {
+    let options = ClientOptions { patience: Duration::from_secs(1), ..ClientOptions::default() };
+    let client = Client::new(&addresses, options).unwrap();
+    loop {
+        let number = next.fetch_add(1, Ordering::Relaxed);
+        let (debit, credit) = (number % CUSTOMERS, (number * 7 + 1) % CUSTOMERS);
+        let credit = if credit == debit { (credit + 1) % CUSTOMERS } else { credit };
+        let payment = pay(
+            u128::from(1_000 + number),
+            customer(debit + 1),
+            customer(credit + 1),
+            1 + u128::from(number % 9),
+        );
+        let outcomes = client.create_transfers(&[payment]).await.ok();
+        sent.lock().unwrap().push((payment, outcomes.as_ref().map(|_outcomes| Instant::now())));
+        let Some(outcomes) = outcomes else { return };
+        assert!(matches!(outcomes[0].status, Status::Created | Status::Exists), "{:?}", outcomes[0].status);
+    }
+}
+
+async fn replication_lag(client: &Client) -> Duration {
+    Duration::from_millis(client.status().await.unwrap().standby.unwrap().behind_ms)
+}
+
+/// Which of these payments are there, as soon as no customer has or lacks anything beside them: what was on its way between the shards
+/// comes to its end first.
+async fn found(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId> {
+    let mut present = BTreeSet::new();
+    wait_until("no payment is half there", async || {
+        let (found, is_consistent) = check_payments(site, payments).await;
+        present = found;
+        is_consistent
+    })
+    .await;
+    present
+}
+
+/// Which of these payments are there now, and whether customers have what follows from them.
+async fn check_payments(site: &TestCluster, payments: &[Transfer]) -> (BTreeSet<TransferId>, bool) {
+    let mut expected: BTreeMap<_, u128> = (1..=CUSTOMERS).map(|number| (customer(number), FUNDS)).collect();
+    let mut present = BTreeSet::new();
+    for chunk in payments.chunks(1_000) {
+        let ids: Vec<TransferId> = chunk.iter().map(|payment| payment.id).collect();
+        for found in site.client.lookup_transfers(&ids).await.unwrap().into_iter().flatten() {
+            *expected.get_mut(&found.debit_account_id).unwrap() -= found.amount.get();
+            *expected.get_mut(&found.credit_account_id).unwrap() += found.amount.get();
+            present.insert(found.id);
+        }
+    }
+    let mut is_consistent = true;
+    for (account, balance) in expected {
+        is_consistent &= site.balance(account).await == balance;
+    }
+    (present, is_consistent)
+}
+
+/// What the first site says was lost with it.
+async fn lost(primary: &Client, north: &Client, from: String) -> BTreeSet<TransferId> {
+    let (mut from, mut lost) = (from, BTreeSet::new());
+    loop {
+        let page = primary.lost(&from).await.unwrap();
+        let created: Vec<_> = page.transfers.iter().map(|created| records::transfer(created).unwrap().id).collect();
+        let known = north.lookup_transfers(&created).await.unwrap();
+        lost.extend(created.into_iter().zip(known).filter(|(_, known)| known.is_none()).map(|(id, _)| id));
+        if page.is_end {
+            return lost;
+        }
+        from = page.position;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_takes_over_after_site_loss_under_load() {
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut primary = primary_site(archive.path()).await;
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    primary.open(&[&[BANK][..], &customers].concat()).await;
+    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
+    primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
+    backup::take(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
+
+    let (next, sent) = (Arc::<AtomicU64>::default(), Sent::default());
+    let addresses: Vec<String> =
+        primary.configs.iter().map(|config| config.client_address.to_string()).collect();
+    let payers: Vec<_> =
+        (0..3).map(|_| tokio::spawn(send_payments(addresses.clone(), next.clone(), sent.clone()))).collect();
+    let north = standby(backups.path(), archive.path()).await;
+    wait_until("the standby follows", async || {
+        let payments = sent.lock().unwrap().clone();
+        let Some((sample, _)) = payments.get(100) else { return false };
+        north.client.lookup_transfers(&[sample.id]).await.unwrap()[0].is_some()
+    })
+    .await;
+    let rejected = north.client.create_transfers(&[pay(7_777_777, customer(1), customer(2), 1)]).await;
+    assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
+
+    // On a busy machine it is further behind, and says so.
+    let loss_window = RECOVERY_POINT_OBJECTIVE.max(replication_lag(&north.client).await + Duration::from_secs(1));
+    for index in 0..3 {
+        primary.kill(index);
+    }
+    let failed_at = Instant::now();
+    for payer in payers {
+        payer.await.unwrap();
+    }
+    north.client.promote("south").await.unwrap_err();
+    north.client.promote("north").await.unwrap();
+    wait_until("the standby takes over", async || north.client.status().await.unwrap().takeover.is_some()).await;
+    wait_until("it is sound", async || {
+        let reply = north.client.verify(&|_loans| {}).await.unwrap();
+        reply.faults.is_empty() && reply.members.iter().all(|member| member.faults.is_empty())
+    })
+    .await;
+    let sent = sent.lock().unwrap().clone();
+    let payments: Vec<Transfer> = sent.iter().map(|(payment, _)| *payment).collect();
+    let present = found(&north, &payments).await;
+    for (payment, acknowledged_at) in sent.iter().filter_map(|(payment, acknowledged_at)| Some((payment, (*acknowledged_at)?))) {
+        let must_survive = acknowledged_at + loss_window < failed_at;
+        assert!(present.contains(&payment.id) || !must_survive, "answered {:?} before", failed_at - acknowledged_at);
+    }
+
+    for index in 0..3 {
+        primary.start(index).await;
+    }
+    wait_until("the first site is shut out everywhere", async || {
+        primary.client.status().await.unwrap().fence.is_some_and(|fence| fence.site == "north")
+    })
+    .await;
+    let rejected = primary.client.create_transfers(&payments[..1]).await.unwrap_err().to_string();
+    assert!(rejected.contains("site north takes its place"), "{rejected}");
+    assert!(primary.client.lookup_accounts(&customers).await.is_err(), "nor does it say what they have");
+    let feed = north.client.status().await.unwrap().takeover.unwrap().feed;
+    let listed = lost(&primary.client, &north.client, feed).await;
+    let acknowledged = sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);
+    let missing: BTreeSet<_> = acknowledged.filter(|id| !present.contains(id)).collect();
+    assert!(missing.is_subset(&listed), "{missing:?} {listed:?}");
+    // They are sent again, and the site serves them.
+    for payment in payments.iter().filter(|payment| missing.contains(&payment.id)).take(5) {
+        assert_eq!(post(&north.client, *payment).await, Status::Created);
+    }
+    assert_eq!(post(&north.client, payments[0]).await, Status::Exists);
+}

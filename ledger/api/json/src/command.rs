@@ -1,0 +1,360 @@
+//! From a line's JSON to an [`ExecCommand`]: every field known, every type right, or the whole line is refused.
+
+use super::agreements::{AGREEMENT_OPS, agreements, deposit_products};
+use super::filters::{account_filter, query_filter};
+use super::line::{Field, batch, elements, ids, single_field, values};
+use super::loans::{LOAN_OPS, LoanEvent, business_date, loan_events};
+use super::products;
+use super::receivables::RECEIVABLE_OPS;
+use super::records::{AccountEvent, account, chain_end, limit_change, transfer};
+use crate::report::Report;
+use crate::terms::booking_date;
+use crate::{Json, Path, FieldError, boolean, integer, object, required, text};
+use fen_book::agreement::command::AgreementOrder;
+use fen_book::deposit::product::DepositProduct;
+use fen_book::loan::product::{Product, ProductId};
+use fen_book::{
+    Account, AccountFilter, AccountId, AccountOpening, BusinessDate, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX,
+    LimitChange, QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
+};
+
+/// A command as `exec` takes it.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ExecCommand {
+    /// `create_accounts`
+    CreateAccounts(Vec<Account>),
+    /// `create_accounts`, where an event has a limit or an opening balance
+    OpenAccounts(Vec<AccountOpening>),
+    /// `create_transfers`
+    CreateTransfers(Vec<Transfer>),
+    /// `create_transfers` with `"balances": true`
+    CreateTransfersWithBalances(Vec<Transfer>),
+    /// `set_limits`
+    SetLimits(Vec<LimitChange>),
+    /// `post_pending_chains`
+    PostPendingChains(Vec<ChainEnd>),
+    /// `void_pending_chains`
+    VoidPendingChains(Vec<ChainEnd>),
+    /// `put_product`
+    PutProducts(Vec<Product>),
+    /// Loan events, with their op
+    Loans(&'static str, Vec<LoanEvent>),
+    /// `put_deposit_product`
+    PutDepositProducts(Vec<DepositProduct>),
+    /// Agreements on accounts, with their op
+    Agreements(&'static str, Vec<AgreementOrder>),
+    /// A report, by its own op
+    Report(Report),
+    /// `day_end`
+    DayEnd(BusinessDate),
+    /// `lookup_products`
+    LookupProducts(Vec<ProductId>),
+    /// `lookup_accounts`
+    LookupAccounts(Vec<AccountId>),
+    /// `lookup_transfers`
+    LookupTransfers(Vec<TransferId>),
+    /// `lookup_positions`
+    LookupPositions(Vec<AccountId>),
+    /// `get_account_transfers`
+    AccountTransfers(AccountFilter),
+    /// `get_account_balances`
+    AccountBalances(AccountFilter),
+    /// `query_accounts`
+    QueryAccounts(QueryFilter),
+    /// `query_transfers`
+    QueryTransfers(QueryFilter),
+    /// `tick`
+    Tick(u64),
+}
+
+/// Every op but those of loan events, agreements and [reports](Report), as listed to who asks for another.
+pub const OPS: [&str; 17] = [
+    "create_accounts",
+    "create_transfers",
+    "set_limits",
+    "post_pending_chains",
+    "void_pending_chains",
+    "lookup_accounts",
+    "lookup_transfers",
+    "lookup_positions",
+    "get_account_transfers",
+    "get_account_balances",
+    "query_accounts",
+    "query_transfers",
+    "tick",
+    "put_product",
+    "lookup_products",
+    "day_end",
+    "put_deposit_product",
+];
+
+impl ExecCommand {
+    /// The op that it came with and that its reply bears.
+    pub fn op(&self) -> &'static str {
+        match self {
+            Self::CreateAccounts(_) | Self::OpenAccounts(_) => "create_accounts",
+            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) => "create_transfers",
+            Self::SetLimits(_) => "set_limits",
+            Self::PostPendingChains(_) => "post_pending_chains",
+            Self::VoidPendingChains(_) => "void_pending_chains",
+            Self::PutProducts(_) => "put_product",
+            Self::Loans(op, _) | Self::Agreements(op, _) => op,
+            Self::DayEnd(_) => "day_end",
+            Self::PutDepositProducts(_) => "put_deposit_product",
+            Self::Report(report) => report.op(),
+            Self::LookupProducts(_) => "lookup_products",
+            Self::LookupAccounts(_) => "lookup_accounts",
+            Self::LookupTransfers(_) => "lookup_transfers",
+            Self::LookupPositions(_) => "lookup_positions",
+            Self::AccountTransfers(_) => "get_account_transfers",
+            Self::AccountBalances(_) => "get_account_balances",
+            Self::QueryAccounts(_) => "query_accounts",
+            Self::QueryTransfers(_) => "query_transfers",
+            Self::Tick(_) => "tick",
+        }
+    }
+}
+
+/// The order that a line holds.
+pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
+    let root = Path::Root;
+    let fields = object(json, &root)?;
+    let op = required(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
+    let op_path = root.field("op");
+    match text(&op.1, &op_path)? {
+        "create_accounts" => create_accounts(fields),
+        "create_transfers" => create_transfers(fields),
+        "set_limits" => Ok(ExecCommand::SetLimits(elements(fields, "events", EVENTS_MAX, limit_change)?)),
+        "post_pending_chains" => {
+            chain_ends(fields, TransferFlags::POST_PENDING_TRANSFER).map(ExecCommand::PostPendingChains)
+        }
+        "void_pending_chains" => {
+            chain_ends(fields, TransferFlags::VOID_PENDING_TRANSFER).map(ExecCommand::VoidPendingChains)
+        }
+        "lookup_accounts" => Ok(ExecCommand::LookupAccounts(ids(fields, AccountId::new)?)),
+        "lookup_transfers" => Ok(ExecCommand::LookupTransfers(ids(fields, TransferId::new)?)),
+        "lookup_positions" => Ok(ExecCommand::LookupPositions(ids(fields, AccountId::new)?)),
+        "get_account_transfers" => {
+            Ok(ExecCommand::AccountTransfers(account_filter(single_field(fields, "filter")?)?))
+        }
+        "get_account_balances" => Ok(ExecCommand::AccountBalances(account_filter(single_field(fields, "filter")?)?)),
+        "query_accounts" => Ok(ExecCommand::QueryAccounts(query_filter(single_field(fields, "filter")?)?)),
+        "query_transfers" => Ok(ExecCommand::QueryTransfers(query_filter(single_field(fields, "filter")?)?)),
+        "tick" => tick(fields),
+        "put_product" => products::products(json, fields).map(ExecCommand::PutProducts),
+        "day_end" => day_end(fields),
+        "lookup_products" => Ok(ExecCommand::LookupProducts(ids(fields, ProductId::from)?)),
+        "put_deposit_product" => deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
+        op => {
+            if let Some(report) = Report::read(op, fields) {
+                return report.map(ExecCommand::Report);
+            }
+            if let Some((op, _)) = AGREEMENT_OPS.iter().chain(&RECEIVABLE_OPS).find(|(known, _)| *known == op)
+            {
+                return Ok(ExecCommand::Agreements(op, agreements(op, json, fields)?));
+            }
+            if let Some(op) = LOAN_OPS.into_iter().find(|known| *known == op) {
+                return Ok(ExecCommand::Loans(op, loan_events(op, json, fields)?));
+            }
+            let agreements = AGREEMENT_OPS.iter().chain(&RECEIVABLE_OPS).map(|(op, _)| *op);
+            let known: Vec<&str> = OPS
+                .into_iter()
+                .chain(LOAN_OPS)
+                .chain(agreements)
+                .chain(Report::OPS.iter().copied())
+                .collect();
+            Err(op_path.error(format!("is not an op; known are {}", known.join(", "))))
+        }
+    }
+}
+
+fn day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let through = booking_date(single_field(fields, "through")?, &Path::Root.field("through"))?;
+    Ok(ExecCommand::DayEnd(business_date(through)))
+}
+
+/// Accounts; those of a batch in which any has a limit or an opening balance take two stamps each, so half as many
+/// make a command.
+fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let events = elements(fields, "events", EVENTS_MAX, account)?;
+    let plain = |event: &AccountEvent| match event {
+        AccountEvent::Plain(account) => Some(*account),
+        AccountEvent::Opening(_) => None,
+    };
+    if let Some(accounts) = events.iter().map(plain).collect() {
+        return Ok(ExecCommand::CreateAccounts(accounts));
+    }
+    let count_max = EVENTS_MAX / 2;
+    if events.len() > count_max {
+        let reason =
+            format!("{} elements; with limits or opening balances at most {count_max}", events.len());
+        return Err(Path::Root.field("events").error(reason));
+    }
+    Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
+}
+
+fn create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let [events, balances] = values(fields, ["events", "balances"])?;
+    let events = required(events, &Path::Root, "events")?;
+    let with_balances = balances.map(|json| boolean(json, &Path::Root.field("balances"))).transpose()?;
+    let transfers = batch(events, "events", EVENTS_MAX, transfer)?;
+    Ok(match with_balances {
+        Some(true) => ExecCommand::CreateTransfersWithBalances(transfers),
+        Some(false) | None => ExecCommand::CreateTransfers(transfers),
+    })
+}
+
+fn chain_ends(fields: &[Field], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
+    elements(fields, "events", CHAIN_ENDS_MAX, |json, path| chain_end(json, path, flags))
+}
+
+fn tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let path = Path::Root.field("nanoseconds");
+    let nanoseconds: u64 = integer(single_field(fields, "nanoseconds")?, &path)?;
+    if nanoseconds > TIMESTAMP_MAX.get() {
+        return Err(path.error(format!("is beyond the largest, {TIMESTAMP_MAX}")));
+    }
+    Ok(ExecCommand::Tick(nanoseconds))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::parse;
+    use fen_book::{Amount, Code, LedgerCode, Timestamp, TimeoutSeconds};
+
+    fn read(line: &str) -> Result<ExecCommand, (String, String)> {
+        parse_command(&parse(line).unwrap()).map_err(|error| (error.field, error.reason))
+    }
+
+    fn error_field(line: &str) -> String {
+        read(line).unwrap_err().0
+    }
+
+    #[test]
+    fn every_op_parses_and_reports_its_name() {
+        for op in OPS {
+            let line = match op {
+                "create_accounts"
+                | "create_transfers"
+                | "set_limits"
+                | "post_pending_chains"
+                | "void_pending_chains" => format!("{{\"op\":\"{op}\",\"events\":[{{}}]}}"),
+                "put_product" => format!("{{\"op\":\"{op}\"}}"),
+                "put_deposit_product" => format!("{{\"op\":\"{op}\",\"ledger\":156,\"annual_rate\":1}}"),
+                "day_end" => format!("{{\"op\":\"{op}\",\"through\":\"2026-03-31\"}}"),
+                "lookup_accounts" | "lookup_transfers" | "lookup_positions" | "lookup_products" => {
+                    format!("{{\"op\":\"{op}\",\"ids\":[1,\"0x2\"]}}")
+                }
+                "tick" => format!("{{\"op\":\"{op}\",\"nanoseconds\":\"5\"}}"),
+                _ => format!("{{\"op\":\"{op}\",\"filter\":{{}}}}"),
+            };
+            assert_eq!(read(&line).unwrap().op(), op);
+        }
+    }
+
+    #[test]
+    fn transfer_fields_parse_from_numbers_or_strings() {
+        let text = r#"{"op":"create_transfers","events":[{"id":"0x10","debit_account_id":"1","credit_account_id":2,
+            "amount":"max","pending_id":"00000000-0000-0000-0000-000000000003","user_data_128":"4",
+            "user_data_64":"18446744073709551615","user_data_32":6,"timeout":"7","ledger":8,"code":"9",
+            "flags":["linked","pending","linked"],"timestamp":"10"}]}"#;
+        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else { panic!("another order") };
+        assert_eq!(
+            transfers,
+            [Transfer {
+                id: TransferId::new(16),
+                debit_account_id: AccountId::new(1),
+                credit_account_id: AccountId::new(2),
+                amount: Amount::MAX,
+                pending_id: TransferId::new(3),
+                user_data_128: 4,
+                user_data_64: u64::MAX,
+                user_data_32: 6,
+                timeout: TimeoutSeconds::new(7),
+                ledger: LedgerCode::new(8),
+                code: Code::new(9),
+                flags: TransferFlags::LINKED.with(TransferFlags::PENDING),
+                timestamp: Timestamp::new(10),
+            }]
+        );
+    }
+
+    #[test]
+    fn first_error_reports_its_path() {
+        assert_eq!(error_field("[]"), "");
+        assert_eq!(error_field("{}"), "op");
+        assert_eq!(error_field(r#"{"op":1}"#), "op");
+        assert_eq!(error_field(r#"{"op":"create_account"}"#), "op");
+        assert_eq!(error_field(r#"{"op":"create_accounts"}"#), "events");
+        assert_eq!(error_field(r#"{"op":"create_accounts","events":{}}"#), "events");
+        assert_eq!(error_field(r#"{"op":"create_accounts","events":[],"ids":[]}"#), "ids");
+        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{},7]}"#), "events[1]");
+        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{"idd":1}]}"#), "events[0].idd");
+        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{"code":65536}]}"#), "events[0].code");
+        assert_eq!(
+            error_field(r#"{"op":"create_accounts","events":[{"flags":"linked"}]}"#),
+            "events[0].flags"
+        );
+        assert_eq!(
+            error_field(r#"{"op":"create_accounts","events":[{},{},{},{"flags":["pending"]}]}"#),
+            "events[3].flags[0]"
+        );
+        assert_eq!(
+            error_field(r#"{"op":"create_transfers","events":[{"flags":["linked",3]}]}"#),
+            "events[0].flags[1]"
+        );
+        assert_eq!(error_field(r#"{"op":"lookup_accounts","ids":["x"]}"#), "ids[0]");
+        assert_eq!(error_field(r#"{"op":"query_accounts","filter":{"debits":true}}"#), "filter.debits");
+        assert_eq!(error_field(r#"{"op":"get_account_transfers","filter":{"debits":1}}"#), "filter.debits");
+        assert_eq!(error_field(r#"{"op":"tick","nanoseconds":-1}"#), "nanoseconds");
+    }
+
+    #[test]
+    fn batch_size_is_limited() {
+        let lookup_line =
+            |count: usize| format!(r#"{{"op":"lookup_transfers","ids":[{}]}}"#, vec!["1"; count].join(","));
+        assert!(read(&lookup_line(EVENTS_MAX)).is_ok());
+        let (field, reason) = read(&lookup_line(EVENTS_MAX + 1)).unwrap_err();
+        assert_eq!(field, "ids");
+        assert!(reason.starts_with("8190 elements; such a command takes at most 8189"), "{reason}");
+    }
+
+    #[test]
+    fn account_accepts_limit_and_opening_balance() {
+        let line = r#"{"op":"create_accounts","events":[{"id":1,"ledger":1,"code":1},{"id":2,"limit":"500",
+            "opening_balance":{"side":"credit","amount":"70","contra_account_id":9,"transfer_id":"0x77"}}]}"#;
+        let ExecCommand::OpenAccounts(openings) = read(line).unwrap() else { panic!("another order") };
+        assert!(!openings[0].has_balance());
+        assert_eq!((openings[1].limit, openings[1].opening_credit), (Amount::new(500), Amount::new(70)));
+        assert_eq!(
+            (openings[1].contra_account_id, openings[1].transfer_id),
+            (AccountId::new(9), TransferId::new(0x77))
+        );
+        let error_path = |part: &str| {
+            error_field(&format!(r#"{{"op":"create_accounts","events":[{{"opening_balance":{part}}}]}}"#))
+        };
+        assert_eq!(error_path("5"), "events[0].opening_balance");
+        assert_eq!(error_path("{}"), "events[0].opening_balance.side");
+        assert_eq!(error_path(r#"{"side":"left"}"#), "events[0].opening_balance.side");
+        assert_eq!(error_path(r#"{"side":"debit","sum":1}"#), "events[0].opening_balance.sum");
+    }
+
+    #[test]
+    fn transfers_can_request_balances() {
+        let parse_with = |rest: &str| read(&format!(r#"{{"op":"create_transfers","events":[]{rest}}}"#));
+        assert_eq!(parse_with(""), Ok(ExecCommand::CreateTransfers(Vec::new())));
+        assert_eq!(parse_with(r#","balances":false"#), Ok(ExecCommand::CreateTransfers(Vec::new())));
+        assert_eq!(parse_with(r#","balances":true"#), Ok(ExecCommand::CreateTransfersWithBalances(Vec::new())));
+        assert_eq!(parse_with(r#","balances":1"#).unwrap_err().0, "balances");
+    }
+
+    #[test]
+    fn chain_end_accepts_any_transfer_of_the_chain() {
+        let line = r#"{"op":"void_pending_chains","events":[{"id":"5","pending_id":"3"}]}"#;
+        let ExecCommand::VoidPendingChains(ends) = read(line).unwrap() else { panic!("another order") };
+        assert_eq!((ends[0].id, ends[0].pending_id), (TransferId::new(5), TransferId::new(3)));
+        assert_eq!(ends[0].flags, TransferFlags::VOID_PENDING_TRANSFER);
+        assert_eq!(error_field(r#"{"op":"post_pending_chains","events":[{"flags":[]}]}"#), "events[0].flags");
+    }
+}

@@ -1,0 +1,335 @@
+//! Answers as plain structs: what `fen exec`, REST and `--json` tell, what travels between nodes, and what tools read.
+//!
+//! Each is declared once, by [`answers!`](crate::answers::answers), with its fields in their order and the book's type that it is made of. JSON
+//! both ways, the schema in the description of REST, and the conversion from that type follow from it.
+
+use fen_book::loan::money::Money;
+use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
+use fen_ledger::Total;
+use fen_terms::Day;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::str::FromStr;
+
+/// Minor units of a currency, as decimal digits in JSON: most readers would round a number.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
+pub struct Minor<T = i128>(pub T);
+
+impl<T: Display> Display for Minor<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl<T: Display> Serialize for Minor<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Minor<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map(Self).map_err(de::Error::custom)
+    }
+}
+
+/// An id of 128 bits, in decimal digits.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Id(pub u128);
+
+impl Serialize for Id {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Id {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Minor::deserialize(deserializer).map(|digits| Self(digits.0))
+    }
+}
+
+/// A date like 2026-03-02.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Date(pub Day);
+
+impl Date {
+    /// As the book counts it; nothing where it is before the calendar.
+    pub fn of(date: BusinessDate) -> Option<Self> {
+        Day::from_number(date.get()).map(Self)
+    }
+}
+
+impl From<BusinessDate> for Date {
+    fn from(date: BusinessDate) -> Self {
+        Self::of(date).unwrap_or(Self(Day::MIN))
+    }
+}
+
+impl Serialize for Date {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Date {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        Day::parse(&text).map(Self).ok_or_else(|| de::Error::custom(format!("'{text}' is no date")))
+    }
+}
+
+/// How a value of the books stands in an answer.
+pub(crate) trait ToResponse<A> {
+    /// The field of the answer.
+    fn to_response(&self) -> A;
+}
+
+/// Each line: a type of the books, the type of the field, and how the one becomes the other.
+macro_rules! impl_to_response {
+    ($($type:ty as $answer:ty: |$value:ident| $made:expr;)*) => {$(
+        impl ToResponse<$answer> for $type {
+            fn to_response(&self) -> $answer {
+                let $value = self;
+                $made
+            }
+        }
+    )*};
+}
+
+impl_to_response! {
+    bool as bool: |value| *value;
+    u8 as u8: |value| *value;
+    u16 as u16: |value| *value;
+    u32 as u32: |value| *value;
+    u64 as u64: |value| *value;
+    Code as u16: |code| code.get();
+    LedgerCode as u32: |ledger| ledger.get();
+    TimeoutSeconds as u32: |seconds| seconds.get();
+    Timestamp as u64: |timestamp| timestamp.get();
+    BusinessDate as Date: |date| Date::from(*date);
+    u128 as Id: |id| Id(*id);
+    AccountId as Id: |id| Id(id.get());
+    TransferId as Id: |id| Id(id.get());
+    i128 as Minor: |minor| Minor(*minor);
+    Money as Minor: |money| Minor(money.get());
+    u128 as Minor<u128>: |minor| Minor(*minor);
+    Amount as Minor<u128>: |amount| Minor(amount.get());
+    Total as Minor<Total>: |total| Minor(*total);
+}
+
+impl<T: Display> ToResponse<String> for T {
+    fn to_response(&self) -> String {
+        self.to_string()
+    }
+}
+
+impl<T: ToResponse<A>, A> ToResponse<Option<A>> for Option<T> {
+    fn to_response(&self) -> Option<A> {
+        self.as_ref().map(T::to_response)
+    }
+}
+
+impl<T: ToResponse<A>, A> ToResponse<Vec<A>> for Vec<T> {
+    fn to_response(&self) -> Vec<A> {
+        self.iter().map(T::to_response).collect()
+    }
+}
+
+/// What has a place in the description of REST.
+pub trait HasSchema {
+    /// Its JSON schema, as `OpenAPI` 3.1 has it.
+    fn schema() -> Value;
+}
+
+macro_rules! impl_schema {
+    ($($type:ty => $schema:tt,)*) => {$(
+        impl HasSchema for $type {
+            fn schema() -> Value {
+                json!($schema)
+            }
+        }
+    )*};
+}
+
+impl_schema! {
+    String => {"type": "string"},
+    bool => {"type": "boolean"},
+    u8 => {"type": "integer", "format": "int32"},
+    u16 => {"type": "integer", "format": "int32"},
+    u32 => {"type": "integer", "format": "int64"},
+    u64 => {"type": "integer", "format": "int64"},
+    i64 => {"type": "integer", "format": "int64"},
+    Value => {"type": "object"},
+    Id => {"type": "string"},
+    Date => {"type": "string", "format": "date"},
+}
+
+impl<T> HasSchema for Minor<T> {
+    fn schema() -> Value {
+        json!({"type": "string", "description": "Minor units, decimal digits"})
+    }
+}
+
+impl<T: HasSchema> HasSchema for Option<T> {
+    fn schema() -> Value {
+        let mut schema = T::schema();
+        if schema["type"].is_string() {
+            schema["type"] = json!([schema["type"], "null"]);
+        }
+        schema
+    }
+}
+
+impl<T: HasSchema> HasSchema for Vec<T> {
+    fn schema() -> Value {
+        json!({"type": "array", "items": T::schema()})
+    }
+}
+
+impl<K, T: HasSchema> HasSchema for BTreeMap<K, T> {
+    fn schema() -> Value {
+        json!({"type": "object", "additionalProperties": T::schema()})
+    }
+}
+
+/// A field of an answer: its name, what is said of it, its schema, and how `serde` writes it.
+pub type SchemaField = (&'static str, &'static str, Value, &'static str);
+
+/// The schema of an object. Fields that may be left out are not required; those of a flattened field are its own.
+pub fn object(fields: impl IntoIterator<Item = SchemaField>) -> Value {
+    let (mut properties, mut required) = (Map::new(), Vec::new());
+    for (name, description, mut schema, serde_attributes) in fields {
+        if serde_attributes.contains("flatten") {
+            // What may not be there requires nothing.
+            if schema["type"].is_string() {
+                required.extend(schema["required"].as_array_mut().map(std::mem::take).unwrap_or_default());
+            }
+            properties.extend(schema["properties"].as_object_mut().map(std::mem::take).unwrap_or_default());
+            continue;
+        }
+        if !description.is_empty() {
+            schema["description"] = json!(description.trim());
+        }
+        if !serde_attributes.contains("skip_serializing_if") {
+            required.push(json!(name));
+        }
+        properties.insert(name.to_owned(), schema);
+    }
+    json!({"type": "object", "required": required, "properties": properties})
+}
+
+/// Declares answers. A field's type may be followed by how `serde` writes it, in brackets. `of |value: &Type|` names what an answer is made of:
+/// each field is the one of the same name there, or what follows its `=`.
+macro_rules! responses {
+    ($($(#[doc = $about:literal])+ struct $name:ident $(: $($more:ident),+)? $(of |$one:ident: &$value:ty|)? { $($body:tt)* })*) => {
+        $($crate::responses::responses! {
+            @one ($(#[doc = $about])+) [$($($more),+)?] [$($one: $value)?] $name { $($body)* }
+        })*
+    };
+    (@one $about:tt $more:tt [] $name:ident $body:tt) => {
+        $crate::responses::responses! { @answer $about $more $name $body }
+    };
+    (@one $about:tt $more:tt [$one:ident: $value:ty] $name:ident $body:tt) => {
+        $crate::responses::responses! { @answer $about $more $name $body }
+        $crate::responses::responses! { @made_of $name |$one: $value| $body }
+    };
+    (@answer ($(#[$about:meta])+) [$($more:ident),*] $name:ident {
+        $($(#[doc = $words:literal])* $field:ident: $type:ty $([$($how:tt)+])? $(= $made:expr)?,)*
+    }) => {
+        $(#[$about])+
+        #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize, $($more),*)]
+        #[allow(missing_docs, clippy::option_option, reason = "a field bears its name in JSON, and is null or absent there")]
+        pub struct $name {
+            $($(#[doc = $words])* $(#[serde($($how)+)])? pub $field: $type,)*
+        }
+
+        impl $crate::responses::HasSchema for $name {
+            fn schema() -> serde_json::Value {
+                $crate::responses::object([$((
+                    stringify!($field),
+                    concat!($($words),*),
+                    <$type as $crate::responses::HasSchema>::schema(),
+                    concat!($(stringify!($($how)+))?),
+                ),)*])
+            }
+        }
+    };
+    (@made_of $name:ident |$one:ident: $value:ty| {
+        $($(#[doc = $words:literal])* $field:ident: $type:ty $([$($how:tt)+])? $(= $made:expr)?,)*
+    }) => {
+        impl From<&$value> for $name {
+            fn from($one: &$value) -> Self {
+                Self { $($field: $crate::responses::responses!(@field $one.$field $(= $made)?),)* }
+            }
+        }
+
+        impl $crate::responses::ToResponse<$name> for $value {
+            fn to_response(&self) -> $name {
+                $name::from(self)
+            }
+        }
+    };
+    (@field $one:ident.$field:ident) => { $crate::responses::ToResponse::to_response(&$one.$field) };
+    (@field $one:ident.$field:ident = $made:expr) => { $made };
+}
+pub(crate) use responses;
+
+#[cfg(test)]
+mod tests {
+    #![allow(unreachable_pub, reason = "answers are public")]
+
+    use super::*;
+
+    responses! {
+        /// One of two kinds of field.
+        struct Inner of |money: &Money| {
+            amount: Minor = money.to_response(),
+        }
+
+        /// Made of what has the same fields.
+        struct Converted of |found: &fen_book::Outcome<bool>| {
+            timestamp: u64,
+            status: String = format!("{}!", found.status),
+        }
+
+        /// All kinds of field.
+        struct Outer {
+            /// What it is.
+            id: String,
+            most: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
+            inner: Option<Inner> [flatten],
+            codes: Vec<u16> [default],
+        }
+    }
+
+    #[test]
+    fn response_converts_from_book_type() {
+        let outcome = fen_book::Outcome { timestamp: Timestamp::new(7), status: true };
+        assert_eq!(Converted::from(&outcome), Converted { timestamp: 7, status: "true!".to_owned() });
+        let inner: Vec<Inner> = vec![Money::new(-3)].to_response();
+        assert_eq!(inner, [Inner { amount: Minor(-3) }]);
+    }
+
+    #[test]
+    fn declaration_derives_serde_and_schema() {
+        let full = Outer {
+            id: "7".to_owned(),
+            most: Some(Minor(u128::MAX)),
+            inner: Some(Inner { amount: Minor(-3) }),
+            codes: vec![1],
+        };
+        let text = serde_json::to_string(&full).unwrap();
+        assert_eq!(text, format!(r#"{{"id":"7","most":"{}","amount":"-3","codes":[1]}}"#, u128::MAX));
+        assert_eq!(serde_json::from_str::<Outer>(&text).unwrap(), full);
+        let minimal = serde_json::from_str::<Outer>(r#"{"id":"8"}"#).unwrap();
+        assert_eq!(serde_json::to_string(&minimal).unwrap(), r#"{"id":"8","codes":[]}"#);
+        let schema = Outer::schema();
+        assert_eq!(schema["required"], json!(["id", "codes"]));
+        assert_eq!(schema["properties"]["id"], json!({"type": "string", "description": "What it is."}));
+        assert_eq!(schema["properties"]["amount"]["type"], "string");
+        assert_eq!(schema["properties"]["most"]["type"], json!(["string", "null"]));
+    }
+}

@@ -1,0 +1,208 @@
+//! The accounts that the general ledger keeps for itself, and the codes by which they and their transfers are known.
+//!
+//! Their ids have the upper half all ones, as those of loans' control accounts: on a cluster every shard keeps its part of
+//! each, so a transfer between a customer and one of them stays on the customer's shard. The lower half ends with a byte that is
+//! no role of a control account and no clearing account's.
+//!
+//! | account | is opened by | code |
+//! |---|---|---|
+//! | position in a foreign currency | the first exchange | [`POSITION`] |
+//! | its equivalent in the bank's own currency | the same | [`EQUIVALENT`] |
+//! | what revaluations gain and lose | the same | [`REVALUATION`] |
+//! | the bank's margin on exchange | the same | [`MARGIN`] |
+//! | retained earnings, unless the bank has an account for them | the first close | the chart's |
+//! | the other side of a control account that was closed | the close | [`CLOSING`] |
+//!
+//! Codes from 9,000 up to these are control accounts, which only the book itself moves: of loans by role, of deposits from 9,050 on.
+
+use fen_book::loan::codes::CONTROL_CODE;
+use fen_book::purpose::LATE_ENTRY_CODE;
+use fen_book::{Account, AccountId, Code, LedgerCode, TransferId};
+use fen_terms::{Currency, shown};
+use sha2::{Digest, Sha256};
+
+/// Accounts that take the other side of loans' income and expense when a year is closed; and the code of closing transfers.
+pub const CLOSING: u16 = 9_900;
+/// The transfers of a revaluation.
+pub const REVALUED: u16 = 9_901;
+/// The transfers of an exchange of currencies.
+pub const EXCHANGED: u16 = fen_book::transfer::EXCHANGE_CODE;
+/// Accounts for positions in foreign currencies.
+pub const POSITION: u16 = 9_910;
+/// Accounts for the equivalents of these positions, in the bank's own currency.
+pub const EQUIVALENT: u16 = 9_911;
+/// Accounts for what revaluations gain and lose.
+pub const REVALUATION: u16 = 9_912;
+/// Accounts for the bank's margin on exchange.
+pub const MARGIN: u16 = 9_913;
+
+const ONES: u128 = 0xffff_ffff_ffff_ffff;
+const MARK: u128 = 0xfe;
+
+/// What an account is for: these numbers stand in ids, for ever.
+mod purpose {
+    pub(super) const POSITION: u128 = 1;
+    pub(super) const EQUIVALENT: u128 = 2;
+    pub(super) const REVALUATION: u128 = 3;
+    pub(super) const MARGIN: u128 = 4;
+    pub(super) const RETAINED: u128 = 5;
+    pub(super) const CLOSING: u128 = 6;
+}
+
+fn id(purpose: u128, bits: u128) -> AccountId {
+    AccountId::new(ONES << 64 | (bits << 12 & ONES) | purpose << 8 | MARK)
+}
+
+fn account(id: AccountId, ledger: u32, code: u16) -> Account {
+    Account { id, ledger: LedgerCode::new(ledger), code: Code::new(code), ..Account::default() }
+}
+
+/// The position in a foreign currency: credit where the bank has more of it than it owes.
+pub fn position(foreign: u32) -> Account {
+    account(id(purpose::POSITION, foreign.into()), foreign, POSITION)
+}
+
+/// What a position was bought for, in the bank's own currency.
+pub fn equivalent(foreign: u32, base_currency: Currency) -> Account {
+    account(id(purpose::EQUIVALENT, foreign.into()), base_currency.number(), EQUIVALENT)
+}
+
+/// What revaluations gain and lose.
+pub fn revaluation(base_currency: Currency) -> Account {
+    account(id(purpose::REVALUATION, base_currency.number().into()), base_currency.number(), REVALUATION)
+}
+
+/// The bank's margin on exchange.
+pub fn margin(base_currency: Currency) -> Account {
+    account(id(purpose::MARGIN, base_currency.number().into()), base_currency.number(), MARGIN)
+}
+
+/// Retained earnings, for a bank that has no account for them.
+pub fn retained(base_currency: Currency, code: u16) -> Account {
+    account(id(purpose::RETAINED, base_currency.number().into()), base_currency.number(), code)
+}
+
+/// Whether only the book itself moves an account: a control account of loans or deposits.
+pub fn is_control(account: &Account) -> bool {
+    account.id.get() >> 64 == ONES && (CONTROL_CODE..CLOSING).contains(&account.code.get())
+}
+
+/// What takes the other side of a control account when a year is closed.
+pub fn closing(control: &Account) -> Account {
+    let bits = hash(&[b"closing account", &control.id.get().to_le_bytes()]) >> 76;
+    let account = account(id(purpose::CLOSING, bits), control.ledger.get(), CLOSING);
+    Account { user_data_128: control.id.get(), user_data_64: u64::from(control.code.get()), ..account }
+}
+
+/// The control account whose other side an account is, and its code.
+pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
+    let is_closing_id = account.id.get() >> 64 == ONES && account.id.get() & 0xfff == purpose::CLOSING << 8 | MARK;
+    let code = u16::try_from(account.user_data_64).ok()?;
+    (is_closing_id && account.code.get() == CLOSING).then(|| (AccountId::new(account.user_data_128), code))
+}
+
+/// What an account of the general ledger's own is called; `None` for any other.
+pub fn name(id: AccountId) -> Option<String> {
+    let lower = id.get() & ONES;
+    if id.get() >> 64 != ONES || lower & 0xff != MARK {
+        return None;
+    }
+    let currency = || u32::try_from(lower >> 12).map_or_else(|_| String::new(), shown::currency);
+    match lower >> 8 & 0xf {
+        purpose::POSITION => Some(format!("position in {}", currency())),
+        purpose::EQUIVALENT => Some(format!("cost of the position in {}", currency())),
+        purpose::REVALUATION => Some("result of revaluations".to_owned()),
+        purpose::MARGIN => Some("margin on exchange".to_owned()),
+        purpose::RETAINED => Some("retained earnings".to_owned()),
+        purpose::CLOSING => Some("taken by a year's close".to_owned()),
+        _ => None,
+    }
+}
+
+/// What a transfer of the general ledger's own is for; `None` for any other code.
+pub const fn transfer_name(code: u16) -> Option<&'static str> {
+    match code {
+        CLOSING => Some("close of a year"),
+        REVALUED => Some("revaluation"),
+        EXCHANGED => Some("exchange"),
+        LATE_ENTRY_CODE => Some("late entry"),
+        _ => None,
+    }
+}
+
+fn hash(parts: &[&[u8]]) -> u128 {
+    let mut hasher = Sha256::new();
+    hasher.update(b"fen general ledger 1");
+    for part in parts {
+        hasher.update(u64::try_from(part.len()).unwrap_or(u64::MAX).to_le_bytes());
+        hasher.update(part);
+    }
+    let digest: [u8; 32] = hasher.finalize().into();
+    let mut first = [0; 16];
+    first.copy_from_slice(&digest[..16]);
+    u128::from_le_bytes(first)
+}
+
+/// The id of a transfer, from what it is for: the same whenever it is asked for. None is among the bank's own ids.
+pub fn transfer_id(parts: &[&[u8]]) -> TransferId {
+    TransferId::new(hash(parts) >> 1)
+}
+
+/// The same for a transfer between two accounts of the bank's own that has to lie on the shard of a customer's account, so that
+/// it can be linked with a transfer of that account.
+pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId {
+    let upper = hash(parts) >> 65;
+    let id = customer.get();
+    let customer = if id >> 64 == 0 { id & ONES } else { id >> 64 };
+    // Such a transfer goes where the customer goes whose number its id's halves fold to: see `fen_book::home::path`.
+    TransferId::new(upper << 64 | (upper ^ customer))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::home::path;
+    use fen_book::loan::control::{Role, control_account};
+    use fen_book::{Transfer, clearing};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn internal_account_ids_are_distinct() {
+        let base_currency = Currency::from_code("CNY").unwrap();
+        let control = account(control_account(7, Role::InterestIncome), 156, 9_004);
+        let closing = closing(&control);
+        let all =
+            [position(840), equivalent(840, base_currency), revaluation(base_currency), margin(base_currency), retained(base_currency, 1), closing];
+        let ids: BTreeSet<u128> = all.iter().map(|account| account.id.get()).collect();
+        assert_eq!(ids.len(), all.len());
+        for account in &all {
+            assert!(!clearing::is_clearing(account.id));
+            assert!(account.id.get() & 0xff > 0x80, "no role of a control account");
+        }
+        assert_eq!(all.map(|account| offset_control_account(&account).is_some()), [false, false, false, false, false, true]);
+        assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
+        assert!(is_control(&control) && !is_control(&closing) && !is_control(&position(840)));
+        assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids are fixed for ever");
+        let names = all.map(|account| name(account.id).unwrap());
+        assert_eq!(names[..2], ["position in USD", "cost of the position in USD"]);
+        assert_eq!(names[2..5], ["result of revaluations", "margin on exchange", "retained earnings"]);
+        assert_eq!(name(control.id), None);
+    }
+
+    #[test]
+    fn internal_transfer_is_routed_to_the_customers_shard() {
+        for customer in [1001_u128, 77 << 64 | 5] {
+            let transfer = |debit, credit, id| Transfer {
+                id,
+                debit_account_id: debit,
+                credit_account_id: credit,
+                ..Transfer::default()
+            };
+            let (customer, base_currency) = (AccountId::new(customer), Currency::from_code("CNY").unwrap());
+            let id = colocated_transfer_id(customer, &[b"leg"]);
+            let internal = transfer(equivalent(840, base_currency).id, margin(base_currency).id, id);
+            let customer_transfer = transfer(customer, margin(base_currency).id, TransferId::new(1));
+            assert_eq!(path(&internal), path(&customer_transfer));
+        }
+    }
+}

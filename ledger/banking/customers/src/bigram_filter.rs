@@ -1,0 +1,105 @@
+//! Which customers may have some letters in their names, told by a few bits of each.
+//!
+//! Every two letters that stand side by side fall into one of 128 columns, and a customer has a bit in each column of his names. Who has
+//! `wei` in a name has the bits of `we` and of `ei`: a search looks only at the names of customers who have all of its bits.
+//!
+//! **Limits.** Bits say who may be meant, never who is. A single letter from `a` to `z` has no column: it is in most names.
+
+/// Columns, each some pairs of letters: 16 bytes a customer.
+const COLUMNS: usize = 128;
+/// Words of 64 customers in a column's part of a block: together one line of a processor's cache.
+const WORDS: usize = 8;
+const WORD_BITS: usize = 64;
+
+/// The bits of a block's customers in one column.
+#[derive(Clone, Copy)]
+#[repr(align(64))]
+struct ColumnBits([u64; WORDS]);
+
+/// The columns of a text's pairs, without repeats.
+pub(crate) fn columns_of(text: &str) -> Vec<usize> {
+    let column = |first: char, second: char| {
+        let pair = u64::from(u32::from(first)) << 32 | u64::from(u32::from(second));
+        let hash = (pair ^ pair >> 29).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 57;
+        usize::try_from(hash).unwrap_or(0) % COLUMNS
+    };
+    let is_rare = |character: &char| !character.is_ascii_lowercase() && *character != '\n';
+    let unigrams = text.chars().filter(is_rare).map(|character| column('\0', character));
+    let bigrams = text.chars().zip(text.chars().skip(1)).map(|(first, second)| column(first, second));
+    let mut columns: Vec<usize> = unigrams.chain(bigrams).collect();
+    columns.sort_unstable();
+    columns.dedup();
+    columns
+}
+
+/// See the module. Customers are known by their places, which rise.
+#[derive(Default)]
+pub(crate) struct BigramFilter(Vec<Box<[ColumnBits; COLUMNS]>>);
+
+impl BigramFilter {
+    /// A customer with these letters in his names.
+    pub(crate) fn add(&mut self, index: usize, names: &str) {
+        let (block, word, bit) = (index / (WORDS * WORD_BITS), index / WORD_BITS % WORDS, index % WORD_BITS);
+        while self.0.len() <= block {
+            self.0.push(Box::new([ColumnBits([0; WORDS]); COLUMNS]));
+        }
+        for column in columns_of(names) {
+            self.0[block][column].0[word] |= 1 << bit;
+        }
+    }
+
+    /// Nobody is found there any more.
+    pub(crate) fn remove(&mut self, index: usize) {
+        if let Some(block) = self.0.get_mut(index / (WORDS * WORD_BITS)) {
+            for column in block.iter_mut() {
+                column.0[index / WORD_BITS % WORDS] &= !(1 << (index % WORD_BITS));
+            }
+        }
+    }
+
+    /// The places of all who have a bit in each of these columns; without columns those of a whole block.
+    pub(crate) fn candidates(&self, columns: &[usize]) -> impl Iterator<Item = usize> {
+        self.0.iter().enumerate().flat_map(move |(block_index, block)| {
+            let mut intersection = [u64::MAX; WORDS];
+            for column in columns {
+                intersection.iter_mut().zip(block[*column].0).for_each(|(intersection, bits)| *intersection &= bits);
+            }
+            let indices = move |(word, bits): (usize, u64)| {
+                let first = (block_index * WORDS + word) * WORD_BITS;
+                set_bits(bits).map(move |bit| first + bit)
+            };
+            intersection.into_iter().enumerate().flat_map(indices)
+        })
+    }
+}
+
+/// The places of the bits that are set.
+fn set_bits(bits: u64) -> impl Iterator<Item = usize> {
+    let without_lowest = |bits: &u64| Some(bits & (bits - 1)).filter(|rest| *rest != 0);
+    let remaining = std::iter::successors(Some(bits).filter(|bits| *bits != 0), without_lowest);
+    remaining.map(|bits| usize::try_from(bits.trailing_zeros()).unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn filter_has_no_false_negatives() {
+        let names = ["\nwangwei\n", "\n王伟\nwangwei\n", "\nannamüller\n", "\n李\n"];
+        let mut filter = BigramFilter::default();
+        for index in 0..2_000 {
+            filter.add(index, names[index % names.len()]);
+        }
+        filter.remove(1_001);
+        for part in ["wei", "\nwang", "伟", "王伟", "ü", "li", "w", "\n李\n"] {
+            let found: Vec<usize> = filter.candidates(&columns_of(part)).collect();
+            for index in 0..2_000 {
+                let is_match = names[index % names.len()].contains(part) && index != 1_001;
+                assert!(!is_match || found.binary_search(&index).is_ok(), "{part:?} {index}");
+            }
+        }
+        let candidate_count = filter.candidates(&columns_of("müller")).count();
+        assert_eq!(candidate_count, 500, "others have not these bits");
+    }
+}

@@ -1,0 +1,359 @@
+//! Large messages are read by several threads: a file is cut before some of its items, and the portions are read beside each
+//! other.
+//!
+//! The reader of a portion takes for granted that it begins where the one before began: between two items of the same block.
+//! What comes before it tells whether that was so; where it was not, or the portion cannot be read, it is read again from what
+//! is known then, in the end by one thread to the end of the file.
+//!
+//! **Invariants.** The pieces and the faults are those of [`InitiationFile`], with the same places. No more than four
+//! portions of a megabyte are in memory, and their pieces.
+
+use super::initiation::{ResumeState, InitiationFile};
+use crate::item::{FileElement, Format, ItemSource};
+use crate::reason::FileError;
+use crate::rules::Rules;
+use std::collections::VecDeque;
+use std::io::{self, Cursor, Read};
+
+/// Bytes of a portion, and up to the next item.
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// So many portions are read at once.
+const READERS: usize = 4;
+
+/// How an opening tag of an item ends, and how its name does.
+const TAG_END: &[u8] = b"TxInf>";
+const ITEM_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
+
+/// A file that is cut before items.
+struct Splitter<R> {
+    file: R,
+    /// Read and not cut off.
+    rest: Vec<u8>,
+    chunk_bytes: usize,
+    is_at_end: bool,
+}
+
+impl<R: Read> Splitter<R> {
+    /// The next portion; nothing at the end of the file.
+    fn next_chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let mut search_from = self.chunk_bytes;
+        loop {
+            if let Some(offset) = self.rest.get(search_from..).and_then(find_item_start) {
+                let remainder = self.rest.split_off(search_from + offset);
+                return Ok(Some(std::mem::replace(&mut self.rest, remainder)));
+            }
+            // Where nothing can be cut for long, one thread is to read it.
+            if self.is_at_end || self.rest.len() > self.chunk_bytes * READERS {
+                return Ok(Some(std::mem::take(&mut self.rest)).filter(|rest| !rest.is_empty()));
+            }
+            search_from = search_from.max(self.rest.len().saturating_sub(TAG_BYTES_MAX));
+            let limit = u64::try_from(self.chunk_bytes).unwrap_or(u64::MAX);
+            self.is_at_end = self.file.by_ref().take(limit).read_to_end(&mut self.rest)? == 0;
+        }
+    }
+}
+
+/// The longest tag of an item that is looked for, its prefix included.
+const TAG_BYTES_MAX: usize = 64;
+
+/// Where the first item opens.
+fn find_item_start(bytes: &[u8]) -> Option<usize> {
+    let mut from = 0;
+    loop {
+        let end = from + bytes.get(from..)?.windows(TAG_END.len()).position(|window| window == TAG_END)?;
+        let name_end = end + TAG_END.len() - 1;
+        let begin = bytes[..name_end].iter().rposition(|byte| *byte == b'<');
+        if let Some(begin) = begin.filter(|begin| name_end - begin < TAG_BYTES_MAX) {
+            let name = &bytes[begin + 1..name_end];
+            let local = name.iter().position(|byte| *byte == b':').map_or(name, |colon| &name[colon + 1..]);
+            if ITEM_NAMES.contains(&local) {
+                return Some(begin);
+            }
+        }
+        from = name_end;
+    }
+}
+
+/// What a portion holds, and where its reader stood at its end.
+struct ParsedChunk {
+    records: Vec<FileElement>,
+    end: ChunkEnd,
+}
+
+enum ChunkEnd {
+    BetweenItems(Box<ResumeState>),
+    File,
+    /// It cannot be read so.
+    Failed,
+}
+
+fn read<R: Read>(file: Result<InitiationFile<'_, R>, FileError>) -> ParsedChunk {
+    let mut records = Vec::new();
+    let Ok(mut file) = file else { return ParsedChunk { records, end: ChunkEnd::Failed } };
+    loop {
+        match file.next_element() {
+            Ok(Some(record)) => records.push(record),
+            Ok(None) => return ParsedChunk { records, end: ChunkEnd::File },
+            Err(_end_or_error) => {
+                let end = file
+                    .resume_state()
+                    .map_or(ChunkEnd::Failed, |state| ChunkEnd::BetweenItems(Box::new(state)));
+                return ParsedChunk { records, end };
+            }
+        }
+    }
+}
+
+/// See the module's words.
+pub struct ParallelParser<'a, R> {
+    rules: &'a Rules,
+    /// Nothing once one thread reads what is left.
+    splitter: Option<Splitter<R>>,
+    /// Portions that are not told yet.
+    pending_chunks: VecDeque<Vec<u8>>,
+    /// Where the first of them begins, and how many items are before it.
+    offset: u64,
+    items: u64,
+    state: Box<ResumeState>,
+    /// How many are read at once.
+    parallelism: usize,
+    /// Others need the processors too.
+    is_shared: bool,
+    ready: VecDeque<FileElement>,
+    sequential: Option<Box<dyn ItemSource + 'a>>,
+    format: Format,
+}
+
+impl<'a, R: Read + 'a> ParallelParser<'a, R> {
+    /// As [`InitiationFile::open`]; a small file is read by the caller's thread alone.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn open(file: R, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+        Self::open_with_chunk_size(CHUNK_BYTES, file, rules)
+    }
+
+    fn open_with_chunk_size(
+        chunk_bytes: usize,
+        file: R,
+        rules: &'a Rules,
+    ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+        let mut splitter = Splitter { file, rest: Vec::new(), chunk_bytes, is_at_end: false };
+        let first = splitter.next_chunk().map_err(|error| read_error(0, &error))?.unwrap_or_default();
+        let parse_sequentially = |first, splitter: Splitter<R>| {
+            let file = Cursor::new(first).chain(Cursor::new(splitter.rest)).chain(splitter.file);
+            Ok(Box::new(InitiationFile::open(file, rules)?) as Box<dyn ItemSource + 'a>)
+        };
+        if splitter.rest.is_empty() {
+            return parse_sequentially(first, splitter);
+        }
+        let opened = InitiationFile::open(&first[..], rules);
+        let format = opened.as_ref().map_or(Format::CreditTransfer(9), ItemSource::format);
+        let ParsedChunk { records, end: ChunkEnd::BetweenItems(state) } = read(opened) else {
+            return parse_sequentially(first, splitter);
+        };
+        let mut chunks = Self {
+            rules,
+            splitter: Some(splitter),
+            pending_chunks: VecDeque::new(),
+            offset: 0,
+            items: 0,
+            state,
+            parallelism: READERS,
+            is_shared: false,
+            ready: VecDeque::new(),
+            sequential: None,
+            format,
+        };
+        chunks.emit(first.len(), records);
+        Ok(Box::new(chunks))
+    }
+
+    fn emit(&mut self, bytes: usize, records: Vec<FileElement>) {
+        self.offset += u64::try_from(bytes).unwrap_or(0);
+        let items = records.iter().filter(|record| matches!(record, FileElement::Item(_))).count();
+        self.items += u64::try_from(items).unwrap_or(0);
+        self.ready.extend(records);
+    }
+
+    /// Reads the next portions.
+    fn parse_next_chunks(&mut self) -> Result<(), FileError> {
+        let Some(splitter) = &mut self.splitter else { return Ok(()) };
+        if self.is_shared {
+            self.parallelism = 1;
+        }
+        while self.pending_chunks.len() < self.parallelism {
+            let Some(chunk) = splitter.next_chunk().map_err(|error| read_error(self.offset, &error))? else { break };
+            self.pending_chunks.push_back(chunk);
+        }
+        let is_last = splitter.is_at_end && splitter.rest.is_empty();
+        let (rules, state) = (self.rules, &self.state);
+        let read = |chunk: &[u8]| read(InitiationFile::resume((chunk, 0), rules, (**state).clone(), 0));
+        let parsed: Vec<ParsedChunk> = std::thread::scope(|scope| {
+            let chunks = self.pending_chunks.iter().take(self.parallelism);
+            let handles: Vec<_> = chunks.map(|chunk| scope.spawn(|| read(chunk))).collect();
+            handles.into_iter().map(|reader| reader.join().expect("a reader does not panic")).collect()
+        });
+        let mut is_as_expected = true;
+        for (index, ParsedChunk { records, end }) in parsed.into_iter().enumerate() {
+            let is_final_chunk = is_last && self.pending_chunks.len() == 1;
+            match end {
+                ChunkEnd::BetweenItems(state) => {
+                    is_as_expected = state == self.state;
+                    self.state = state;
+                }
+                ChunkEnd::File if is_final_chunk => self.splitter = None,
+                ChunkEnd::File | ChunkEnd::Failed if index == 0 => return self.resume_sequentially(),
+                ChunkEnd::File | ChunkEnd::Failed => break,
+            }
+            let bytes = self.pending_chunks.pop_front().map_or(0, |chunk| chunk.len());
+            self.emit(bytes, records);
+            if !is_as_expected {
+                break;
+            }
+        }
+        self.parallelism = if is_as_expected { READERS.min(self.parallelism * 2) } else { 1 };
+        if self.pending_chunks.is_empty() && is_last && self.splitter.is_some() {
+            // Cut off between two items: it is told so.
+            return self.resume_sequentially();
+        }
+        Ok(())
+    }
+
+    fn resume_sequentially(&mut self) -> Result<(), FileError> {
+        let Some(splitter) = self.splitter.take() else { return Ok(()) };
+        let mut read: Vec<u8> = self.pending_chunks.drain(..).flatten().collect();
+        read.extend_from_slice(&splitter.rest);
+        let file = Cursor::new(read).chain(splitter.file);
+        let state = (*self.state).clone();
+        self.sequential = Some(Box::new(InitiationFile::resume((file, self.offset), self.rules, state, self.items)?));
+        Ok(())
+    }
+}
+
+fn read_error(offset: u64, error: &io::Error) -> FileError {
+    FileError::format(format!("byte {offset}"), error.to_string())
+}
+
+impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        loop {
+            if let Some(record) = self.ready.pop_front() {
+                return Ok(Some(record));
+            }
+            if let Some(sequential) = &mut self.sequential {
+                return sequential.next_element();
+            }
+            if self.splitter.is_none() {
+                return Ok(None);
+            }
+            self.parse_next_chunks()?;
+        }
+    }
+
+    fn format(&self) -> Format {
+        self.format
+    }
+
+    fn set_shared(&mut self, is_shared: bool) {
+        self.is_shared = is_shared;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::fmt::Write as _;
+
+    /// Blocks of so many items.
+    fn message(blocks: &[usize]) -> String {
+        let mut text = String::from(
+            "<?xml version=\"1.0\"?>\n<p:Document xmlns:p=\"urn:iso:std:iso:20022:tech:xsd:pain.001.001.09\">\
+             <p:CstmrCdtTrfInitn><p:GrpHdr><p:MsgId>M</p:MsgId><p:CreDtTm>2026-03-02T08:00:00</p:CreDtTm>\
+             <p:NbOfTxs>1</p:NbOfTxs><p:InitgPty><p:Nm>N</p:Nm></p:InitgPty></p:GrpHdr>",
+        );
+        for (block, items) in blocks.iter().enumerate() {
+            write!(
+                text,
+                "<p:PmtInf><p:PmtInfId>B{block}</p:PmtInfId><p:PmtMtd>TRF</p:PmtMtd><p:ReqdExctnDt><p:Dt>2026-03-02</p:Dt>\
+                 </p:ReqdExctnDt><p:Dbtr/><p:DbtrAcct><p:Id><p:Othr><p:Id>7</p:Id></p:Othr></p:Id></p:DbtrAcct><p:DbtrAgt/>"
+            )
+            .unwrap();
+            for item in 0..*items {
+                write!(
+                    text,
+                    "\n  <p:CdtTrfTxInf><p:PmtId><p:EndToEndId>E{block}-{item}</p:EndToEndId></p:PmtId><p:Amt>\
+                     <p:InstdAmt Ccy=\"CNY\">{item}.50</p:InstdAmt></p:Amt><p:CdtrAcct><p:Id><p:Othr><p:Id>{item}</p:Id>\
+                     </p:Othr></p:Id></p:CdtrAcct></p:CdtTrfTxInf>"
+                )
+                .unwrap();
+            }
+            text.push_str("</p:PmtInf>");
+        }
+        text + "</p:CstmrCdtTrfInitn></p:Document>\n"
+    }
+
+    /// All pieces, and the fault at the end.
+    fn collect_records<'a>(source: Result<Box<dyn ItemSource + 'a>, FileError>) -> (Vec<FileElement>, Option<FileError>) {
+        let mut records = Vec::new();
+        let mut source = match source {
+            Ok(source) => source,
+            Err(error) => return (records, Some(error)),
+        };
+        loop {
+            match source.next_element() {
+                Ok(Some(record)) => records.push(record),
+                Ok(None) => return (records, None),
+                Err(error) => return (records, Some(error)),
+            }
+        }
+    }
+
+    fn open_sequential<'a>(bytes: &'a [u8], rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+        Ok(Box::new(InitiationFile::open(bytes, rules)?))
+    }
+
+    #[test]
+    fn generated_message_is_valid() {
+        let (text, rules) = (message(&[3, 1, 2]), Rules::default());
+        let (records, error) = collect_records(open_sequential(text.as_bytes(), &rules));
+        assert_eq!((records.len(), error), (1 + 3 + 6, None));
+    }
+
+    const HAZARDS: [&str; 8] = [
+        "<!-- <p:CdtTrfTxInf> -->",
+        "<![CDATA[<p:CdtTrfTxInf>]]>",
+        "<p:CdtTrfTxInf>",
+        "</p:PmtInf>",
+        "<!--",
+        "text",
+        "&amp;",
+        "<p:Document/>",
+    ];
+
+    proptest! {
+        /// However it is cut, and whatever is wrong with it.
+        #[test]
+        fn parallel_parser_matches_sequential_parser(
+            blocks in proptest::collection::vec(1_usize..40, 1..4),
+            chunk_bytes in 60_usize..3_000,
+            hazards in proptest::collection::vec((any::<prop::sample::Index>(), 0..HAZARDS.len()), 0..3),
+            end in proptest::option::of(any::<prop::sample::Index>()),
+        ) {
+            let mut text = message(&blocks);
+            for (index, hazard) in hazards {
+                let tags: Vec<usize> = text.match_indices('<').map(|(index, _)| index).collect();
+                text.insert_str(tags[index.index(tags.len())], HAZARDS[hazard]);
+            }
+            if let Some(end) = end {
+                text.truncate(end.index(text.len()));
+            }
+            let rules = Rules::default();
+            let sequential = collect_records(open_sequential(text.as_bytes(), &rules));
+            let parallel = collect_records(ParallelParser::open_with_chunk_size(chunk_bytes, text.as_bytes(), &rules));
+            prop_assert_eq!(parallel, sequential);
+        }
+    }
+}

@@ -1,0 +1,410 @@
+//! What may stand where in a `pain.001` and a `pain.008`: names, order and number, from the published schemas of
+//! versions .03/.09/.11 and .02/.08/.10. Elements whose content Fen does not read are known by name and passed over.
+
+use ContentModel::{Any, Choice, Sequence, Text};
+
+/// What Fen reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Tag {
+    /// Nothing: it is only checked.
+    None,
+    GroupHeader,
+    MessageId,
+    Created,
+    Authorisation,
+    Count,
+    Sum,
+    Initiator,
+    PartyName,
+    PartyId,
+    Block,
+    BlockId,
+    Method,
+    OnDay,
+    OnInstant,
+    DebtorAccount,
+    CreditorAccount,
+    OtherAccount,
+    Debtor,
+    Creditor,
+    OwnName,
+    Unstructured,
+    Iban,
+    AccountOther,
+    Item,
+    InstructionId,
+    EndToEndId,
+    Amount,
+    EquivalentAmount,
+    Purpose,
+    CategoryPurpose,
+    LocalInstrument,
+    Code,
+    Proprietary,
+    Reference,
+    Remittance,
+}
+
+/// What an element holds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum ContentModel {
+    /// A text of at least one and at most so many characters.
+    Text(usize),
+    /// These, in this order.
+    Sequence(&'static [ElementDecl]),
+    /// One of these.
+    Choice(&'static [ElementDecl]),
+    /// Whatever well-formed XML there is.
+    Any,
+}
+
+/// The number that stands for "any number".
+pub(super) const UNBOUNDED: u16 = u16::MAX;
+
+/// An element in its place.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct ElementDecl {
+    pub(super) name: &'static str,
+    pub(super) content: ContentModel,
+    pub(super) min: u16,
+    pub(super) max: u16,
+    pub(super) tag: Tag,
+    /// The first version that knows it, and the last one.
+    since: SchemaVersion,
+    until: SchemaVersion,
+    /// The last version may leave it out.
+    is_optional_in_latest: bool,
+}
+
+/// The versions of both messages that Fen reads, by their order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum SchemaVersion {
+    /// `pain.001.001.03`, `pain.008.001.02`.
+    First,
+    /// `pain.001.001.09`, `pain.008.001.08`.
+    Second,
+    /// `pain.001.001.11`, `pain.008.001.10`.
+    Latest,
+}
+
+const fn required(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
+    ElementDecl { name, content, min: 1, max: 1, tag, since: SchemaVersion::First, until: SchemaVersion::Latest, is_optional_in_latest: false }
+}
+
+const fn optional(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
+    ElementDecl { min: 0, ..required(name, content, tag) }
+}
+
+const fn repeated(name: &'static str, content: ContentModel, (min, max): (u16, u16), tag: Tag) -> ElementDecl {
+    ElementDecl { min, max, ..required(name, content, tag) }
+}
+
+const fn latest_only(name: &'static str, content: ContentModel) -> ElementDecl {
+    ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, Tag::None) }
+}
+
+/// What the first version does not know.
+const fn since_second(part: ElementDecl) -> ElementDecl {
+    ElementDecl { since: SchemaVersion::Second, ..part }
+}
+
+/// What only the first version knows so.
+const fn first_only(part: ElementDecl) -> ElementDecl {
+    ElementDecl { until: SchemaVersion::First, ..part }
+}
+
+const fn skip(name: &'static str) -> ElementDecl {
+    optional(name, Any, Tag::None)
+}
+
+const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
+    repeated(name, Any, (0, max), Tag::None)
+}
+
+/// A date may have a zone: `2026-03-02+01:00`.
+const DATE_CHARS_MAX: usize = 16;
+
+/// The whole of a `pain.001`.
+pub(super) const CREDIT_TRANSFER: &[ElementDecl] = &[required("CstmrCdtTrfInitn", Sequence(TRANSFERS), Tag::None)];
+
+/// The whole of a `pain.008`.
+pub(super) const DIRECT_DEBIT: &[ElementDecl] = &[required("CstmrDrctDbtInitn", Sequence(DEBITS), Tag::None)];
+
+const TRANSFERS: &[ElementDecl] = &[
+    required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
+    repeated("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), Tag::Block),
+    since_second(skip_many("SplmtryData", UNBOUNDED)),
+];
+
+const DEBITS: &[ElementDecl] = &[
+    required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
+    repeated("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), Tag::Block),
+    since_second(skip_many("SplmtryData", UNBOUNDED)),
+];
+
+const GROUP_HEADER: &[ElementDecl] = &[
+    required("MsgId", Text(35), Tag::MessageId),
+    required("CreDtTm", Text(40), Tag::Created),
+    repeated("Authstn", Choice(AUTHORISATION), (0, 2), Tag::None),
+    required("NbOfTxs", Text(15), Tag::Count),
+    optional("CtrlSum", Text(20), Tag::Sum),
+    required("InitgPty", Sequence(PARTY), Tag::Initiator),
+    skip("FwdgAgt"),
+    latest_only("InitnSrc", Any),
+];
+
+const AUTHORISATION: &[ElementDecl] =
+    &[required("Cd", Text(4), Tag::None), required("Prtry", Text(128), Tag::Authorisation)];
+
+const PARTY: &[ElementDecl] = &[
+    optional("Nm", Text(140), Tag::PartyName),
+    skip("PstlAdr"),
+    optional("Id", Choice(PARTY_ID), Tag::None),
+    optional("CtryOfRes", Text(2), Tag::None),
+    skip("CtctDtls"),
+];
+
+const PARTY_ID: &[ElementDecl] =
+    &[required("OrgId", Sequence(ORGANISATION_ID), Tag::None), required("PrvtId", Any, Tag::None)];
+
+const ORGANISATION_ID: &[ElementDecl] = &[
+    first_only(optional("BICOrBEI", Text(11), Tag::PartyId)),
+    since_second(optional("AnyBIC", Text(11), Tag::PartyId)),
+    since_second(optional("LEI", Text(20), Tag::PartyId)),
+    repeated("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), Tag::None),
+];
+
+const OTHER_PARTY_ID: &[ElementDecl] =
+    &[required("Id", Text(35), Tag::PartyId), skip("SchmeNm"), optional("Issr", Text(35), Tag::None)];
+
+const TRANSFER_BLOCK: &[ElementDecl] = &[
+    required("PmtInfId", Text(35), Tag::BlockId),
+    required("PmtMtd", Text(3), Tag::Method),
+    latest_only("ReqdAdvcTp", Any),
+    optional("BtchBookg", Text(5), Tag::None),
+    optional("NbOfTxs", Text(15), Tag::Count),
+    optional("CtrlSum", Text(20), Tag::Sum),
+    optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
+    first_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), Tag::OnDay)),
+    since_second(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), Tag::None)),
+    optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), Tag::None),
+    required("Dbtr", Any, Tag::Debtor),
+    required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
+    required("DbtrAgt", Any, Tag::None),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    since_second(optional("InstrForDbtrAgt", Text(140), Tag::None)),
+    skip("UltmtDbtr"),
+    optional("ChrgBr", Text(4), Tag::None),
+    optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("ChrgsAcctAgt"),
+    repeated("CdtTrfTxInf", Sequence(TRANSFER), (1, UNBOUNDED), Tag::Item),
+];
+
+const DEBIT_BLOCK: &[ElementDecl] = &[
+    required("PmtInfId", Text(35), Tag::BlockId),
+    required("PmtMtd", Text(2), Tag::Method),
+    latest_only("ReqdAdvcTp", Any),
+    optional("BtchBookg", Text(5), Tag::None),
+    optional("NbOfTxs", Text(15), Tag::Count),
+    optional("CtrlSum", Text(20), Tag::Sum),
+    optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
+    required("ReqdColltnDt", Text(DATE_CHARS_MAX), Tag::OnDay),
+    required("Cdtr", Any, Tag::Creditor),
+    required("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
+    required("CdtrAgt", Any, Tag::None),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("UltmtCdtr"),
+    optional("ChrgBr", Text(4), Tag::None),
+    optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("ChrgsAcctAgt"),
+    skip("CdtrSchmeId"),
+    repeated("DrctDbtTxInf", Sequence(DEBIT), (1, UNBOUNDED), Tag::Item),
+];
+
+const DAY_OR_INSTANT: &[ElementDecl] =
+    &[required("Dt", Text(DATE_CHARS_MAX), Tag::OnDay), required("DtTm", Text(40), Tag::OnInstant)];
+
+const TRANSFER_TYPE: &[ElementDecl] = &[
+    optional("InstrPrty", Text(4), Tag::None),
+    first_only(skip("SvcLvl")),
+    since_second(skip_many("SvcLvl", UNBOUNDED)),
+    optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
+    optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
+];
+
+const DEBIT_TYPE: &[ElementDecl] = &[
+    optional("InstrPrty", Text(4), Tag::None),
+    first_only(skip("SvcLvl")),
+    since_second(skip_many("SvcLvl", UNBOUNDED)),
+    optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
+    optional("SeqTp", Text(4), Tag::None),
+    optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
+];
+
+const SHORT_CODE: &[ElementDecl] = &[required("Cd", Text(4), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+
+const LONG_CODE: &[ElementDecl] = &[required("Cd", Text(35), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+
+const ACCOUNT: &[ElementDecl] = &[
+    ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), Tag::None) },
+    skip("Tp"),
+    optional("Ccy", Text(3), Tag::None),
+    optional("Nm", Text(70), Tag::None),
+    since_second(skip("Prxy")),
+];
+
+const ACCOUNT_ID: &[ElementDecl] =
+    &[required("IBAN", Text(34), Tag::Iban), required("Othr", Sequence(OTHER_ACCOUNT_ID), Tag::None)];
+
+const OTHER_ACCOUNT_ID: &[ElementDecl] =
+    &[required("Id", Text(34), Tag::AccountOther), skip("SchmeNm"), optional("Issr", Text(35), Tag::None)];
+
+const PAYMENT_ID: &[ElementDecl] = &[
+    optional("InstrId", Text(35), Tag::InstructionId),
+    required("EndToEndId", Text(35), Tag::EndToEndId),
+    since_second(optional("UETR", Text(36), Tag::None)),
+];
+
+const TRANSFER: &[ElementDecl] = &[
+    required("PmtId", Sequence(PAYMENT_ID), Tag::None),
+    optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
+    required("Amt", Choice(AMOUNT), Tag::None),
+    skip("XchgRateInf"),
+    optional("ChrgBr", Text(4), Tag::None),
+    latest_only("MndtRltdInf", Any),
+    skip("ChqInstr"),
+    skip("UltmtDbtr"),
+    skip("IntrmyAgt1"),
+    optional("IntrmyAgt1Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("IntrmyAgt2"),
+    optional("IntrmyAgt2Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("IntrmyAgt3"),
+    optional("IntrmyAgt3Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    skip("CdtrAgt"),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("Cdtr", Any, Tag::Creditor),
+    optional("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
+    skip("UltmtCdtr"),
+    skip_many("InstrForCdtrAgt", UNBOUNDED),
+    skip("InstrForDbtrAgt"),
+    optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
+    skip_many("RgltryRptg", 10),
+    skip("Tax"),
+    skip_many("RltdRmtInf", 10),
+    optional("RmtInf", Sequence(REMITTANCE), Tag::None),
+    since_second(skip_many("SplmtryData", UNBOUNDED)),
+];
+
+const AMOUNT: &[ElementDecl] =
+    &[required("InstdAmt", Text(20), Tag::Amount), required("EqvtAmt", Sequence(EQUIVALENT), Tag::EquivalentAmount)];
+
+const EQUIVALENT: &[ElementDecl] = &[required("Amt", Text(20), Tag::Amount), required("CcyOfTrf", Text(3), Tag::None)];
+
+const DEBIT: &[ElementDecl] = &[
+    required("PmtId", Sequence(PAYMENT_ID), Tag::None),
+    optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
+    required("InstdAmt", Text(20), Tag::Amount),
+    optional("ChrgBr", Text(4), Tag::None),
+    skip("DrctDbtTx"),
+    skip("UltmtCdtr"),
+    required("DbtrAgt", Any, Tag::None),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    required("Dbtr", Any, Tag::Debtor),
+    required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
+    skip("UltmtDbtr"),
+    optional("InstrForCdtrAgt", Text(140), Tag::None),
+    optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
+    skip_many("RgltryRptg", 10),
+    skip("Tax"),
+    skip_many("RltdRmtInf", 10),
+    optional("RmtInf", Sequence(REMITTANCE), Tag::None),
+    since_second(skip_many("SplmtryData", UNBOUNDED)),
+];
+
+const REMITTANCE: &[ElementDecl] = &[
+    repeated("Ustrd", Text(140), (0, UNBOUNDED), Tag::Unstructured),
+    repeated("Strd", Sequence(STRUCTURED), (0, UNBOUNDED), Tag::None),
+];
+
+const STRUCTURED: &[ElementDecl] = &[
+    skip_many("RfrdDocInf", UNBOUNDED),
+    skip("RfrdDocAmt"),
+    optional("CdtrRefInf", Sequence(CREDITOR_REFERENCE), Tag::None),
+    skip("Invcr"),
+    skip("Invcee"),
+    since_second(skip("TaxRmt")),
+    since_second(skip("GrnshmtRmt")),
+    repeated("AddtlRmtInf", Text(140), (0, 3), Tag::Remittance),
+];
+
+const CREDITOR_REFERENCE: &[ElementDecl] = &[skip("Tp"), optional("Ref", Text(35), Tag::Reference)];
+
+/// Where the reader is within an element.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct ElementLevel {
+    pub(super) content: ContentModel,
+    pub(super) tag: Tag,
+    /// The part that is expected next.
+    next: usize,
+    /// How many of it there were; of what may stand there any number of times, whether there was one.
+    count: u16,
+}
+
+impl ElementLevel {
+    pub(super) fn new(content: ContentModel, tag: Tag) -> Self {
+        Self { content, tag, next: 0, count: 0 }
+    }
+
+    /// The part that opens; every part that is passed by had to be there already.
+    pub(super) fn open(&mut self, name: &str, version: SchemaVersion) -> Result<ElementDecl, String> {
+        let (parts, is_choice) = match self.content {
+            Any => return Ok(required("", Any, Tag::None)),
+            Text(_) => return Err(format!("<{}> must not stand here", crate::values::excerpt(name))),
+            Sequence(parts) => (parts, false),
+            Choice(parts) => (parts, true),
+        };
+        if is_choice && self.count > 0 {
+            return Err(format!("<{}> must not stand beside another choice", crate::values::excerpt(name)));
+        }
+        let (mut index, mut count) = (self.next, self.count);
+        while let Some(part) = parts.get(index) {
+            if part.name == name && is_defined_in(part, version) {
+                if count >= part.max {
+                    return Err(format!("<{name}> stands here more than {} times", part.max));
+                }
+                (self.next, self.count) = (index, if part.max == UNBOUNDED { 1 } else { count.saturating_add(1) });
+                return Ok(*part);
+            }
+            if !is_choice && count < min_occurs(part, version) {
+                return Err(format!("<{}> stands where <{}> must be", crate::values::excerpt(name), part.name));
+            }
+            (index, count) = (index + 1, 0);
+        }
+        Err(format!("<{}> must not stand here", crate::values::excerpt(name)))
+    }
+
+    /// Whether the element may close.
+    pub(super) fn close(&self, version: SchemaVersion) -> Result<(), String> {
+        match self.content {
+            Any | Text(_) => Ok(()),
+            Choice(_) if self.count > 0 => Ok(()),
+            Choice(_) => Err("nothing was chosen".to_owned()),
+            Sequence(parts) => {
+                let missing = parts.iter().enumerate().skip(self.next).find(|(index, part)| {
+                    let occurrences = if *index == self.next { self.count } else { 0 };
+                    occurrences < min_occurs(part, version)
+                });
+                missing.map_or(Ok(()), |(_, part)| Err(format!("<{}> is missing", part.name)))
+            }
+        }
+    }
+}
+
+fn is_defined_in(part: &ElementDecl, version: SchemaVersion) -> bool {
+    (part.since..=part.until).contains(&version)
+}
+
+fn min_occurs(part: &ElementDecl, version: SchemaVersion) -> u16 {
+    let is_optional = part.is_optional_in_latest && version == SchemaVersion::Latest;
+    if is_optional || !is_defined_in(part, version) { 0 } else { part.min }
+}

@@ -1,0 +1,126 @@
+//! Accounts that an earlier release opened for an IBAN under another id.
+//!
+//! An IBAN is one account, in every file and bank. Releases before 0.3 made its id of the rules' `namespace`, where these had one, and an
+//! import of its own. Where such an account is in the books and the IBAN's own is not, the money goes there, as before.
+
+use crate::item::{FileElement, Format, Item, ItemSource};
+use crate::reason::{FileError, Reason};
+use fen_book::AccountId;
+use std::collections::{HashSet, VecDeque};
+use uuid::Uuid;
+
+/// Items that are looked up at once.
+const LOOKUP_BATCH_SIZE: usize = 1_024;
+
+/// What an import named an account by; its ids are made of this text.
+const IMPORT_PREFIX: &str = "account\u{1f}";
+
+/// The ids that earlier releases made of an IBAN under a namespace: as it was typed, without spaces, and in groups of four.
+pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
+    let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
+    let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
+    let spellings = [name.to_owned(), groups.concat(), groups.join(" ")];
+    let id = |text: String| Uuid::new_v5(namespace, text.as_bytes()).as_u128();
+    let ids = spellings.into_iter().flat_map(|name| [id(name.clone()), id(format!("{IMPORT_PREFIX}{name}"))]);
+    ids.collect()
+}
+
+/// Which of some accounts are in the books.
+pub type KnownAccounts<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, String> + 'b;
+
+/// A source whose items name the accounts that the books have.
+pub struct ResolvingSource<'b, S> {
+    source: S,
+    known: &'b KnownAccounts<'b>,
+    lookahead: VecDeque<FileElement>,
+}
+
+impl<'b, S: ItemSource> ResolvingSource<'b, S> {
+    /// Over another source.
+    pub fn new(source: S, known: &'b KnownAccounts<'b>) -> Self {
+        Self { source, known, lookahead: VecDeque::new() }
+    }
+
+    /// Reads on from an item that may name an account by another id, and looks up what several do.
+    fn look_up(&mut self, first: FileElement) -> Result<(), FileError> {
+        self.lookahead.push_back(first);
+        while self.lookahead.len() < LOOKUP_BATCH_SIZE
+            && let Some(record) = self.source.next_element()?
+        {
+            self.lookahead.push_back(record);
+        }
+        let items = self.lookahead.iter().filter_map(item).filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
+        let ids = items.flat_map(|(item, legacy)| {
+            legacy.debit.iter().chain(&legacy.credit).copied().chain([item.debit, item.credit])
+        });
+        let ids: Vec<AccountId> = ids.filter(|id| *id != 0).map(AccountId::new).collect();
+        let known = (self.known)(&ids).map_err(|message| FileError::of(Reason::Narrative, "", message))?;
+        for record in &mut self.lookahead {
+            let FileElement::Item(item) = record else { continue };
+            let Some(legacy) = item.legacy_ids.take() else { continue };
+            for (current_id, legacy) in [(&mut item.debit, legacy.debit), (&mut item.credit, legacy.credit)] {
+                let exists = |id: &u128| known.contains(&AccountId::new(*id));
+                if !exists(current_id) {
+                    *current_id = legacy.into_iter().find(exists).unwrap_or(*current_id);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn item(record: &FileElement) -> Option<&Item> {
+    if let FileElement::Item(item) = record { Some(item) } else { None }
+}
+
+impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
+    fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
+        if let Some(record) = self.lookahead.pop_front() {
+            return Ok(Some(record));
+        }
+        let Some(record) = self.source.next_element()? else { return Ok(None) };
+        if item(&record).is_none_or(|item| item.legacy_ids.is_none()) {
+            return Ok(Some(record));
+        }
+        self.look_up(record)?;
+        Ok(self.lookahead.pop_front())
+    }
+
+    fn format(&self) -> Format {
+        self.source.format()
+    }
+
+    fn set_shared(&mut self, is_shared: bool) {
+        self.source.set_shared(is_shared);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::open::open;
+    use crate::rules::Rules;
+
+    #[test]
+    fn payment_uses_the_account_that_exists() {
+        let rules = Rules::parse(
+            "namespace = \"bank\"\n[every]\nact = \"transfer\"\ncurrency = \"EUR\"\ndebit_account = \"1\"",
+        )
+        .unwrap();
+        let file = "id,credit_account,amount\na,DE89 3704 0044 0532 0130 00,5.00\nb,2,1.00\n";
+        let credits = |known: &KnownAccounts<'_>| -> Vec<u128> {
+            let mut source = ResolvingSource::new(open(file.as_bytes(), &rules).unwrap(), known);
+            let mut credits = Vec::new();
+            while let Some(record) = source.next_element().unwrap() {
+                credits.extend(item(&record).map(|item| item.credit));
+            }
+            credits
+        };
+        let current_id = crate::values::iban_account("DE89370400440532013000").unwrap();
+        assert_eq!(credits(&|_| Ok(HashSet::new())), [current_id, 2]);
+        let legacy = rules.id("DE89 3704 0044 0532 0130 00").unwrap();
+        let id_set = |ids: &[u128]| -> HashSet<AccountId> { ids.iter().copied().map(AccountId::new).collect() };
+        assert_eq!(credits(&|_| Ok(id_set(&[legacy]))), [legacy, 2]);
+        assert_eq!(credits(&|_| Ok(id_set(&[legacy, current_id]))), [current_id, 2]);
+    }
+}

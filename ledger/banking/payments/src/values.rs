@@ -1,0 +1,365 @@
+//! Figures and names as files write them: amounts into minor units, account names into ids.
+
+use crate::reason::{ItemError, Reason};
+use fen_tabular::{AmountFormat, AmountErrorKind, folded};
+use fen_terms::Currency;
+use std::fmt::{self, Write as _};
+use uuid::Uuid;
+
+/// No amount has more digits (ISO 20022 allows 18); so the sum of as many items as a file can have fits.
+const DIGITS_MAX: usize = 18;
+
+/// Whether an amount is written with more digits than ISO 20022 allows, zeros at either end aside.
+fn is_too_long(minor: u128) -> bool {
+    let digits = minor.to_string();
+    digits.trim_end_matches('0').len() > DIGITS_MAX || minor >= 10_u128.pow(20)
+}
+
+/// IBANs become ids under this namespace, the same in every file and bank.
+const IBAN_NAMESPACE: Uuid = Uuid::from_u128(0x6e3f_9a52_1f0b_5c4e_9d27_41b0_c8e5_7a13);
+
+/// A plain decimal, as an integer with so many decimals. More decimals than that are taken only if they are zeros.
+///
+/// # Errors
+/// In words.
+pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
+    let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
+    if integer_part.len() + fraction.len() > DIGITS_MAX + usize::from(decimals) || integer_part.is_empty() {
+        return Err("is not an amount");
+    }
+    let fraction_digits = fraction.len().min(usize::from(decimals));
+    let (fraction, extra_digits) = fraction.split_at_checked(fraction_digits).ok_or("is not an amount")?;
+    let mut value = 0_u128;
+    for byte in integer_part.bytes().chain(fraction.bytes()) {
+        if !byte.is_ascii_digit() {
+            return Err("is not an amount");
+        }
+        value = value * 10 + u128::from(byte - b'0');
+    }
+    if extra_digits.bytes().any(|byte| byte != b'0') {
+        return Err("has more decimals than its currency; nothing is rounded");
+    }
+    let missing = usize::from(decimals) - fraction_digits;
+    Ok(value * 10_u128.pow(u32::try_from(missing).unwrap_or(0)))
+}
+
+/// An amount of a currency in minor units.
+///
+/// # Errors
+/// AM01 for zero, AM12 for what is no amount.
+pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
+    let minor = decimal(text, currency.decimals()).map_err(|message| {
+        ItemError::new(Reason::AmountInvalid, format!("the amount '{}' {message}", excerpt(text)))
+    })?;
+    if minor == 0 {
+        return Err(ItemError::new(Reason::AmountZero, "the amount is zero"));
+    }
+    if is_too_long(minor) { Err(too_long(text)) } else { Ok(minor) }
+}
+
+fn too_long(text: &str) -> ItemError {
+    let message = format!("the amount '{}' has more than {DIGITS_MAX} digits", excerpt(text));
+    ItemError::new(Reason::AmountInvalid, message)
+}
+
+/// A sum over items of any currencies, as control sums have it: major units, with five decimals kept.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Sum(pub u128);
+
+/// Decimals of a [`Sum`]; no currency has more.
+const SUM_DECIMALS: u8 = 5;
+
+impl Sum {
+    /// An amount of a currency.
+    pub fn of(minor: u128, ledger: u32) -> Option<Self> {
+        let decimals = Currency::from_number(ledger).map_or(0, Currency::decimals);
+        let scale = 10_u128.checked_pow(u32::from(SUM_DECIMALS.checked_sub(decimals)?))?;
+        minor.checked_mul(scale).map(Self)
+    }
+
+    /// Reads a decimal.
+    pub fn parse(text: &str) -> Option<Self> {
+        decimal(text, SUM_DECIMALS).ok().map(Self)
+    }
+
+    /// The sum of two.
+    pub fn checked_add(self, other: Self) -> Option<Self> {
+        self.0.checked_add(other.0).map(Self)
+    }
+}
+
+impl fmt::Display for Sum {
+    /// With two decimals at least, and no more than it needs.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = format_decimal(self.0, SUM_DECIMALS);
+        let length_min = text.len() - 3;
+        let zeros = text.len() - text.trim_end_matches('0').len();
+        f.write_str(&text[..text.len() - zeros.min(text.len() - length_min)])
+    }
+}
+
+/// The signs that stand in the amounts of a file, as far as that is known; else each amount is to tell them.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct AmountSeparators {
+    /// Before the decimals.
+    pub(crate) decimal: Option<char>,
+    /// Between thousands.
+    pub(crate) thousands: Option<char>,
+}
+
+impl AmountSeparators {
+    fn form(self, decimals: u8, text: &str) -> AmountFormat {
+        // Three decimals behind a point are what a currency with three has; with a comma it may be either.
+        let inferred = (decimals == 3 && !text.contains(',')).then_some('.');
+        let (decimal, thousands) = (self.decimal.or(inferred), self.thousands);
+        AmountFormat { decimal, thousands, ..AmountFormat::of(decimals) }
+    }
+
+    /// An amount as people, spreadsheets and programs write it, in minor units.
+    ///
+    /// # Errors
+    /// AM01 for zero, AM03 for another currency, AM12 for what is no amount or may be read in two ways.
+    pub(crate) fn amount(self, text: &str, currency: Currency) -> Result<u128, ItemError> {
+        let form = AmountFormat { currency: Some(currency.code()), ..self.form(currency.decimals(), text) };
+        let minor = form.read(text).map_err(|error| {
+            let is_other_currency = error.kind == AmountErrorKind::OtherCurrency;
+            let reason = if is_other_currency { Reason::CurrencyNotAllowed } else { Reason::AmountInvalid };
+            ItemError::new(reason, format!("{error}; {}", error.help()))
+        })?;
+        match u128::try_from(minor) {
+            Ok(0) => Err(ItemError::new(Reason::AmountZero, "the amount is zero")),
+            Ok(minor) if is_too_long(minor) => Err(too_long(text)),
+            Ok(minor) => Ok(minor),
+            Err(_) => Err(ItemError::new(
+                Reason::AmountInvalid,
+                format!("the amount '{}' is negative; name the accounts the other way round", excerpt(text)),
+            )),
+        }
+    }
+
+    /// A sum of amounts of any currencies.
+    pub(crate) fn sum(self, text: &str) -> Option<Sum> {
+        let minor = self.form(SUM_DECIMALS, text).read(text).ok()?;
+        u128::try_from(minor).ok().map(Sum)
+    }
+}
+
+/// An integer with so many decimals as a decimal.
+pub fn format_decimal(value: u128, decimals: u8) -> String {
+    let decimals = usize::from(decimals);
+    let digits = format!("{value:0>width$}", width = decimals + 1);
+    let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
+    if fraction.is_empty() { integer_part.to_owned() } else { format!("{integer_part}.{fraction}") }
+}
+
+/// Minor units of a ledger's currency in major units; the bare number where the ledger is no currency.
+pub fn money(minor: u128, ledger: u32) -> String {
+    format_decimal(minor, Currency::from_number(ledger).map_or(0, Currency::decimals))
+}
+
+/// The letters of a ledger's currency; `XXX` (no currency) for an asset of the bank's own.
+pub fn currency_code(ledger: u32) -> &'static str {
+    Currency::from_number(ledger).map_or("XXX", Currency::code)
+}
+
+/// A currency by its letters.
+///
+/// # Errors
+/// AM03.
+pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
+    Currency::from_code(code).ok_or_else(|| {
+        ItemError::new(Reason::CurrencyNotAllowed, format!("'{}' is not a currency of ISO 4217", excerpt(code)))
+    })
+}
+
+/// A currency as people write it in a column: by its letters, or `RMB`, as every Chinese list has it.
+///
+/// # Errors
+/// AM03.
+pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
+    let code = folded(text).to_uppercase();
+    currency(match code.as_str() {
+        "RMB" | "人民币" | "人民币元" => "CNY",
+        "€" | "EURO" => "EUR",
+        "US$" | "美元" => "USD",
+        code => code,
+    })
+}
+
+/// An id: decimal digits, `0x` and hexadecimal digits, or a UUID.
+pub fn id(text: &str) -> Option<u128> {
+    if let Some(hex) = text.strip_prefix("0x") {
+        return u128::from_str_radix(hex, 16).ok().filter(|_| !hex.starts_with('+'));
+    }
+    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return text.parse().ok();
+    }
+    if text.len() == 36 { Uuid::parse_str(text).ok().map(|id| id.as_u128()) } else { None }
+}
+
+/// The id of the account that an IBAN names; the same wherever Fen runs, so accounts can be opened by it.
+///
+/// # Errors
+/// AC01, where it is no IBAN.
+pub fn iban_account(text: &str) -> Result<u128, ItemError> {
+    let invalid =
+        |message: &str| Err(ItemError::new(Reason::AccountIncorrect, format!("'{}' {message}", excerpt(text))));
+    if text.len() < 15
+        || text.len() > 34
+        || !text.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())
+    {
+        return invalid("is not an IBAN");
+    }
+    let rearranged = text.bytes().skip(4).chain(text.bytes().take(4));
+    let remainder = rearranged.fold(0_u32, |rest, byte| {
+        if byte.is_ascii_digit() {
+            (rest * 10 + u32::from(byte - b'0')) % 97
+        } else {
+            (rest * 100 + u32::from(byte - b'A') + 10) % 97
+        }
+    });
+    if remainder != 1 {
+        return invalid("is not an IBAN: its check digits are wrong");
+    }
+    Ok(Uuid::new_v5(&IBAN_NAMESPACE, text.as_bytes()).as_u128())
+}
+
+/// The id of the account of an IBAN however it was typed, copied or saved: in small letters, with any spaces or hyphens between its groups,
+/// behind the word IBAN; `None` where it is none.
+pub fn lenient_iban(text: &str) -> Option<u128> {
+    let normalized: String =
+        text.chars().filter(|character| !is_iban_separator(*character)).collect::<String>().to_ascii_uppercase();
+    let number = normalized.strip_prefix("IBAN").map_or(&*normalized, |rest| rest.trim_start_matches(':'));
+    iban_account(number).ok()
+}
+
+/// What may stand between the groups of an IBAN.
+fn is_iban_separator(character: char) -> bool {
+    character.is_whitespace()
+        || matches!(character, '-' | '\'' | '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2010}'..='\u{2015}' | '\u{2060}' | '\u{feff}')
+}
+
+/// Ids below this are numbers that a bank has given, such as accounts of 19 digits; what hashes and UUIDs come to is larger.
+const ASSIGNED_ID_LIMIT: u128 = 10_u128.pow(30);
+
+/// An id as files and reports show it: numbers that a bank has given in decimal, UUIDs and the like as 32 hexadecimal digits, so that
+/// both fit the 34 characters that ISO 20022 gives an account.
+pub fn format_id(id: u128) -> String {
+    if id < ASSIGNED_ID_LIMIT { id.to_string() } else { format!("0x{id:032x}") }
+}
+
+/// What a client wrote, short enough for a sentence.
+pub(crate) fn excerpt(text: &str) -> String {
+    let mut out = String::new();
+    for (count, character) in text.chars().enumerate() {
+        if count == 40 {
+            out.push_str("...");
+            break;
+        }
+        if character.is_control() {
+            write!(out, "{}", character.escape_default()).expect("writing to a string cannot fail");
+        } else {
+            out.push(character);
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn amounts_are_exact_or_rejected() {
+        let yuan = Currency::from_code("CNY").unwrap();
+        assert_eq!(amount("12", yuan), Ok(1200));
+        assert_eq!(amount("12.3", yuan), Ok(1230));
+        assert_eq!(amount("12.3400", yuan), Ok(1234));
+        for text in
+            ["", ".5", "-1", "1e3", "1,5", "1.234", "0", "0.00", "99999999999999999999999", "1.2.3", "１"]
+        {
+            assert!(amount(text, yuan).is_err(), "{text}");
+        }
+        assert_eq!(amount("500", Currency::from_code("JPY").unwrap()), Ok(500));
+        assert_eq!(amount("1234567890123456.78", yuan), Ok(123_456_789_012_345_678));
+        for text in ["12345678901234567.89", "1234567890123456789"] {
+            assert!(amount(text, yuan).unwrap_err().message.contains("more than 18 digits"), "{text}");
+            assert!(AmountSeparators::default().amount(text, yuan).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn formatted_amounts_parse_or_fail_with_a_reason_code() {
+        let [euro, yen, dinar] = ["EUR", "JPY", "KWD"].map(|code| Currency::from_code(code).unwrap());
+        let none = AmountSeparators::default();
+        let comma = AmountSeparators { decimal: Some(','), thousands: Some('.') };
+        for (separators, text, currency, minor) in [
+            (none, "1234,56", euro, 123_456),
+            (none, "2.000,00", euro, 200_000),
+            (none, "1,234.50 EUR", euro, 123_450),
+            (none, "€ 12.5", euro, 1_250),
+            (comma, "2.000", euro, 200_000),
+            (none, "2,000", yen, 2_000),
+            (none, "1.250", dinar, 1_250),
+        ] {
+            assert_eq!(separators.amount(text, currency), Ok(minor), "{text}");
+        }
+        for (separators, text, currency, code) in [
+            (none, "2.000", euro, "AM12"),
+            (none, "1,250", dinar, "AM12"),
+            (comma, "12.50", euro, "AM12"),
+            (none, "-5.00", euro, "AM12"),
+            (none, "5 USD", euro, "AM03"),
+            (none, "0,00", euro, "AM01"),
+            (none, "1E+05", euro, "AM12"),
+        ] {
+            assert_eq!(separators.amount(text, currency).unwrap_err().reason.code(), code, "{text}");
+        }
+    }
+
+    #[test]
+    fn iban_check_digits_are_validated() {
+        assert!(iban_account("DE89370400440532013000").is_ok());
+        assert!(iban_account("DE89370400440532013001").is_err());
+        assert!(iban_account("de89370400440532013000").is_err());
+        assert!(iban_account("DE89").is_err());
+        let account = iban_account("DE89370400440532013000").ok();
+        for text in [
+            "DE89 3704 0044 0532 0130 00",
+            "de89\u{a0}3704\u{202f}0044\u{a0}0532\u{a0}0130\u{a0}00",
+            "IBAN: DE89-3704-0044-0532-0130-00",
+            "\u{feff}DE89370400440532013000\u{200b}",
+        ] {
+            assert_eq!(lenient_iban(text), account, "{text}");
+        }
+        assert_eq!(lenient_iban("DE89 3704 0044 0532 0130 01"), None);
+    }
+
+    #[test]
+    fn ids_round_trip() {
+        assert_eq!(format_id(6_222_020_200_012_345_678), "6222020200012345678");
+        for value in [0, 1, 999_999_999_999_999_999, ASSIGNED_ID_LIMIT - 1, ASSIGNED_ID_LIMIT, u128::MAX] {
+            let text = format_id(value);
+            assert!(text.len() <= 34);
+            assert_eq!(id(&text), Some(value));
+        }
+        assert_eq!(id("0x+1"), None);
+        assert_eq!(id("12a"), None);
+        assert_eq!(id("6e3f9a52-1f0b-5c4e-9d27-41b0c8e57a13"), Some(IBAN_NAMESPACE.as_u128()));
+    }
+
+    proptest! {
+        #[test]
+        fn parsers_never_panic(text in ".{0,60}", decimals in 0_u8..6) {
+            let _result = decimal(&text, decimals);
+            let _result = id(&text);
+            let _result = iban_account(&text);
+        }
+
+        #[test]
+        fn decimals_round_trip(minor in 1_u128..1_000_000_000_000_000_000, decimals in 0_u8..5) {
+            prop_assert_eq!(decimal(&format_decimal(minor, decimals), decimals), Ok(minor));
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The digits of an amount and what stands between them: which sign groups, which one stands before the decimals.
+
+use super::{AmountFormat, AmountErrorKind, MINOR_MAX, SeparatorName};
+
+/// Digits and signs of an amount, without minus and currency.
+#[derive(Debug)]
+pub(super) struct ParsedNumber<'t> {
+    text: &'t str,
+    /// For each sign between digits, what it is and how many digits stand behind it, up to the next.
+    separators: Vec<(char, usize)>,
+    /// Digits before the first sign.
+    leading_digits: usize,
+}
+
+/// Every space and every apostrophe as one of its kind.
+fn normalize_separator(character: char) -> Option<char> {
+    match character {
+        '.' | ',' => Some(character),
+        ' ' | '\u{a0}' | '\u{202f}' | '\u{2009}' | '\u{2007}' | '\u{2008}' | '\u{3000}' => Some(' '),
+        '\'' | '\u{2019}' | '\u{2018}' | '\u{2bc}' | '\u{b4}' | '`' => Some('\''),
+        _ => None,
+    }
+}
+
+impl<'t> ParsedNumber<'t> {
+    pub(super) fn of(text: &'t str) -> Result<Self, AmountErrorKind> {
+        let mut number = Self { text, separators: Vec::new(), leading_digits: 0 };
+        for character in text.chars() {
+            if character.is_ascii_digit() {
+                *number.separators.last_mut().map_or(&mut number.leading_digits, |(_, digits)| digits) += 1;
+            } else {
+                let separator = normalize_separator(character).ok_or(if is_scientific(text) {
+                    AmountErrorKind::Scientific
+                } else {
+                    AmountErrorKind::NotANumber
+                })?;
+                number.separators.push((separator, 0));
+            }
+        }
+        // Digits may be missing on one side only: `.75`, `5.`
+        let is_bare = |(index, (separator, digits)): (usize, &(char, usize))| {
+            *digits == 0 && (index + 1 < number.separators.len() || !matches!(separator, '.' | ','))
+        };
+        let digits: usize = number.leading_digits + number.separators.iter().map(|(_, digits)| digits).sum::<usize>();
+        let begins_bare = number.leading_digits == 0 && (number.separators.len() > 1 || text.starts_with([' ', '\'']));
+        if digits == 0 || begins_bare || number.separators.iter().enumerate().any(is_bare) {
+            return Err(AmountErrorKind::NotANumber);
+        }
+        Ok(number)
+    }
+
+    /// The decimal sign that the text gives away: that of `1,50`, and of `1.234.567` although it is not there.
+    pub(super) fn infer_decimal_separator(&self) -> Option<char> {
+        let (last, digits) = self.separators.last().copied().filter(|(last, _)| matches!(last, '.' | ','))?;
+        let is_repeated = self.separators.iter().filter(|(separator, _)| *separator == last).count() > 1;
+        match is_repeated {
+            true => Some(if last == '.' { ',' } else { '.' }),
+            false if self.separators.len() == 1 && digits == 3 && self.has_valid_leading_group() => None,
+            false => Some(last),
+        }
+    }
+
+    /// In a number with thousands signs one to three digits stand before the first, and no zero before them.
+    fn has_valid_leading_group(&self) -> bool {
+        (1..=3).contains(&self.leading_digits) && !self.text.starts_with('0')
+    }
+
+    pub(super) fn to_minor_units(&self, format: &AmountFormat) -> Result<i128, AmountErrorKind> {
+        let decimal = self.decimal_separator(format)?;
+        let (groups, decimals) = match (decimal, self.separators.split_last()) {
+            (Some(decimal), Some(((last, digits), before))) if *last == decimal => (before, *digits),
+            _ => (&self.separators[..], 0),
+        };
+        if let Some(decimal) = decimal.filter(|decimal| groups.iter().any(|(separator, _)| separator == decimal)) {
+            return Err(AmountErrorKind::MisplacedDecimalSeparator(SeparatorName(decimal)));
+        }
+        self.check_groups(groups)?;
+        self.value(decimals, format.decimals)
+    }
+
+    /// Which sign stands before the decimals, as stated or told, unless another reading is as good.
+    fn decimal_separator(&self, format: &AmountFormat) -> Result<Option<char>, AmountErrorKind> {
+        let [(separator @ ('.' | ','), 3)] = self.separators[..] else {
+            return Ok(format
+                .decimal
+                .or_else(|| self.infer_decimal_separator().filter(|inferred| Some(*inferred) != format.thousands)));
+        };
+        // One sign before three digits: `1.250`.
+        let has_no_decimals = format.decimals == 0 && format.decimal != Some(separator);
+        if format.thousands == Some(separator) || (has_no_decimals && self.has_valid_leading_group()) {
+            return Ok(None);
+        }
+        let is_decimal = format.decimal == Some(separator) && format.decimals >= 3;
+        if is_decimal || !self.has_valid_leading_group() {
+            return Ok(Some(format.decimal.unwrap_or(separator)));
+        }
+        Err(AmountErrorKind::Ambiguous(SeparatorName(separator)))
+    }
+
+    /// Groups of three; or, as in India, of two before the last.
+    fn check_groups(&self, groups: &[(char, usize)]) -> Result<(), AmountErrorKind> {
+        let Some(((separator, last), before)) = groups.split_last() else { return Ok(()) };
+        let is_uniform = before.iter().all(|(other, _)| other == separator);
+        let in_threes = before.iter().all(|(_, digits)| *digits == 3);
+        let in_twos = self.leading_digits <= 2 && before.iter().all(|(_, digits)| *digits == 2);
+        if is_uniform && *last == 3 && self.has_valid_leading_group() && (in_threes || in_twos) {
+            return Ok(());
+        }
+        Err(AmountErrorKind::Grouping(SeparatorName(*separator)))
+    }
+
+    /// The digits as a number of minor units; `written` of them are decimals.
+    fn value(&self, written: usize, decimals: u8) -> Result<i128, AmountErrorKind> {
+        let decimals = usize::from(decimals);
+        let digits = self.text.bytes().filter(u8::is_ascii_digit);
+        let count = self.leading_digits + self.separators.iter().map(|(_, digits)| digits).sum::<usize>();
+        let surplus = written.saturating_sub(decimals);
+        let mut to_minor_units = 0_i128;
+        let mut push = |digit: u8| {
+            to_minor_units = to_minor_units * 10 + i128::from(digit);
+            if to_minor_units > MINOR_MAX { Err(AmountErrorKind::TooLarge) } else { Ok(()) }
+        };
+        for (index, digit) in digits.enumerate() {
+            if index < count - surplus {
+                push(digit - b'0')?;
+            } else if digit != b'0' {
+                return Err(AmountErrorKind::TooManyDecimals);
+            }
+        }
+        for _ in written..decimals {
+            push(0)?;
+        }
+        Ok(to_minor_units)
+    }
+}
+
+/// `1.23E+05`, as spreadsheets show what is long.
+fn is_scientific(text: &str) -> bool {
+    let parts = text.split_once(['e', 'E']);
+    let is_number = |text: &str| {
+        !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte))
+    };
+    parts.is_some_and(|(digits, exponent)| {
+        is_number(digits) && is_number(exponent.strip_prefix(['+', '-']).unwrap_or(exponent))
+    })
+}

@@ -1,0 +1,123 @@
+//! Where the header is and what stands between cells, told from a file's beginning.
+
+use super::{HeaderRow, TableConfig, count_matching_names};
+use crate::name::folded;
+use csv::{ReaderBuilder, StringRecord};
+
+/// The first of equals is taken: a comma may as well stand before decimals.
+const DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
+
+/// Rows looked at; titles are shorter.
+const ROWS_MAX: usize = 64;
+
+/// What was found.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct TableLayout {
+    /// Between cells.
+    pub(super) delimiter: u8,
+    /// The bytes of a line that only says so, as Excel has it: `sep=;`.
+    pub(super) skipped_bytes: usize,
+    /// Rows with something in them before the header.
+    pub(super) header_index: usize,
+}
+
+pub(super) fn find(head: &[u8], config: &TableConfig) -> TableLayout {
+    if let Some((delimiter, skipped)) = separator_line(head) {
+        let rows = rows(&head[skipped..], delimiter, config.quote);
+        let (header, _) = header(&rows, config);
+        return TableLayout { delimiter, skipped_bytes: skipped, header_index: header };
+    }
+    let configured = config.delimiter.into_iter();
+    let candidates = configured.chain(DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
+    let fallback = TableLayout { delimiter: config.delimiter.unwrap_or(b','), skipped_bytes: 0, header_index: 0 };
+    let mut best = (fallback, DelimiterScore { names: 0, width: 0 });
+    for delimiter in candidates {
+        let rows = rows(head, delimiter, config.quote);
+        let (header, names) = header(&rows, config);
+        // Without names to go by, a stated delimiter holds, and else the one that makes most columns everywhere.
+        let width = if config.delimiter.is_some() { 0 } else { width(&rows[header.min(rows.len())..]) };
+        let score = DelimiterScore { names, width };
+        if score > best.1 {
+            best = (TableLayout { delimiter, skipped_bytes: 0, header_index: header }, score);
+        }
+    }
+    best.0
+}
+
+/// How well a delimiter fits: the names of the header that it gives, then the columns.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct DelimiterScore {
+    names: usize,
+    width: usize,
+}
+
+fn separator_line(head: &[u8]) -> Option<(u8, usize)> {
+    let end = head.iter().position(|byte| matches!(byte, b'\n' | b'\r'))?;
+    let line: Vec<u8> = head[..end].iter().copied().filter(|byte| !matches!(byte, b'"' | b' ')).collect();
+    let (prefix, rest) = line.split_at_checked(4)?;
+    let delimiter =
+        *rest.first().filter(|delimiter| delimiter.is_ascii_punctuation() || **delimiter == b'\t')?;
+    let is_only = rest.iter().all(|byte| DELIMITERS.contains(byte) || *byte == delimiter);
+    let length = end + 1 + usize::from(head[end..].starts_with(b"\r\n"));
+    (prefix.eq_ignore_ascii_case(b"sep=") && is_only).then_some((delimiter, length))
+}
+
+/// The first rows that have something in them.
+fn rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
+    let mut reader = ReaderBuilder::new();
+    let reader = reader.delimiter(delimiter).quote(quote).has_headers(false).flexible(true).from_reader(head);
+    let is_non_empty = |row: &StringRecord| row.iter().any(|cell| !cell.trim().is_empty());
+    reader.into_records().map_while(Result::ok).filter(is_non_empty).take(ROWS_MAX).collect()
+}
+
+/// The row with most of the names asked for, the first of several, and how many it has.
+fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
+    if config.header == HeaderRow::None {
+        return (0, 0);
+    }
+    let expected_names: Vec<String> = config.columns.iter().map(|name| folded(name).into_owned()).collect();
+    let mut best = (0, 0);
+    for (index, row) in rows.iter().enumerate() {
+        let names = count_matching_names(row, &expected_names);
+        if names > best.1 {
+            best = (index, names);
+        }
+    }
+    best
+}
+
+/// Columns that at least three rows of four have, header and totals aside.
+fn width(rows: &[StringRecord]) -> usize {
+    let mut widths: Vec<usize> = rows.iter().map(StringRecord::len).collect();
+    widths.sort_unstable();
+    widths.get(widths.len() / 4).copied().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(text: &str, columns: &[&str], delimiter: Option<u8>) -> (char, usize, usize) {
+        let columns = columns.iter().map(|name| (*name).to_owned()).collect();
+        let found = find(text.as_bytes(), &TableConfig { delimiter, columns, ..TableConfig::default() });
+        (char::from(found.delimiter), found.skipped_bytes, found.header_index)
+    }
+
+    #[test]
+    fn requested_names_determine_delimiter_and_header() {
+        let file = "Kontostand;1.234,50 EUR\n\nDatum;Betrag\n1.3.;5,00\n";
+        assert_eq!(found(file, &["datum", "BETRAG"], None), (';', 0, 1));
+        assert_eq!(found(file, &["datum", "BETRAG"], Some(b',')), (';', 0, 1));
+        assert_eq!(found("a\tb\n1\t2,5\n", &["b"], Some(b';')), ('\t', 0, 0));
+        assert_eq!(found("sep=;\r\na;b\r\n", &["b"], Some(b',')), (';', 7, 0));
+        assert_eq!(found("\"sep=|\"\na|b\n", &[], None), ('|', 8, 0));
+        assert_eq!(found("separate,b\n", &[], None), (',', 0, 0));
+    }
+
+    #[test]
+    fn column_count_determines_delimiter_without_names() {
+        assert_eq!(found("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], None).0, ';');
+        assert_eq!(found("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], Some(b',')).0, ',');
+        assert_eq!(found("", &[], None), (',', 0, 0));
+    }
+}

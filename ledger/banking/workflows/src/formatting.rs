@@ -1,0 +1,123 @@
+//! Figures as people read and type them, beyond [`fen_terms::shown`]: amounts that are typed, balances, short ids, shares.
+
+use fen_book::{Account, AccountFlags, TransferId};
+use fen_ledger::Total;
+use fen_terms::shown::{currency, decimal, unsigned_money};
+use fen_terms::{Currency, Money};
+
+/// A sum over accounts, which may be larger than any account's.
+pub fn total(ledger: u32, total: Total) -> String {
+    total.get().map_or_else(|| total.to_string(), |minor| unsigned_money(ledger, minor))
+}
+
+/// How many decimals a ledger's currency has; none where its number is no currency.
+pub fn decimals(ledger: u32) -> u8 {
+    Currency::from_number(ledger).map_or(0, Currency::decimals)
+}
+
+/// An amount in major units, `1234.50`, of a ledger's currency; in minor units. Without thousands signs, as `1,234` and
+/// `2.000` mean something else in every country.
+pub fn amount(text: &str, ledger: u32) -> Option<u128> {
+    let decimals = decimals(ledger);
+    // `2.000` may be two thousand where it comes from.
+    let is_unambiguous = text.split_once('.').is_none_or(|(_, fraction)| fraction.len() <= usize::from(decimals));
+    Money::parse(text, decimals).filter(|_| is_unambiguous).map(Money::get)
+}
+
+/// The same with the thousands signs that figures are printed with: `1,234.50`, so that a figure can be copied from a page.
+pub fn grouped_amount(text: &str, ledger: u32) -> Option<u128> {
+    let ungrouped = text.replace(',', "");
+    let minor = amount(&ungrouped, ledger)?;
+    let is_as_printed = ungrouped == text || decimal(&ungrouped) == text;
+    is_as_printed.then_some(minor)
+}
+
+/// How an amount of a ledger's currency is written: `1234.50`.
+pub fn example(ledger: u32) -> String {
+    Money::new(123_450).display(decimals(ledger)).to_string()
+}
+
+/// Minor units as [`amount`] reads them again: `1234.50`.
+pub fn format_input(ledger: u32, minor: u128) -> String {
+    Money::new(minor).display(decimals(ledger)).to_string()
+}
+
+/// An account's balance as its holder counts it: an asset of the bank's own from the debit side.
+pub fn balance(account: &Account) -> String {
+    let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
+    let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
+    let (normal_side, opposite_side) = if is_asset { (debits, credits) } else { (credits, debits) };
+    let sign = if normal_side < opposite_side { "-" } else { "" };
+    format!("{sign}{}", unsigned_money(account.ledger.get(), normal_side.abs_diff(opposite_side)))
+}
+
+/// Money of a ledger with its currency, `1,234.50 CNY`.
+pub fn money_in(ledger: u32, minor: u128) -> String {
+    format!("{} {}", unsigned_money(ledger, minor), currency(ledger))
+}
+
+/// An id as people can read and type it: short ones in decimal, long ones as a UUID.
+pub fn id(id: u128) -> String {
+    u64::try_from(id).map_or_else(|_| uuid::Uuid::from_u128(id).to_string(), |short| short.to_string())
+}
+
+/// Reads an id: decimal, `0x` hexadecimal or a UUID.
+///
+/// # Errors
+/// In words, what is wrong with it.
+pub fn parse_id(text: &str) -> Result<u128, String> {
+    let text = fen_json::Json::Text(std::borrow::Cow::Borrowed(text));
+    fen_json::id(&text, &fen_json::Path::Root).map_err(|error| error.reason)
+}
+
+/// Whether a transfer has a name for people: the bank's own ones have ids without meaning to them.
+pub fn has_user_id(id: TransferId) -> bool {
+    id.get() >> 64 != u128::from(u64::MAX)
+}
+
+/// A share in per cent with two decimals, rounded half up; nothing of nothing is none.
+pub fn ratio(part: i128, total: i128) -> String {
+    let (Ok(part), Ok(total)) = (u128::try_from(part), u128::try_from(total)) else {
+        return "-".to_owned();
+    };
+    if total == 0 {
+        return "-".to_owned();
+    }
+    let hundredths = (part * 20_000 + total) / (2 * total);
+    format!("{}.{:02} %", hundredths / 100, hundredths % 100)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_short_or_uuids() {
+        assert_eq!(id(4711), "4711");
+        assert_eq!(id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
+        assert_eq!(parse_id("0x1267"), Ok(4711));
+        assert!(parse_id("anna").is_err());
+    }
+
+    #[test]
+    fn ratio_is_rounded_once() {
+        assert_eq!(ratio(1, 3), "33.33 %");
+        assert_eq!(ratio(2, 3), "66.67 %");
+        assert_eq!(ratio(5, 5), "100.00 %");
+        assert_eq!(ratio(0, 0), "-");
+    }
+
+    #[test]
+    fn amounts_must_be_plain_major_units() {
+        assert_eq!(amount("1234.5", 156), Some(123_450));
+        assert_eq!(amount("7", 392), Some(7));
+        for text in ["1,234.50", "1.234,50", "1.005", "-5", "", "5 CNY", "2.000"] {
+            assert_eq!(amount(text, 156), None, "{text}");
+        }
+        assert_eq!(grouped_amount("1,234,567.5", 156), Some(123_456_750));
+        assert_eq!(grouped_amount("1234.50", 156), Some(123_450));
+        for text in ["1,50", "1.234,50", "12,34,567", ",5", "1,234.5,0", "1,2345"] {
+            assert_eq!(grouped_amount(text, 156), None, "{text}");
+        }
+    }
+}

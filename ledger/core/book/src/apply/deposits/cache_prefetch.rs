@@ -1,0 +1,29 @@
+//! Looking ahead, as for transfers: the memory that the next deposits of a day-end need is asked for together. Nothing is decided
+//! here.
+
+use crate::book::Book;
+use crate::look_ahead::GROUP;
+use crate::quantity::AccountSlot;
+use crate::slots::hash_of;
+use fen_terms::Day;
+
+impl Book {
+    /// Brings near what settling the next deposits that wake by a day will read, and says how many they are.
+    pub(super) fn prefetch_deposits(&self, due_by: Day) -> usize {
+        let mut slots = [AccountSlot::ZERO; GROUP];
+        let mut count = 0_usize;
+        for (index, slot) in self.deposits.next_to_wake(due_by).zip(&mut slots) {
+            *slot = self.deposits.record(index).account;
+            count = count.saturating_add(1);
+        }
+        let next = slots.iter().take(count);
+        // First the accounts, then the entries by which their ids are found.
+        let balances = next.clone().map(|slot| u64::from(self.accounts.get(*slot).debits_posted.is_zero()));
+        let mut sink = balances.fold(0, |sink, balance| sink ^ balance);
+        for slot in next {
+            sink ^= self.accounts.peek(hash_of(self.accounts.get(*slot).id.get()));
+        }
+        core::hint::black_box(sink);
+        count
+    }
+}

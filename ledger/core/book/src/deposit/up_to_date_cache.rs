@@ -1,0 +1,81 @@
+//! A cache of the accounts whose deposit records are up to date for the day.
+//!
+//! What a payment leaves in a deposit's record is nearly always the first one's of its day: the closing balance of the days before,
+//! and that it moved. The later ones would look the record up for nothing, in memory that no cache holds; two bytes say so here.
+//!
+//! **Invariant.** Looking a record up in spite of its entry changes nothing. So checkpoints leave the cache out, and a restored book
+//! starts with an empty one.
+
+use crate::accounts::slot_to_index;
+use crate::quantity::AccountSlot;
+use fen_terms::Day;
+
+#[derive(Default)]
+pub(crate) struct UpToDateCache {
+    /// Counts days and whatever else ends all that is said here.
+    generation: u16,
+    day: Option<Day>,
+    /// By account: the turn in which it was noted.
+    generations: Vec<u16>,
+}
+
+impl UpToDateCache {
+    /// Whether an account's record is up to date for that day.
+    #[inline]
+    pub(crate) fn has(&self, slot: AccountSlot, today: Day) -> bool {
+        self.day == Some(today) && self.generations.get(slot_to_index(slot)) == Some(&self.generation)
+    }
+
+    #[inline]
+    pub(crate) fn peek(&self, slot: AccountSlot) -> u64 {
+        self.generations.get(slot_to_index(slot)).copied().map_or(0, u64::from)
+    }
+
+    pub(crate) fn insert(&mut self, slot: AccountSlot, today: Day) {
+        if self.day != Some(today) {
+            self.invalidate_all();
+            self.day = Some(today);
+        }
+        if self.generations.len() <= slot_to_index(slot) {
+            self.generations.resize(slot_to_index(slot).saturating_add(1), 0);
+        }
+        self.generations[slot_to_index(slot)] = self.generation;
+    }
+
+    pub(crate) fn remove(&mut self, slot: AccountSlot) {
+        if let Some(generation) = self.generations.get_mut(slot_to_index(slot)) {
+            *generation = 0;
+        }
+    }
+
+    pub(crate) fn invalidate_all(&mut self) {
+        self.generation = self.generation.checked_add(1).unwrap_or_else(|| {
+            self.generations.clear();
+            1
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_are_valid_for_one_day_until_invalidated() {
+        let (one, other) = (AccountSlot::new(3), AccountSlot::new(7));
+        let day = |number| Day::from_number(number).unwrap();
+        let mut cache = UpToDateCache::default();
+        assert!(!cache.has(one, day(1)));
+        cache.insert(one, day(1));
+        cache.insert(other, day(1));
+        assert!(cache.has(one, day(1)) && !cache.has(one, day(2)));
+        cache.remove(one);
+        assert!(!cache.has(one, day(1)) && cache.has(other, day(1)));
+        cache.insert(one, day(2));
+        assert!(cache.has(one, day(2)) && !cache.has(other, day(2)) && !cache.has(other, day(1)));
+        for _ in 0..=u16::MAX {
+            cache.invalidate_all();
+            assert!(!cache.has(one, day(2)), "a turn that comes again forgets the last time");
+        }
+    }
+}

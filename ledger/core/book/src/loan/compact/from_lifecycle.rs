@@ -1,0 +1,157 @@
+//! Back to the compact state: the figures of a life that has come to nothing out of the ordinary.
+//!
+//! A loan whose life took a turn (a repayment of last week, a reversal) is folded; if what comes of it could as well
+//! have come in the ordinary way, its record tells it again. Every field of a life and of its rows is named here, so
+//! that what is added later cannot be forgotten.
+
+use super::eligibility::{PenaltyRate, CompactTerms, PRINCIPAL_MAX};
+use super::{CompactState, interest_of, principal_days, principal_of};
+use crate::loan::accrual;
+use crate::loan::contract::Contract;
+use crate::loan::lifecycle::{LoanLifecycle, from_terms};
+use crate::loan::money::{Money, Parts};
+use crate::loan::row::{Row, RowKind};
+use fen_terms::{Day, Instalment};
+use num_bigint::BigInt;
+use num_rational::BigRational;
+use num_traits::{ToPrimitive, Zero};
+
+impl CompactState {
+    /// The compact state of a life as of a day, or `None` where there is more to it.
+    pub(crate) fn from_lifecycle(lifecycle: &LoanLifecycle<'_>, compact_terms: &CompactTerms, as_of: Day) -> Option<Self> {
+        let LoanLifecycle {
+            contract,
+            terms,
+            rows,
+            draws,
+            later_schedules: _,
+            rates,
+            movements: _,
+            bullet: _,
+            charges,
+            overpaid,
+            overpaid_from: _,
+            effects: _,
+            charged_off,
+            written_off_on,
+            recovered,
+            sold,
+            penalties_accrued_to: _,
+            is_settled_early,
+            settlements: _,
+            arrears_key: _,
+            watched,
+            posting_behaviour: _,
+            next_key: _,
+        } = lifecycle;
+        let [draw] = draws.as_slice() else { return None };
+        let is_standard = rates.len() == 1
+            && charges.is_empty()
+            && overpaid.is_zero()
+            && charged_off.is_none()
+            && written_off_on.is_none()
+            && recovered.is_zero()
+            && sold.is_none()
+            && !is_settled_early
+            && watched.is_none()
+            && *terms == contract.terms;
+        let principal = from_terms(draw.amount);
+        if !is_standard || principal.get() > PRINCIPAL_MAX {
+            return None;
+        }
+        let planned = compact_terms.rows(principal, draw.on)?;
+        if planned.len() != rows.len()
+            || !rows.iter().zip(&planned).all(|(row, plan)| is_as_planned(row, plan))
+        {
+            return None;
+        }
+        compact_from_rows(contract, compact_terms, (principal, draw.on), rows, as_of)
+    }
+}
+
+fn compact_from_rows(
+    contract: &Contract,
+    compact_terms: &CompactTerms,
+    (principal, disbursed_on): (Money, Day),
+    rows: &[Row],
+    as_of: Day,
+) -> Option<CompactState> {
+    let settled = rows.iter().take_while(|row| row.outstanding().total().is_zero()).count();
+    let (settled_rows, rest) = rows.split_at_checked(settled)?;
+    let paid: Parts = rows.iter().map(|row| row.paid).sum();
+    let current = rest.first();
+    let later_rows = rest.get(1..).unwrap_or_default();
+    let is_unpaid_later_row = |row: &Row| {
+        let has_penalty_interest = compact_terms.has_penalty_interest();
+        let days = if has_penalty_interest { principal_days(row.due.principal, row.due_on, as_of) } else { 0 };
+        row.paid == Parts::ZERO && overdue_principal_days(contract, row, compact_terms) == Some(days)
+    };
+    if settled_rows.iter().any(|row| row.outstanding() != Parts::ZERO) || !later_rows.iter().all(is_unpaid_later_row) {
+        return None;
+    }
+    Some(CompactState {
+        disbursed_on,
+        principal,
+        owed: principal - paid.principal,
+        interest_paid: paid.interest,
+        settled_penalty_interest: settled_rows.iter().map(|row| row.paid.penalties).sum(),
+        current_penalty_paid: current.map_or(Money::ZERO, |row| row.paid.penalties),
+        overdue_principal_days: current.map_or(Some(0), |row| overdue_principal_days(contract, row, compact_terms))?,
+        settled: u16::try_from(settled).ok()?,
+        as_of,
+    })
+}
+
+/// Whether a row is the plan's, and nothing happened to it but payments and lateness.
+fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
+    let Row {
+        key: _,
+        kind,
+        span: _,
+        from: _,
+        due_on,
+        level: _,
+        interest_planned: _,
+        planned_from: _,
+        due,
+        paid: _,
+        paid_early: _,
+        paid_late: _,
+        waived,
+        written_off,
+        subsidised,
+        fee_planned,
+        has_late_fee,
+        credited,
+        interest_carried,
+        interest_settled,
+        late_exact: _,
+        late_interest,
+    } = row;
+    *kind == RowKind::Instalment
+        && *due_on == plan.due
+        && due.principal == principal_of(plan)
+        && due.interest == interest_of(plan)
+        && due.fees.is_zero()
+        && due.penalties == *late_interest
+        && *waived == Parts::ZERO
+        && *written_off == Parts::ZERO
+        && subsidised.is_zero()
+        && fee_planned.is_zero()
+        && !has_late_fee
+        && credited.is_zero()
+        && interest_carried.is_zero()
+        && interest_settled.is_zero()
+}
+
+/// The principal-days that a row's interest for lateness comes from; `None` where they are no whole number.
+fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactTerms) -> Option<u128> {
+    if row.late_exact.is_zero() {
+        // Nearly every row, without a fraction: nothing is nothing, however it is rounded.
+        return (compact_terms.penalty_rate.is_none() || row.late_interest.is_zero()).then_some(0);
+    }
+    let PenaltyRate { numerator, denominator } = compact_terms.penalty_rate?;
+    let days = &row.late_exact * BigRational::new(BigInt::from(denominator), BigInt::from(numerator));
+    let is_rounded = accrual::round(contract, &row.late_exact) == row.late_interest;
+    if days.is_integer() && is_rounded { days.to_integer().to_u128() } else { None }
+}

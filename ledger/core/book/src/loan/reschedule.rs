@@ -1,0 +1,372 @@
+//! What changes the plan once it is laid: shifted due days, another rate, more or fewer instalments, principal repaid
+//! outside the schedule.
+//!
+//! Each gives the instalments from a place on new levels, solved over what their periods really bear, and has them reckoned
+//! anew.
+
+use super::accrual;
+use super::contract::Prepayment;
+use super::lifecycle::{LoanLifecycle, from_terms, to_terms};
+use super::money::{Money, Parts};
+use super::reprice::level_of;
+use super::row::{Level, Row, RowKind};
+use super::status::LoanStatus;
+use crate::behaviour::Behaviour;
+use fen_terms::{
+    Amortisation, Day, Factor, FlatBase, Grace, InterestMethod, Percent, Period, Rate, Terms, Timing, level,
+    schedule, spans,
+};
+use num_rational::BigRational;
+use num_traits::Signed;
+
+impl LoanLifecycle<'_> {
+    /// The place of the first instalment due after a day.
+    pub(super) fn first_due_after(&self, on: Day) -> usize {
+        self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on <= on)).count()
+    }
+
+    /// The place of the first instalment that is still to be paid as planned: one due on the very day counts if it is open.
+    fn first_open_on(&self, on: Day) -> usize {
+        let is_past = |row: &Row| row.due_on < on || (row.due_on == on && row.is_settled());
+        self.instalments().filter(|index| self.rows.get(*index).is_some_and(is_past)).count()
+    }
+
+    /// Moves the instalment due on a day, and those after it by whole periods from there.
+    pub(super) fn shift_due_date(&mut self, from: Day, to: Day) -> Result<(), LoanStatus> {
+        let indices: Vec<usize> = self.instalments().collect();
+        let due_on = |index: &usize| self.rows.get(*index).map(|row| row.due_on);
+        let first = indices.iter().position(|index| due_on(index) == Some(from));
+        let first = first.ok_or(LoanStatus::NoInstalmentDueThatDay)?;
+        let before = first.checked_sub(1).and_then(|ordinal| indices.get(ordinal)).and_then(due_on);
+        if to <= before.unwrap_or(self.draws.first().map_or(Day::MIN, |draw| draw.on)) {
+            return Err(LoanStatus::DueDatesMustRise);
+        }
+        let mut due_dates: Vec<Day> = indices.iter().filter_map(due_on).collect();
+        for (count, ordinal) in (first..due_dates.len()).enumerate() {
+            let shifted = self.shifted(to, due_dates[ordinal], from, count).map(|day| self.rolled(day));
+            due_dates[ordinal] = shifted.ok_or(LoanStatus::DueDateOutOfRange)?;
+        }
+        self.set_due_dates(due_dates, first)?;
+        self.switch_bullet_to_daily();
+        self.reprice(first, self.as_of_for_plan());
+        Ok(())
+    }
+
+    fn shifted(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
+        match self.period() {
+            Some(period) => to.plus_periods(period, u32::try_from(count).ok()?),
+            None => to.plus_days(i64::from(old_first.days_until(old))),
+        }
+    }
+
+    pub(super) fn period(&self) -> Option<Period> {
+        match &self.terms.timing {
+            Timing::Regular { period, .. } => Some(*period),
+            Timing::Dates { period, .. } => *period,
+        }
+    }
+
+    /// Gives the instalments from a place on new due days, and so new periods.
+    fn set_due_dates(&mut self, mut due_dates: Vec<Day>, first: usize) -> Result<(), LoanStatus> {
+        let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
+        for (row, due_on) in self.rows.iter_mut().filter(is_instalment).zip(&due_dates).skip(first) {
+            row.due_on = *due_on;
+        }
+        let due_dates = due_dates.split_off(self.schedule_start().instalments.min(due_dates.len()));
+        self.terms.timing = Timing::Dates { due_dates, period: self.period() };
+        self.sort_rows();
+        self.assign_spans(first)
+    }
+
+    /// Changes the rate from a day on; equal instalments are solved anew for those due after it.
+    pub(super) fn change_rate(&mut self, percent: Percent, on: Day) -> Result<(), LoanStatus> {
+        let rate = Rate { basis: self.terms.rate.basis, percent };
+        self.rates.push((on, rate));
+        self.terms.rate = rate;
+        self.switch_bullet_to_daily();
+        let first = self.first_due_after(on);
+        if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet {
+            self.recalculate_flat_interest(first);
+        } else {
+            self.solve_levels(first, rate)?;
+        }
+        self.reprice(first, self.as_of_for_plan());
+        Ok(())
+    }
+
+    /// Gives the instalments from a place on flat interest anew: on all that was lent, each at the new rate for all of its
+    /// period. Their principal stays.
+    fn recalculate_flat_interest(&mut self, first: usize) {
+        let schedule_start = self.schedule_start();
+        let lent = |state: &Self, day: Day| -> Money {
+            let draws = state.draws.iter().skip(schedule_start.draws).filter(|draw| draw.on <= day);
+            draws.map(|draw| from_terms(state.flat_base(draw.amount))).sum()
+        };
+        let first_accruing = schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
+        let indices: Vec<usize> = self.instalments().skip(first.max(first_accruing)).collect();
+        for index in indices {
+            let Some(row) = self.rows.get(index) else { continue };
+            let Some(span) = &row.span else { continue };
+            let intervals = self.intervals(row.from, row.due_on, None).into_iter();
+            let exact: BigRational = intervals
+                .map(|(from, to)| {
+                    let factor = accrual::factor(self.contract, self.terms.rate, span, from, to);
+                    accrual::exact(lent(self, from)) * factor
+                })
+                .sum();
+            let interest = accrual::round(self.contract, &exact);
+            let Some(row) = self.rows.get_mut(index) else { continue };
+            (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
+            row.level = level_of(row, matches!(row.level, Level::Total(_)));
+        }
+    }
+
+    /// What flat interest on a draw is reckoned on.
+    fn flat_base(&self, drawn: fen_terms::Money) -> fen_terms::Money {
+        match self.terms.flat_base {
+            FlatBase::Financed => drawn.saturating_sub(self.terms.down_payment_of(drawn).unwrap_or_default()),
+            FlatBase::Drawn => drawn,
+        }
+    }
+
+    /// Stretches or shortens the loan to so many instalments; a bullet, which has one, to so many periods. Loans of earlier rules get
+    /// further instalments behind the bullet.
+    pub(super) fn change_periods(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
+        if self.terms.amortisation == Amortisation::Bullet && self.contract.behaviour >= Behaviour::FIFTH {
+            return self.change_term(periods, on);
+        }
+        let first = self.first_open_on(on);
+        let target_count = self.schedule_start().instalments.saturating_add(usize::from(periods));
+        if target_count <= first {
+            return Err(LoanStatus::PeriodsMustExceedPast);
+        }
+        let indices: Vec<usize> = self.instalments().collect();
+        let mut due_dates: Vec<Day> =
+            indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on).collect();
+        let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let (anchor_index, anchor) =
+            self.anchor(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
+        while due_dates.len() < target_count {
+            let count = u32::try_from(due_dates.len().saturating_sub(anchor_index)).unwrap_or(u32::MAX);
+            let due_on = anchor.plus_periods(period, count).ok_or(LoanStatus::DueDateOutOfRange)?;
+            due_dates.push(self.rolled(due_on));
+        }
+        due_dates.truncate(target_count);
+        self.resize_rows(&indices, &due_dates)?;
+        self.set_due_dates(due_dates, first)?;
+        self.solve_levels(first, self.terms.rate)?;
+        self.reprice(first, self.as_of_for_plan());
+        self.apply_instalment_fees(on);
+        Ok(())
+    }
+
+    /// Gives a bullet another term, counted from the day it was paid out: it falls due, and bears interest, as if that had been agreed at the
+    /// outset. What was prepaid or spread anew since then bears from that day on.
+    fn change_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
+        let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let start_date = self.schedule_start_date();
+        // The plan would ask once more for the interest of what was settled.
+        if self.settlements.iter().any(|(day, _)| *day >= start_date) {
+            return Err(LoanStatus::InstalmentsPaidInAdvance);
+        }
+        let first_due_on = match &self.contract.terms.timing {
+            Timing::Regular { first_due_on, .. } if self.later_schedules.is_empty() => *first_due_on,
+            Timing::Regular { .. } | Timing::Dates { .. } => None,
+        };
+        self.terms.timing = Timing::Regular { periods, period, first_due_on };
+        self.roll_due_dates(start_date)?;
+        let terms = Terms { disbursed_on: start_date, ..self.terms.clone() };
+        let due_on = spans(&terms).map_err(LoanStatus::Terms)?.last().map(|span| span.due);
+        let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
+        let indices: Vec<usize> = self.instalments().skip(self.schedule_start().instalments).collect();
+        let last = indices.last().and_then(|index| self.rows.get_mut(*index));
+        let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
+        if last.due_on < on || due_on < on {
+            return Err(LoanStatus::PeriodsMustExceedPast);
+        }
+        last.due_on = due_on;
+        let is_original_schedule = indices.len() == 1 && last.from == start_date;
+        let is_prepaid = self.rows.iter().any(|row| row.kind == RowKind::Prepayment);
+        let first = self.instalments().count().saturating_sub(1);
+        if is_original_schedule && !is_prepaid {
+            self.sort_rows();
+            self.assign_spans(first)?;
+            let interest: Money = self.plan()?.iter().map(|row| from_terms(row.interest)).sum();
+            let last = self.instalments().last().and_then(|index| self.rows.get_mut(index));
+            if let Some(row) = last {
+                (row.interest_planned, row.planned_from) = (interest, row.from);
+            }
+        } else {
+            let due_dates = indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on);
+            self.terms.timing = Timing::Dates { due_dates: due_dates.collect(), period: Some(period) };
+            self.sort_rows();
+            self.assign_spans(first)?;
+            self.solve_levels(first, self.terms.rate)?;
+        }
+        self.reprice(first, self.as_of_for_plan());
+        self.apply_instalment_fees(on);
+        Ok(())
+    }
+
+    /// The due day, with its place, from which on all others follow by whole periods: the first, unless some were shifted.
+    fn anchor(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
+        let due_dates = || due_dates.iter().enumerate();
+        let mut anchors = due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
+        anchors.find(|(ordinal, anchor)| {
+            due_dates().skip(*ordinal).zip(0..).all(|((_, due_on), count)| {
+                anchor.plus_periods(period, count).map(|day| self.rolled(day)) == Some(*due_on)
+            })
+        })
+    }
+
+    /// Drops the instalments beyond the new last one, or adds what is missing.
+    fn resize_rows(&mut self, indices: &[usize], due_dates: &[Day]) -> Result<(), LoanStatus> {
+        let dropped: Vec<u32> = indices
+            .iter()
+            .skip(due_dates.len())
+            .filter_map(|index| self.rows.get(*index))
+            .map(|row| row.key)
+            .collect();
+        let has_payments = |row: &Row| !row.paid.total().is_zero() || !row.credited.is_zero();
+        if self.rows.iter().any(|row| dropped.contains(&row.key) && has_payments(row)) {
+            return Err(LoanStatus::InstalmentsPaidInAdvance);
+        }
+        self.rows.retain(|row| !dropped.contains(&row.key));
+        let mut previous = due_dates.get(indices.len().saturating_sub(1)).copied();
+        for due_on in due_dates.iter().skip(indices.len()) {
+            let row = Row::new(self.next_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
+            self.rows.push(row);
+            previous = Some(*due_on);
+        }
+        self.sort_rows();
+        Ok(())
+    }
+
+    /// Solves the levels of the instalments from a place on, for the principal that they are to bring back.
+    pub(super) fn solve_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
+        let indices: Vec<usize> = self.instalments().skip(first).collect();
+        let before: Money = (self.instalments().take(first))
+            .filter_map(|index| self.rows.get(index))
+            .map(Row::principal_scheduled)
+            .sum();
+        let principal = self.drawn() - self.non_instalment_principal() - before;
+        let Some(start) = indices.first().and_then(|index| self.rows.get(*index)) else { return Ok(()) };
+        if !principal.is_positive() {
+            return Ok(());
+        }
+        let past = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
+        let remaining_grace = |grace: u16| grace.saturating_sub(past);
+        let Grace { principal: principal_grace, interest, interest_free } = self.terms.grace;
+        let grace = Grace {
+            principal: remaining_grace(principal_grace),
+            interest: remaining_grace(interest),
+            interest_free: remaining_grace(interest_free),
+        };
+        let due_dates = indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on);
+        let terms = Terms {
+            principal: to_terms(principal),
+            rate,
+            timing: Timing::Dates { due_dates: due_dates.collect(), period: self.period() },
+            disbursed_on: self.planned_from(start),
+            down_payment: None,
+            grace,
+            disbursements: Vec::new(),
+            fees: Vec::new(),
+            ..self.terms.clone()
+        };
+        let planned = schedule(&terms).map_err(LoanStatus::Terms)?;
+        let is_equal = self.terms.amortisation == Amortisation::EqualInstalment;
+        let is_solved = is_equal
+            && !self.is_interest_fixed()
+            && grace == Grace { principal: grace.principal, ..Grace::default() };
+        let levelled = indices.get(usize::from(grace.principal)..).unwrap_or_default();
+        let level = if is_solved { self.solve_level(levelled, principal, None) } else { None };
+        // What was paid beyond the new level keeps its own, and the others are solved without it.
+        let level = level.and_then(|level| self.solve_level(levelled, principal, Some(level)));
+        for (ordinal, (index, planned)) in indices.iter().zip(&planned.instalments).enumerate() {
+            let is_level = is_equal && ordinal >= usize::from(grace.principal);
+            let Some(row) = self.rows.get_mut(*index) else { continue };
+            if level.is_some() && is_unchanged(row, level) {
+                continue;
+            }
+            let planned_principal = from_terms(planned.principal).max(row.principal_scheduled_paid());
+            row.due.principal = planned_principal + row.credited;
+            row.due.interest = from_terms(planned.interest);
+            row.interest_planned = row.due.interest;
+            row.planned_from = row.from;
+            row.level = match level {
+                Some(level) if is_level => Level::Total(level),
+                Some(_) | None => level_of(row, is_level),
+            };
+        }
+        Ok(())
+    }
+
+    /// The day from which a plan runs that begins with this instalment. It has a day at least, also where a prepayment has taken the interest of
+    /// all days up to the due day; earlier rules refuse that.
+    fn planned_from(&self, first: &Row) -> Day {
+        let day_before_due = first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
+        day_before_due.map_or(first.from, |day_before_due| first.from.min(day_before_due))
+    }
+
+    /// The level that clears what these instalments bring back over what their periods really bear: within the first the
+    /// rate may have changed, or principal come early. Those that are kept as they are count with what they bring back.
+    fn solve_level(&self, indices: &[usize], principal: Money, new_level: Option<Money>) -> Option<Money> {
+        let as_of = self.as_of_for_plan();
+        let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
+        let is_unchanged = |(_, row): &(usize, &Row)| is_unchanged(row, new_level);
+        let unchanged_principal: Money = rows().filter(is_unchanged).map(|(_, row)| row.principal_scheduled()).sum();
+        let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
+        let mut owed = accrual::exact(principal - unchanged_principal + carried);
+        for (index, row) in rows().take_while(is_unchanged) {
+            owed += self.interest_exact(index, row.due_on, as_of).to_rational()
+                - accrual::exact(row.due.interest);
+        }
+        let mut open = rows().filter(|row| !is_unchanged(row));
+        let (index, first) = open.next()?;
+        owed += self.interest_exact(index, first.due_on, as_of).to_rational();
+        let later: Option<Vec<Factor>> = open
+            .map(|(_, row)| {
+                let accruing = accrual::accruing(self.contract, self.rate_on(row.from));
+                Some(accruing.factor(row.span.as_ref()?, row.from, row.due_on))
+            })
+            .collect();
+        if !owed.is_positive() {
+            return None;
+        }
+        level(&owed, &later?, &self.contract.terms.rounding).map(from_terms)
+    }
+
+    /// After principal was repaid outside the schedule: fewer instalments, or smaller ones.
+    pub(super) fn adjust_after_prepayment(&mut self, on: Day) -> Result<(), LoanStatus> {
+        let first = self.first_due_after(on);
+        match self.contract.prepayment {
+            // A bullet's interest is fixed for its principal: it is fixed anew for what is left.
+            Prepayment::ShortenTerm if self.terms.amortisation == Amortisation::Bullet => {
+                self.solve_levels(first, self.rate_on(on))?;
+            }
+            Prepayment::SmallerInstalments => self.solve_levels(first, self.rate_on(on))?,
+            Prepayment::ShortenTerm | Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {}
+        }
+        self.reprice(first, self.as_of_for_plan());
+        let is_empty_instalment =
+            |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && row.level_is_nothing();
+        for row in self.rows.iter_mut().filter(|row| is_empty_instalment(row)) {
+            row.drop_planned_fee();
+        }
+        self.rows.retain(|row| {
+            row.kind != RowKind::Instalment
+                || row.due_on <= on
+                || row.due != Parts::ZERO
+                || row.paid != Parts::ZERO
+                || !row.credited.is_zero()
+        });
+        Ok(())
+    }
+}
+
+/// Whether an instalment stays as it is when a new level is solved: it was paid in advance, in full or beyond that level.
+fn is_unchanged(row: &Row, new_level: Option<Money>) -> bool {
+    let exceeds_level = new_level.is_some_and(|level| row.paid.principal + row.paid.interest >= level);
+    row.paid.principal.is_positive() && (exceeds_level || row.is_settled())
+}

@@ -1,0 +1,36 @@
+//! What is planned of payments between shards beyond what holds for any transfer: the payee's shard has decided, and the payer's does as it
+//! says. See [`clearing`](crate::clearing).
+
+use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
+use crate::plan::View;
+use crate::status::CreateTransferStatus as Status;
+use crate::transfer::{Transfer, TransferFlags};
+
+impl View<'_> {
+    /// Whether a transfer is a step of a payment between shards: only the keeper of a shard's log can say so.
+    #[cold]
+    pub(super) fn is_cross_shard_step(&self, transfer: &Transfer) -> bool {
+        self.book.is_cross_shard && !transfer.flags.without(TransferFlags::ELSEWHERE).has_unknown()
+    }
+
+    /// Posts a payment that is reserved here, or lets go of it. What the other shard relies on is refused by no state of an account.
+    pub(super) fn plan_decision(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+        let transfer = request.transfer;
+        let Some(pending) = self.book.pendings.get_unrecorded(transfer.id) else {
+            return request.reject_with(Status::PendingTransferNotFound);
+        };
+        let reserved = pending.transfer.amount;
+        let base_record = Transfer { timestamp: request.timestamp, ..pending.transfer };
+        let (record, effect) = if request.has(TransferFlags::POST_PENDING_TRANSFER) {
+            if transfer.amount > reserved {
+                return request.reject_with(Status::ExceedsPendingTransferAmount);
+            }
+            (Transfer { amount: transfer.amount, ..base_record }, Effect::Settle { reserved })
+        } else {
+            let flags = TransferFlags::NONE;
+            (Transfer { user_data_32: transfer.user_data_32, ..base_record }, Effect::Release { reserved, flags })
+        };
+        let (debit, credit) = (pending.debit, pending.credit);
+        Ok(TransferPlan { record, debit, credit, chain: request.timestamp, effect, spending: Spending::Own })
+    }
+}

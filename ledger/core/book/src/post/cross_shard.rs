@@ -1,0 +1,90 @@
+//! What the payer's shard writes of a payment to another shard's customer. While that shard has not decided, the money is reserved and
+//! nothing is in the journal; then the payment has its one record, or its id is marked as refused.
+
+use crate::account::AccountFlags;
+use crate::accounts::slot_to_index;
+use crate::behaviour::Behaviour;
+use crate::book::Book;
+use crate::pendings::Pending;
+use crate::plan::{Effect, Spending, TransferPlan};
+use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
+use crate::transfer::TransferFlags;
+
+impl Book {
+    /// Reserves it.
+    pub(super) fn reserve_outgoing(&mut self, plan: &TransferPlan) {
+        self.record_outgoing_spending(plan);
+        let is_customer_initiated = !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
+        if !is_customer_initiated && self.behaviour() >= Behaviour::FIFTH {
+            self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
+            if let Spending::Reversal(paid_at) = plan.spending
+                && self.accounts.get(plan.debit).flags.contains(AccountFlags::EARNS)
+            {
+                self.deposits.details.begin_return(plan.record.id, paid_at.posted);
+            }
+        }
+        self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
+        self.pendings.open(plan.pending());
+    }
+
+    /// Posts what was reserved.
+    pub(super) fn settle_outgoing(&mut self, plan: &TransferPlan) {
+        let id = plan.record.id;
+        if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
+            let outgoing = *self.pendings.get(id).expect("only what is reserved is posted");
+            self.count_on_posting_date(plan, &outgoing);
+        }
+        // What the bank does costs its customer nothing, and is no sign of life from him.
+        let is_customer_initiated = self.purposes.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
+        let spending = if is_customer_initiated { plan.spending } else { Spending::Exempt(Timestamp::ZERO) };
+        self.move_planned(&TransferPlan { spending, ..*plan });
+        if let Some(paid_at) = self.deposits.details.end_return(id) {
+            self.restore_interest(plan, [self.deposits.of_account(plan.debit), None], paid_at);
+        }
+        self.tail.push(&plan.record, [plan.debit, plan.credit]);
+        self.close_pending(id);
+    }
+
+    /// Lets go of what was reserved. The id is used up, and its mark keeps the other shard's reason.
+    pub(super) fn release_outgoing(&mut self, plan: &TransferPlan) {
+        self.record_outgoing_spending(plan);
+        self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
+        self.close_pending(plan.record.id);
+        self.burn_for(plan.record.id, plan.record.user_data_32);
+    }
+
+    /// A payment that was sent is another shard's from here on, with its payer: nothing of it is left here. For a keeper of a log who knows;
+    /// what has a record is left as it is.
+    pub fn forget_sent(&mut self, id: TransferId) {
+        let Some(outgoing) = self.pendings.get_unrecorded(id).copied() else { return };
+        let effect = Effect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };
+        self.move_reserved(effect, outgoing.transfer.amount, [outgoing.debit, outgoing.credit]);
+        self.close_pending(id);
+    }
+
+    fn record_outgoing_spending(&mut self, plan: &TransferPlan) {
+        if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
+            self.record_spending(plan);
+        }
+    }
+
+    /// Changes pending balances alone, of which history is told nothing.
+    fn move_reserved(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
+        effect.on_debit(self.accounts.table.get_mut(slot_to_index(debit)), amount);
+        effect.on_credit(self.accounts.table.get_mut(slot_to_index(credit)), amount);
+    }
+
+    /// A payment counts as spent on the day of its record, by which it is found if it is taken back. It was reserved just before: mostly on
+    /// the same day.
+    fn count_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
+        let timestamps = [outgoing.transfer.timestamp, plan.record.timestamp];
+        let [reserved_on, posted_on] = timestamps.map(|timestamp| self.spending_day(timestamp));
+        let has_spending_override = self.purposes.spending_timestamps.contains_key(&plan.record.id);
+        if reserved_on == posted_on || has_spending_override {
+            return self.record_spending(plan);
+        }
+        let (reserved, flags) = (outgoing.transfer.amount, TransferFlags::NONE);
+        self.record_spending(&TransferPlan { effect: Effect::Release { reserved, flags }, ..*plan });
+        self.record_spending(&TransferPlan { effect: Effect::Post, ..*plan });
+    }
+}

@@ -1,0 +1,33 @@
+//! Sales that take others back: the same part for the same price, the other way round, under the id that follows from the first one's.
+
+use super::order::Passing;
+use super::register::Receivables;
+use super::tables::{FAILED, Hand, Assignment, IN_FLIGHT};
+use crate::quantity::{Amount, TransferId};
+use crate::reversal::attempts_before;
+
+impl Receivables {
+    /// The payment of the sale that another one takes back, and how many tries to do so were refused before.
+    pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
+        let is_opposite = |sale: &&Assignment| {
+            let is_done = !sale.has(FAILED) && !sale.has(IN_FLIGHT);
+            let is_same = (sale.amount, sale.price) == (reversal.amount, reversal.price);
+            sale.kind() == Some(Hand::Sold)
+                && is_done
+                && is_same
+                && (sale.from, sale.to) == (reversal.to, reversal.from)
+        };
+        self.assignments_of(reversal.claim).filter(is_opposite).find_map(|sale| {
+            let payment = TransferId::new(sale.id);
+            Some((payment, attempts_before(TransferId::new(reversal.id), payment)?))
+        })
+    }
+}
+
+impl Assignment {
+    /// A part of a claim that is to be sold.
+    pub(crate) fn for_sale(claim: u32, request: &Passing, price: Amount) -> Self {
+        let (amount, price) = (request.amount.get(), price.get());
+        Self { id: request.id, from: request.from, to: request.to, amount, price, claim, ..Self::default() }
+    }
+}

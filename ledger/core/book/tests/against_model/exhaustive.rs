@@ -1,0 +1,292 @@
+//! Every short sequence of commands from a small alphabet, each in a world of its own: three accounts (limited on
+//! either side, or not), amounts of nothing, one and all there is.
+//!
+//! All worlds live in one book, on ids of their own; each has a new model. So the book must also keep them apart.
+
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, Timestamp,
+    TimeoutSeconds, Transfer, TransferFlags, TransferId,
+};
+use fen_model::Model;
+
+/// What can happen. Accounts are 0 (may not be overdrawn), 1 (no limit), 2 (may not be overpaid); a pending
+/// transfer is named by the place of its command in the sequence.
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    Pay(usize, usize, Size),
+    Reserve(usize, usize, Size),
+    ReserveWithTimeout(usize, usize),
+    Close(usize, usize),
+    Sweep(usize, usize),
+    Fill(usize, usize),
+    Post(usize, Size),
+    Void(usize),
+    /// There and on: the second leg needs the first.
+    Chain(usize, usize, usize),
+    /// The last command once more.
+    Retry,
+    Wait,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Size {
+    Zero,
+    One,
+    Max,
+}
+
+use Action::{Chain, Close, Fill, Pay, Reserve, ReserveWithTimeout, Post, Retry, Sweep, Void, Wait};
+use Size::{Max, Zero, One};
+
+const SMALL_ALPHABET: &[Action] = &[
+    Pay(1, 0, One),
+    Pay(0, 1, One),
+    Pay(1, 0, Max),
+    Reserve(0, 1, One),
+    Reserve(1, 0, Max),
+    ReserveWithTimeout(1, 0),
+    Close(0, 1),
+    Sweep(0, 1),
+    Post(0, One),
+    Post(1, Max),
+    Void(0),
+    Void(2),
+    Chain(1, 0, 2),
+    Wait,
+];
+
+const LARGE_ALPHABET: &[Action] = &[
+    Pay(1, 0, Zero),
+    Pay(1, 0, One),
+    Pay(1, 0, Max),
+    Pay(0, 1, Zero),
+    Pay(0, 1, One),
+    Pay(0, 1, Max),
+    Pay(2, 1, One),
+    Pay(1, 2, One),
+    Pay(1, 2, Max),
+    Pay(0, 2, One),
+    Reserve(1, 0, Zero),
+    Reserve(1, 0, One),
+    Reserve(1, 0, Max),
+    Reserve(0, 1, One),
+    Reserve(1, 2, One),
+    Reserve(2, 0, One),
+    ReserveWithTimeout(1, 0),
+    ReserveWithTimeout(2, 0),
+    Close(0, 1),
+    Close(1, 0),
+    Close(2, 0),
+    Sweep(0, 1),
+    Sweep(1, 0),
+    Fill(1, 2),
+    Fill(2, 0),
+    Post(0, Zero),
+    Post(0, One),
+    Post(0, Max),
+    Post(1, One),
+    Post(1, Max),
+    Void(0),
+    Void(1),
+    Chain(1, 0, 1),
+    Chain(1, 0, 2),
+    Chain(0, 1, 2),
+    Retry,
+    Wait,
+];
+
+const SECOND: u64 = 1_000_000_000;
+
+/// All worlds.
+struct Harness {
+    book: Book,
+    clock: Timestamp,
+    count: u128,
+}
+
+/// One sequence being lived through.
+struct Scenario {
+    model: Model,
+    first_id: u128,
+    last: Vec<Transfer>,
+}
+
+impl Scenario {
+    fn account(&self, index: usize) -> AccountId {
+        AccountId::new(self.first_id + index as u128)
+    }
+
+    /// The id of the transfer that the command in this place makes; a chain's second has one a hundred above.
+    fn transfer(&self, position: usize) -> TransferId {
+        TransferId::new(self.first_id + 10 + position as u128)
+    }
+
+    fn movement(&self, position: usize, debit: usize, credit: usize, size: Size) -> Transfer {
+        Transfer {
+            id: self.transfer(position),
+            debit_account_id: self.account(debit),
+            credit_account_id: self.account(credit),
+            amount: amount(size),
+            ledger: LedgerCode::new(156),
+            code: Code::new(1),
+            ..Transfer::default()
+        }
+    }
+
+    fn pending(
+        &self,
+        position: usize,
+        debit: usize,
+        credit: usize,
+        size: Size,
+        extra_flags: TransferFlags,
+    ) -> Transfer {
+        let flags = TransferFlags::PENDING.with(extra_flags);
+        Transfer { flags, ..self.movement(position, debit, credit, size) }
+    }
+
+    fn ending(&self, position: usize, pending: usize, flags: TransferFlags, amount: Amount) -> Transfer {
+        let pending_id = self.transfer(pending);
+        Transfer { id: self.transfer(position), pending_id, flags, amount, ..Transfer::default() }
+    }
+
+    fn events(&self, position: usize, action: Action) -> Vec<Transfer> {
+        let all = |movement: Transfer, flags| Transfer { flags, amount: Amount::MAX, ..movement };
+        match action {
+            Pay(debit, credit, size) => vec![self.movement(position, debit, credit, size)],
+            Reserve(debit, credit, size) => {
+                vec![self.pending(position, debit, credit, size, TransferFlags::NONE)]
+            }
+            ReserveWithTimeout(debit, credit) => {
+                let pending = self.pending(position, debit, credit, One, TransferFlags::NONE);
+                vec![Transfer { timeout: TimeoutSeconds::new(1), ..pending }]
+            }
+            Close(debit, credit) => {
+                vec![self.pending(position, debit, credit, Zero, TransferFlags::CLOSING_DEBIT)]
+            }
+            Sweep(debit, credit) => {
+                vec![all(self.movement(position, debit, credit, One), TransferFlags::BALANCING_DEBIT)]
+            }
+            Fill(debit, credit) => {
+                vec![all(self.movement(position, debit, credit, One), TransferFlags::BALANCING_CREDIT)]
+            }
+            Post(pending, size) => {
+                vec![self.ending(position, pending, TransferFlags::POST_PENDING_TRANSFER, amount(size))]
+            }
+            Void(pending) => {
+                vec![self.ending(position, pending, TransferFlags::VOID_PENDING_TRANSFER, Amount::ZERO)]
+            }
+            Chain(from, via, to) => {
+                let first =
+                    Transfer { flags: TransferFlags::LINKED, ..self.movement(position, from, via, One) };
+                let second = self.movement(position + 100, via, to, One);
+                vec![first, second]
+            }
+            Retry => self.last.clone(),
+            Wait => Vec::new(),
+        }
+    }
+}
+
+fn amount(size: Size) -> Amount {
+    match size {
+        Zero => Amount::ZERO,
+        One => Amount::new(1),
+        Max => Amount::MAX,
+    }
+}
+
+impl Harness {
+    fn new() -> Self {
+        Self { book: Book::new(), clock: Timestamp::new(SECOND), count: 0 }
+    }
+
+    fn apply(&mut self, scenario: &mut Scenario, command: &Command<'_>) {
+        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
+        let book_result = self.book.apply(command, self.clock, &Prefetch::nothing());
+        let model_result = scenario.model.apply(command, self.clock);
+        assert_eq!(book_result, model_result, "book (left) and model answer differently to {command:?}");
+    }
+
+    /// Lives through one sequence, compared after every command.
+    fn run(&mut self, actions: &[Action]) {
+        self.count += 1;
+        let mut scenario = Scenario { model: Model::new(), first_id: self.count << 16, last: Vec::new() };
+        let kinds = [
+            AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
+            AccountFlags::NONE,
+            AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS,
+        ];
+        let accounts: Vec<Account> = (0..3)
+            .map(|index| Account {
+                id: scenario.account(index),
+                ledger: LedgerCode::new(156),
+                code: Code::new(1),
+                flags: kinds[index],
+                ..Account::default()
+            })
+            .collect();
+        self.apply(&mut scenario, &Command::CreateAccounts(&accounts));
+        let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
+        for (position, action) in actions.iter().enumerate() {
+            let events = scenario.events(position, *action);
+            if events.is_empty() {
+                self.clock = Timestamp::new(self.clock.get() + SECOND);
+                self.apply(&mut scenario, &Command::Pulse);
+            } else {
+                self.apply(&mut scenario, &Command::CreateTransfers(&events));
+                scenario.last = events;
+            }
+            for (id, model_result) in ids.iter().zip(scenario.model.lookup_accounts(&ids)) {
+                assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
+            }
+        }
+        self.evict_oldest_chunk();
+    }
+
+    /// No world looks back into another's, so a full chunk can go.
+    fn evict_oldest_chunk(&mut self) {
+        let oldest = self.book.tail().full_chunks().next().map(|chunk| chunk.number);
+        if let Some(number) = oldest {
+            self.book.forget_chunk(number);
+        }
+    }
+
+    /// Every sequence of exactly `length` acts.
+    fn every_sequence(&mut self, alphabet: &[Action], length: usize) {
+        let mut indexes = vec![0; length];
+        loop {
+            let actions: Vec<Action> = indexes.iter().map(|position| alphabet[*position]).collect();
+            let guard = SequenceGuard(&actions);
+            self.run(&actions);
+            drop(guard);
+            let Some(next) = indexes.iter().rposition(|position| position + 1 < alphabet.len()) else { return };
+            indexes[next] += 1;
+            indexes[next + 1..].fill(0);
+        }
+    }
+}
+
+/// Tells the sequence when something went wrong in it.
+struct SequenceGuard<'a>(&'a [Action]);
+
+impl Drop for SequenceGuard<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("in the world of {:?}", self.0);
+        }
+    }
+}
+
+#[test]
+fn all_length_four_sequences_of_the_small_alphabet() {
+    Harness::new().every_sequence(SMALL_ALPHABET, 4);
+}
+
+#[test]
+fn all_sequences_up_to_length_three_of_the_large_alphabet() {
+    let mut harness = Harness::new();
+    for length in 1..=3 {
+        harness.every_sequence(LARGE_ALPHABET, length);
+    }
+}

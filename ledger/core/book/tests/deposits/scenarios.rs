@@ -1,0 +1,339 @@
+//! Random terms and lives: books that are led day by day post what the calculation of a whole life says, and however many days are closed
+//! at once. `interest()` is the one rule; its own tests hold it against days and published cases.
+
+use super::{Bank, SAVINGS, day};
+use fen_book::TransferId;
+use fen_book::agreement::command::{AgreementAction, Correction};
+use fen_book::agreement::status::AgreementStatus as Status;
+use fen_book::reversal::reversal_id;
+use fen_deposits::{
+    AnnualRate, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Counting, Deposit,
+    DepositTerms, Early, EarlyWay, HeldRate, IntroductoryRates, Minimum, MinimumBy, Movement, Overdraft,
+    Posting, PostingEvery, RateChange, RoundingUnit, RunningDeposit, TakenBack, Term, Tier, TierRule,
+    Withholding, interest_with_taken_back,
+};
+use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
+use proptest::prelude::*;
+
+fn opened_on() -> Day {
+    day("2026-01-15")
+}
+
+fn rate() -> impl Strategy<Value = AnnualRate> {
+    prop::sample::select(vec!["0", "0.35", "3.65", "12", "-0.5"])
+        .prop_map(|text| AnnualRate::parse(text).unwrap())
+}
+
+fn tiers() -> impl Strategy<Value = Vec<Tier>> {
+    prop::collection::btree_map(prop_oneof![Just(0_u128), 1..2_000_000_u128], rate(), 1..3).prop_map(
+        |tiers| {
+            tiers
+                .into_iter()
+                .map(|(above, annual_rate)| Tier { above: Money::new(above), annual_rate })
+                .collect()
+        },
+    )
+}
+
+fn tax() -> impl Strategy<Value = Option<Withholding>> {
+    let tax = (0_u64..50_000).prop_map(|percent| Withholding {
+        percent: Percent::new(percent, 1_000).unwrap(),
+        mode: RoundingMode::Down,
+        to: RoundingUnit::MINOR,
+    });
+    prop::option::weighted(0.3, tax)
+}
+
+/// Terms of savings, of every kind that a product can state.
+fn savings() -> impl Strategy<Value = DepositTerms> {
+    let rates = (
+        tiers(),
+        prop::sample::select(TierRule::ALL),
+        prop::option::of((20_i64..300, tiers())),
+        prop::sample::select(ChangeRule::ALL),
+        prop::option::weighted(0.2, (1_u16..8, tiers())),
+    );
+    let balances = (
+        prop::sample::select(BalanceRule::ALL),
+        prop::option::weighted(0.2, (0_u128..600_000, prop::sample::select(MinimumBy::ALL))),
+        prop::option::weighted(0.5, (rate(), 0_u128..100_000, prop::sample::select(ChargedOverdraft::ALL))),
+    );
+    let times = (
+        prop::sample::select(vec![DayCount::Actual365, DayCount::Actual360, DayCount::Thirty360]),
+        prop::sample::select(Compounding::ALL),
+        prop::sample::select(PostingEvery::ALL),
+        prop::option::of(prop::sample::select(Booked::ALL)),
+        prop::option::weighted(0.3, 1_u8..32),
+        prop::option::weighted(0.2, 1_u8..13),
+    );
+    (rates, balances, times, tax(), tax()).prop_map(|(rates, balances, times, tax, further)| {
+        let (balance, minimum, overdraft) = balances;
+        let (count, compounding, every, booked, last_day, year_ends_in) = times;
+        let follows_months = matches!(balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
+        let is_short = matches!(every, PostingEvery::Day | PostingEvery::Week);
+        let change = |(after, tiers)| RateChange { on: opened_on().plus_days(after).unwrap(), tiers };
+        DepositTerms {
+            tiers: rates.0,
+            tier_rule: rates.1,
+            changes: rates.2.map(change).into_iter().collect(),
+            change_rule: rates.3,
+            introductory: rates.4.map(|(months, tiers)| IntroductoryRates { months, tiers }),
+            balance,
+            minimum: minimum.map(|(amount, by)| Minimum { amount: Money::new(amount), by }),
+            overdraft: overdraft
+                .map(|(annual_rate, free, _)| Overdraft { annual_rate, free: Money::new(free) }),
+            charged_overdraft: overdraft.map_or(ChargedOverdraft::BeyondFree, |(.., charged)| charged),
+            day_count: Counting::Days(count),
+            compounding,
+            posting: Posting {
+                every: if follows_months && is_short { PostingEvery::Month } else { every },
+                last_day: last_day.filter(|_| !follows_months),
+                booked,
+            },
+            year_ends_in,
+            withholding: tax,
+            further_taxes: further.into_iter().collect(),
+            ..DepositTerms::simple(AnnualRate::ZERO)
+        }
+    })
+}
+
+/// What comes and goes, each so many days after the one before.
+fn moves() -> impl Strategy<Value = Vec<(i64, i128)>> {
+    prop::collection::vec((1_i64..70, prop_oneof![3 => 1_i128..900_000, 2 => -300_000_i128..-1]), 1..10)
+}
+
+/// The whole life of an account that is closed on a day; what it holds in the end.
+fn lifetime_balance(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day) -> i128 {
+    lifetime_balance_with_reversals(terms, (movements, &[]), closed_on)
+}
+
+/// The same, where some payments were taken back.
+fn lifetime_balance_with_reversals(
+    terms: &DepositTerms,
+    (movements, reversals): (&[(Day, i128)], &[TakenBack]),
+    closed_on: Day,
+) -> i128 {
+    let movement = |(on, amount): &(Day, i128)| Movement { on: *on, amount: *amount, booked_on: None };
+    let movements = movements.iter().map(movement).collect();
+    let deposit = Deposit {
+        opened_on: opened_on(),
+        through: closed_on,
+        closed_on: Some(closed_on),
+        movements,
+        terms: terms.clone(),
+    };
+    interest_with_taken_back(&deposit, reversals).unwrap().balance
+}
+
+/// Leads books through a life, closing at most so many days at once, and closes the account.
+fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day, days_at_once: i64) -> i128 {
+    let mut bank = Bank::new();
+    assert_eq!(bank.put(terms), Status::Created);
+    assert_eq!(bank.open(opened_on(), false), Status::Created);
+    let mut today = opened_on();
+    for (on, amount) in movements.iter().copied().chain([(closed_on, 0)]) {
+        while today < on {
+            today = today.plus_days(days_at_once).unwrap().min(on);
+            bank.advance_to(today);
+        }
+        if amount != 0 {
+            bank.pay(amount);
+        }
+    }
+    assert_eq!(bank.close(), Status::Created);
+    bank.balance(SAVINGS)
+}
+
+/// Something that happens on a day: money comes or goes, a payment is taken back, or what came or went is told to count from a day.
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    Pay(i128),
+    Reverse(usize),
+    Value { payment: usize, on: Day },
+}
+
+/// What came and went by value date, and which of it took back what.
+#[derive(Clone, Default)]
+struct MovementLog {
+    movements: Vec<(Day, i128)>,
+    ids: Vec<TransferId>,
+    reversals: Vec<(usize, usize)>,
+}
+
+impl MovementLog {
+    fn add(&mut self, id: TransferId, on: Day, amount: i128) {
+        self.movements.push((on, amount));
+        self.ids.push(id);
+    }
+
+    fn is_in_reversal_pair(&self, index: usize) -> bool {
+        self.reversals.iter().any(|(paid, reversal)| [*paid, *reversal].contains(&index))
+    }
+
+    fn reversals(&self) -> Vec<TakenBack> {
+        let pairs = self.reversals.iter().map(|(paid, reversal)| {
+            let ((paid_on, amount), (back_on, _)) = (self.movements[*paid], self.movements[*reversal]);
+            TakenBack { paid_on, back_on, amount }
+        });
+        pairs.collect()
+    }
+}
+
+/// What all postings of the days before one come to, by the calculation of a whole life.
+fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 {
+    let earlier = log.movements.iter().filter(|(on, _)| *on < through);
+    let movements = earlier.map(|(on, amount)| Movement { on: *on, amount: *amount, booked_on: None });
+    let movements = movements.collect();
+    let deposit =
+        Deposit { opened_on: opened_on(), through, closed_on: None, movements, terms: terms.clone() };
+    interest_with_taken_back(&deposit, &log.reversals()).unwrap().total_interest
+}
+
+/// Leads books through such a life, each correction stated as `fen deposit value` does or left to the books, and closes the account. What
+/// it holds then, and what it should.
+fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], closed_on: Day, is_specified: bool) -> (i128, i128) {
+    let mut bank = Bank::new();
+    assert_eq!(bank.put(terms), Status::Created);
+    assert_eq!(bank.open(opened_on(), false), Status::Created);
+    let mut log = MovementLog::default();
+    for (today, action) in actions {
+        bank.advance_to(*today);
+        // The first one stays, so that the account is never overdrawn.
+        let pick = |payment: usize| 1 + payment % (log.ids.len() - 1);
+        match action {
+            Action::Pay(amount) => {
+                bank.pay(*amount);
+                log.add(TransferId::new(bank.transfers), *today, *amount);
+            }
+            Action::Reverse(payment) => {
+                let paid = pick(*payment);
+                let (value_date, amount) = log.movements[paid];
+                // What is good later, and then is not, is two payments.
+                if log.is_in_reversal_pair(paid) || value_date > *today {
+                    continue;
+                }
+                bank.reverse(log.ids[paid].get(), amount);
+                log.reversals.push((paid, log.ids.len()));
+                log.add(reversal_id(log.ids[paid]), *today, -amount);
+            }
+            Action::Value { payment, on } => {
+                let payment = pick(*payment);
+                let on = if log.is_in_reversal_pair(payment) { on.min(today) } else { on };
+                let mut valued = log.clone();
+                valued.movements[payment].0 = *on;
+                let running = RunningDeposit { terms, opened_on: opened_on(), has_lowest_half_months: false };
+                let mut through = opened_on();
+                while let Some(end) = running.end_after(through).filter(|end| end.booked_on < *today) {
+                    through = end.to;
+                }
+                let interest = if through > opened_on() {
+                    posted_before(terms, &valued, through) - posted_before(terms, &log, through)
+                } else {
+                    0
+                };
+                let transfer_id = log.ids[payment];
+                let correction = is_specified.then_some(Correction { interest, tax: 0 });
+                let action = AgreementAction::ValueTransfer { transfer_id, value_on: *on, correction };
+                let is_new = log.movements[payment].0 != *on;
+                let expected = if is_new { Status::Created } else { Status::Exists };
+                assert_eq!(bank.apply_agreement(SAVINGS, action), expected);
+                log = valued;
+                bank = bank.restored();
+            }
+        }
+    }
+    bank.advance_to(closed_on);
+    assert_eq!(bank.close(), Status::Created);
+    (bank.balance(SAVINGS), lifetime_balance_with_reversals(terms, (&log.movements, &log.reversals()), closed_on))
+}
+
+fn by_day(first: i128, moves: &[(i64, i128)]) -> Vec<(Day, i128)> {
+    let mut on = opened_on();
+    let later = moves.iter().map(|(after, amount)| {
+        on = on.plus_days(*after).unwrap();
+        (on, *amount)
+    });
+    core::iter::once((opened_on(), first)).chain(later).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+
+    #[test]
+    fn savings_match_lifetime_calculation(
+        terms in savings(),
+        first in 1_i128..2_000_000,
+        moves in moves(),
+        days_to_close in 1_i64..200,
+    ) {
+        let movements = by_day(first, &moves);
+        let closed_on = movements.last().unwrap().0.plus_days(days_to_close).unwrap();
+        let expected = lifetime_balance(&terms, &movements, closed_on);
+        prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 1), expected, "day by day");
+        prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 400), expected, "many days at once");
+    }
+
+    /// Savings whose interest earns nothing itself, of which some payments are told to count from other days, however late: they come to what
+    /// they would have, had each payment been booked on its value day. From the day on which one is taken back, it never was.
+    #[test]
+    fn revalued_payments_match_lifetime_calculation(
+        count in prop::sample::select(vec![DayCount::Actual365, DayCount::Thirty360]),
+        every in prop::sample::select(vec![PostingEvery::Month, PostingEvery::Quarter]),
+        booked in prop::option::of(prop::sample::select(Booked::ALL)),
+        moves in prop::collection::vec((0_i64..30, prop_oneof![2 => 1_i128..90_000, 3 => -90_000_i128..-1]), 1..10),
+        values in prop::collection::vec((0_usize..10, 0_i64..300, 0_i64..300), 1..5),
+        reversals in prop::collection::vec((0_usize..10, 0_i64..300), 0..4),
+        is_specified in any::<bool>(),
+    ) {
+        let terms = DepositTerms {
+            day_count: Counting::Days(count),
+            compounding: Compounding::None,
+            posting: Posting { every, last_day: None, booked },
+            ..DepositTerms::simple(AnnualRate::parse("12").unwrap())
+        };
+        let after = |days| opened_on().plus_days(days).unwrap();
+        let mut actions = vec![(opened_on(), Action::Pay(2_000_000))];
+        actions.extend(by_day(1, &moves).into_iter().map(|(on, amount)| (on, Action::Pay(amount))));
+        // Some of them are good on a later day only.
+        actions.extend(values.iter().map(|(payment, on, requested_after)| {
+            (after(*requested_after), Action::Value { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
+        }));
+        actions.extend(reversals.iter().map(|(payment, requested_after)| (after(*requested_after), Action::Reverse(*payment))));
+        actions.sort_by_key(|(on, _)| *on);
+        let closed_on = after(400);
+        let (actual, expected) = run_value_date_scenario(&terms, &actions, closed_on, is_specified);
+        prop_assert_eq!(actual, expected, "{:?}", actions);
+    }
+
+    /// Certificates of which parts are taken out, and that are broken in the end or kept.
+    #[test]
+    fn certificates_match_lifetime_calculation(
+        annual_rate in rate(),
+        every in prop::sample::select(vec![PostingEvery::Month, PostingEvery::Quarter, PostingEvery::End]),
+        compounding in prop::sample::select(vec![Compounding::None, Compounding::WhenPosted]),
+        (way, tax) in (prop::sample::select(EarlyWay::ALL), tax()),
+        parts in prop::collection::vec((1_i64..90, 1_i128..100_000), 0..4),
+        days_to_close in 1_i64..300,
+    ) {
+        let rate = |text| AnnualRate::parse(text).unwrap();
+        let early = Early { way, annual_rate: Some(rate("0.5")), less: rate("0.1"), days: 30, part: None };
+        let terms = DepositTerms {
+            term: Some(Term::Months(12)),
+            early: Some(early),
+            held_rates: vec![HeldRate { months: 3, annual_rate: rate("1") }],
+            posting: Posting { every, last_day: None, booked: None },
+            compounding,
+            withholding: tax,
+            ..DepositTerms::simple(annual_rate)
+        };
+        let parts: Vec<(i64, i128)> = parts.into_iter().map(|(after, amount)| (after, -amount)).collect();
+        let movements = by_day(1_000_000, &parts);
+        let matures_on = opened_on().plus_months(12).unwrap();
+        let closed_on = movements.last().unwrap().0.plus_days(days_to_close).unwrap().min(matures_on);
+        prop_assume!(movements.iter().all(|(on, _)| *on < closed_on));
+        let expected = lifetime_balance(&terms, &movements, closed_on);
+        prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 1), expected, "day by day");
+        prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 400), expected, "many days at once");
+    }
+}

@@ -1,0 +1,396 @@
+//! Money leaves a customer's hands by more than transfers: by repayments, by claims that he confirms or hands over, from accounts in other
+//! currencies. Each goes by the rules of a payment; see docs/accounts.md. And what was one act goes back as one.
+
+use crate::world;
+
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::customer::{CustomerRecord, CustomerState};
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::reversal::reversal_id;
+use fen_book::snapshot::Restore;
+use fen_book::transfer::EXCHANGE_CODE;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
+    Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
+};
+use fen_terms::Day;
+use world::{MICROLOAN, microloan, opening};
+
+const YUAN: LedgerCode = LedgerCode::new(156);
+const DOLLAR: LedgerCode = LedgerCode::new(840);
+const BANK: AccountId = AccountId::new(1);
+const BANK_DOLLARS: AccountId = AccountId::new(2);
+const ANNA: AccountId = AccountId::new(7 << 64 | 1);
+const DOLLARS: AccountId = AccountId::new(7 << 64 | 2);
+const FRIEND: AccountId = AccountId::new(8 << 64 | 1);
+const SHOP: AccountId = AccountId::new(9 << 64 | 1);
+
+fn day(text: &str) -> Day {
+    Day::parse(text).unwrap()
+}
+
+/// Anna has 1,000.00 yuan and 1,000.00 dollars. She and her friend borrowed 1,000.00 each on 1 January 2026, and it is 5 February.
+struct TestBank {
+    book: Book,
+    last_id: u128,
+}
+
+impl TestBank {
+    fn new() -> Self {
+        let mut book = Book::new();
+        book.behave(Behaviour::NEWEST);
+        let mut bank = Self { book, last_id: 1_000 };
+        let account =
+            |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
+        let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+        bank.apply(&Command::CreateAccounts(&[
+            account(BANK, YUAN, AccountFlags::NONE),
+            account(BANK_DOLLARS, DOLLAR, AccountFlags::NONE),
+            account(ANNA, YUAN, no_overdraft),
+            account(DOLLARS, DOLLAR, no_overdraft),
+            account(FRIEND, YUAN, no_overdraft),
+            account(SHOP, YUAN, no_overdraft),
+        ]));
+        bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(microloan())).encode()));
+        for (loan, account_id) in [(1, FRIEND), (2, ANNA)] {
+            let opening = Opening { account_id, product_id: MICROLOAN, ..opening(100_000) };
+            assert_eq!(bank.lend(loan, "2026-01-01", LoanAction::Disburse(Box::new(opening))), "created");
+        }
+        for account in [ANNA, FRIEND] {
+            assert_eq!(bank.pay(account, BANK, 100_000), "created");
+        }
+        bank.close_through("2026-02-04");
+        assert_eq!([bank.pay(BANK, ANNA, 100_000), bank.pay(BANK_DOLLARS, DOLLARS, 100_000)], ["created"; 2]);
+        bank
+    }
+
+    fn apply(&mut self, command: &Command<'_>) -> Reply {
+        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+    }
+
+    fn close_through(&mut self, last: &str) {
+        let through = BusinessDate::new(day(last).number());
+        self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
+    }
+
+    fn id(&mut self) -> u128 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    fn lend(&mut self, loan_id: u128, on: &str, action: LoanAction) -> &'static str {
+        let (id, effective_on) = (self.id(), BusinessDate::new(day(on).number()));
+        let order = LoanOrder { id, loan_id, effective_on, act: action };
+        let command = LoanCommand::Orders(vec![order]).encode();
+        let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {
+            panic!("another answer")
+        };
+        outcomes[0].status.name()
+    }
+
+    fn repay(&mut self, loan: u128, amount: u128) -> &'static str {
+        let amount = Amount::new(amount);
+        self.lend(loan, "2026-02-05", LoanAction::Repay { account_id: ANNA, amount, in_advance: None })
+    }
+
+    fn send(&mut self, events: &[Transfer]) -> Vec<&'static str> {
+        let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(events)) else {
+            panic!("another answer")
+        };
+        outcomes.iter().map(|outcomes| outcomes.status.name()).collect()
+    }
+
+    fn transfer(&mut self, from: AccountId, to: AccountId, amount: u128) -> Transfer {
+        let account = self.book.account(from).unwrap();
+        Transfer {
+            id: TransferId::new(self.id()),
+            debit_account_id: from,
+            credit_account_id: to,
+            amount: Amount::new(amount),
+            ledger: account.ledger,
+            code: Code::new(1),
+            ..Transfer::default()
+        }
+    }
+
+    fn pay(&mut self, from: AccountId, to: AccountId, amount: u128) -> &'static str {
+        let transfer = self.transfer(from, to, amount);
+        self.send(&[transfer])[0]
+    }
+
+    fn agree(&mut self, account_id: AccountId, action: AgreementAction) -> &'static str {
+        let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+        let command = AgreementCommand::Orders(vec![order]).encode();
+        let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command)) else {
+            panic!("another answer")
+        };
+        outcomes[0].status.name()
+    }
+
+    fn claim(&mut self, debtor: AccountId, receivable_id: u128, action: ReceivableAction) -> &'static str {
+        self.agree(debtor, AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }))
+    }
+
+    fn confirm(&mut self, debtor: AccountId, supplier: AccountId, id: u128, amount: u128) -> &'static str {
+        let (amount, due_on, late) = (Amount::new(amount), day("2026-02-10"), LateTerms::default());
+        self.claim(debtor, id, ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere: false, late })
+    }
+
+    fn balance(&self, id: AccountId) -> u128 {
+        let account = self.book.account(id).unwrap();
+        account.credits_posted.get() - account.debits_posted.get()
+    }
+
+    fn restored(mut self) -> Self {
+        let frozen = self.book.freeze();
+        let mut pages = frozen.pages;
+        while self.book.has_frozen() {
+            pages.extend(self.book.take_frozen(64));
+        }
+        pages.sort_by_key(|page| (page.table, page.page));
+        let mut restore = Restore::of(&frozen.header).unwrap();
+        for page in pages {
+            restore.page(page.table.number(), page.page, &page.bytes).unwrap();
+        }
+        Self { book: restore.finish().unwrap(), ..self }
+    }
+}
+
+fn record(state: CustomerState, day_max: Option<u128>) -> AgreementAction {
+    AgreementAction::SetCustomer(Box::new(CustomerRecord {
+        state,
+        level: 0,
+        ledger: YUAN,
+        day_max: day_max.map(Amount::new),
+        year_max: None,
+        balance_max: None,
+        owed_max: None,
+        shares_facts: false,
+        reference: 0,
+    }))
+}
+
+fn hold(amount: Amount) -> AgreementAction {
+    AgreementAction::Hold { reference: 5, amount, released_by: Vec::new() }
+}
+
+/// What keeps Anna from paying her friend 1.00, and by which name.
+fn restrictions() -> [(AgreementAction, &'static str); 5] {
+    let rule = SpendingRule { payees: vec![SHOP], ..SpendingRule::default() };
+    [
+        (hold(Amount::MAX), "exceeds_holds"),
+        (record(CustomerState::Blocked, None), "customer_may_not_pay"),
+        (record(CustomerState::Deceased, None), "customer_may_not_pay"),
+        (record(CustomerState::Active, Some(99)), "exceeds_customer_day_max"),
+        (AgreementAction::SetRule(Box::new(rule)), "payee_not_allowed"),
+    ]
+}
+
+#[test]
+fn restricted_customer_can_repay_only_own_amount_due() {
+    for (restriction, expected_status) in restrictions() {
+        let mut bank = TestBank::new();
+        let due = bank.book.loans().view(2, bank.book.accounts()).unwrap();
+        let due = due.rows.iter().filter(|row| row.due_on <= day("2026-02-05"));
+        let due = due.map(|row| row.outstanding().total().to_amount().get()).sum::<u128>();
+        assert!((20_000..25_000).contains(&due), "one of five instalments: {due}");
+        assert_eq!(bank.agree(ANNA, restriction), "created");
+        assert_eq!(bank.pay(ANNA, FRIEND, 100), expected_status);
+        assert_eq!(bank.repay(1, 100), expected_status, "a friend's loan, due or not");
+        assert_eq!(bank.repay(2, due + 100), expected_status);
+        assert_eq!(bank.balance(ANNA), 100_000, "{expected_status}");
+        assert_eq!(bank.repay(2, due), "created", "what is due is taken: {expected_status}");
+    }
+}
+
+#[test]
+fn advance_repayment_counts_as_spending_until_reversed() {
+    let mut bank = TestBank::new();
+    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(10_000))), "created");
+    assert_eq!(bank.repay(1, 10_000), "created");
+    let event_id = bank.last_id;
+    assert_eq!(bank.pay(ANNA, SHOP, 1), "exceeds_customer_day_max");
+    assert_eq!(bank.lend(1, "2026-02-05", LoanAction::Reverse { event_id }), "created");
+    assert_eq!(
+        [bank.pay(ANNA, SHOP, 10_000), bank.pay(ANNA, SHOP, 1)],
+        ["created", "exceeds_customer_day_max"]
+    );
+}
+
+#[test]
+fn rule_allows_repayments_by_loan_account_code() {
+    let mut bank = TestBank::new();
+    let rule = SpendingRule { payee_codes: vec![Code::new(9_000)], ..SpendingRule::default() };
+    assert_eq!(bank.agree(ANNA, AgreementAction::SetRule(Box::new(rule))), "created");
+    assert_eq!([bank.repay(2, 50_000), bank.pay(ANNA, SHOP, 1)], ["created", "payee_not_allowed"]);
+}
+
+#[test]
+fn rejected_repayment_burns_its_id() {
+    let mut bank = TestBank::new();
+    assert_eq!(bank.agree(ANNA, hold(Amount::MAX)), "created");
+    assert_eq!(bank.repay(1, 100), "exceeds_holds");
+    bank.last_id -= 1;
+    let release = AgreementAction::Release { reference: 5, left: Amount::ZERO, by: None };
+    assert_eq!(bank.agree(ANNA, release), "created");
+    assert_eq!(bank.repay(1, 100), "id_already_failed");
+    assert_eq!(bank.repay(1, 100), "created");
+}
+
+#[test]
+fn restricted_customer_pays_existing_claims_but_confirms_none() {
+    for (restriction, expected_status) in restrictions() {
+        let mut bank = TestBank::new();
+        assert_eq!(bank.confirm(ANNA, FRIEND, 50, 1_000), "created");
+        assert_eq!(bank.agree(ANNA, restriction), "created");
+        assert_eq!(bank.confirm(ANNA, FRIEND, 51, 100), expected_status);
+        bank.close_through("2026-02-10");
+        assert_eq!(bank.balance(ANNA), 99_000, "{expected_status}");
+    }
+}
+
+#[test]
+fn confirmed_claim_counts_as_spending_on_its_confirmation_date() {
+    let mut bank = TestBank::new();
+    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(10_000))), "created");
+    assert_eq!(
+        [bank.confirm(ANNA, FRIEND, 50, 10_000), bank.confirm(ANNA, FRIEND, 51, 1)],
+        ["created", "exceeds_customer_day_max"]
+    );
+    assert_eq!(bank.pay(ANNA, SHOP, 1), "exceeds_customer_day_max");
+    bank.close_through("2026-02-10");
+    assert_eq!(bank.balance(ANNA), 90_000);
+    assert_eq!(bank.pay(ANNA, SHOP, 10_000), "created", "what was due does not count once more");
+}
+
+#[test]
+fn hold_that_predates_a_claim_blocks_its_payment_until_released() {
+    let mut bank = TestBank::new();
+    assert_eq!(bank.agree(ANNA, hold(Amount::new(90_000))), "created");
+    assert_eq!(
+        [bank.confirm(ANNA, FRIEND, 50, 10_001), bank.confirm(ANNA, FRIEND, 50, 10_000)],
+        ["exceeds_holds", "created"]
+    );
+    assert_eq!(bank.pay(ANNA, SHOP, 4_000), "created", "the money was free");
+    let mut bank = bank.restored();
+    bank.close_through("2026-02-10");
+    assert_eq!(bank.balance(ANNA), 90_000);
+    let release = AgreementAction::Release { reference: 5, left: Amount::ZERO, by: None };
+    assert_eq!(bank.agree(ANNA, release), "created");
+    bank.close_through("2026-02-11");
+    assert_eq!(bank.balance(ANNA), 86_000);
+}
+
+#[test]
+fn blocked_customer_cannot_assign_claims() {
+    for (restriction, expected_status) in restrictions().into_iter().take(3) {
+        let mut bank = TestBank::new();
+        assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
+        let assignment = |bank: &mut TestBank, from, to| {
+            let (id, amount) = (bank.id(), Amount::new(100));
+            Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false }
+        };
+        let sold = assignment(&mut bank, ANNA, BANK);
+        let price = Amount::new(90);
+        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: sold, price }), "created");
+        let bought = assignment(&mut bank, BANK, ANNA);
+        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: bought, price }), "created");
+        assert_eq!(bank.agree(ANNA, restriction), "created");
+        let part = assignment(&mut bank, ANNA, FRIEND);
+        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Pass(part)), expected_status);
+        assert_eq!(
+            bank.claim(SHOP, 50, ReceivableAction::Sell { passing: part, price: Amount::new(1) }),
+            expected_status
+        );
+        // The bank takes back what she bought of it.
+        let id = reversal_id(TransferId::new(bought.id)).get();
+        let reversal = Passing { id, from: ANNA, to: BANK, ..bought };
+        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: reversal, price }), "created");
+    }
+}
+
+#[test]
+fn customer_state_applies_to_accounts_outside_the_record() {
+    let mut bank = TestBank::new();
+    assert_eq!(bank.agree(ANNA, record(CustomerState::Blocked, Some(1))), "created");
+    let mut bank = bank.restored();
+    let payment = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
+    assert_eq!(bank.send(&[payment]), ["customer_may_not_pay"]);
+    assert_eq!(bank.pay(BANK_DOLLARS, DOLLARS, 5), "created", "she is paid");
+    let payment = bank.last_id;
+    let reversal = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
+    let reversal = Transfer { id: reversal_id(TransferId::new(payment)), user_data_128: payment, ..reversal };
+    assert_eq!(bank.send(&[reversal]), ["created"], "the bank takes back what it paid");
+    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(1))), "created");
+    assert_eq!(bank.pay(DOLLARS, BANK_DOLLARS, 5), "created", "the limit is one in yuan");
+}
+
+#[test]
+fn unposted_payment_cannot_be_reversed() {
+    let mut bank = TestBank::new();
+    let reversal = |payment: &Transfer| Transfer {
+        id: reversal_id(payment.id),
+        debit_account_id: payment.credit_account_id,
+        credit_account_id: payment.debit_account_id,
+        user_data_128: payment.id.get(),
+        flags: TransferFlags::NONE,
+        ..*payment
+    };
+    let rejected_payment = bank.transfer(ANNA, BANK, 100_001);
+    assert_eq!(bank.send(&[rejected_payment]), ["exceeds_credits"]);
+    let unknown = bank.transfer(ANNA, BANK, 5);
+    let reserved = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(ANNA, BANK, 5) };
+    assert_eq!(bank.send(&[reserved]), ["created"]);
+    for payment in [rejected_payment, unknown, reserved] {
+        assert_eq!(bank.send(&[reversal(&payment)]), ["takes_back_nothing"]);
+    }
+    // The id is free, should the payment be made.
+    assert_eq!(bank.send(&[unknown, reversal(&unknown)]), ["created"; 2]);
+    assert_eq!(bank.balance(ANNA), 100_000);
+}
+
+#[test]
+fn atomic_operation_is_reversed_only_as_a_whole() {
+    let mut bank = TestBank::new();
+    let first = bank.transfer(ANNA, BANK, 700);
+    let second = bank.transfer(BANK_DOLLARS, DOLLARS, 100);
+    let leg = |leg: Transfer, flags| Transfer {
+        code: Code::new(EXCHANGE_CODE),
+        user_data_128: first.id.get(),
+        flags,
+        ..leg
+    };
+    let legs = [leg(first, TransferFlags::LINKED), leg(second, TransferFlags::NONE)];
+    assert_eq!(bank.send(&legs), ["created"; 2]);
+    let reversal = |payment: &Transfer, flags| Transfer {
+        id: reversal_id(payment.id),
+        debit_account_id: payment.credit_account_id,
+        credit_account_id: payment.debit_account_id,
+        user_data_128: payment.id.get(),
+        flags,
+        ..*payment
+    };
+    for payment in &legs {
+        assert_eq!(bank.send(&[reversal(payment, TransferFlags::NONE)]), ["takes_back_a_part"]);
+    }
+    let both = [reversal(&legs[1], TransferFlags::NONE), reversal(&legs[0], TransferFlags::NONE)];
+    assert_eq!(bank.send(&both), ["takes_back_a_part"; 2], "both, but each by itself");
+    let chain = [reversal(&legs[1], TransferFlags::LINKED), reversal(&legs[0], TransferFlags::NONE)];
+    assert_eq!(bank.send(&chain), ["created"; 2]);
+    assert_eq!((bank.balance(ANNA), bank.balance(DOLLARS)), (100_000, 100_000));
+
+    assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
+    let (id, amount, price) = (bank.id(), Amount::new(1_000), Amount::new(900));
+    let assignment = Passing { id, from: ANNA, to: BANK, amount, with_recourse: false, is_elsewhere: false };
+    assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
+    let payment_leg = bank.transfer(ANNA, BANK, 900);
+    let id = reversal_id(TransferId::new(id));
+    assert_eq!(bank.send(&[Transfer { id, user_data_128: assignment.id, ..payment_leg }]), ["takes_back_a_part"]);
+    let assignment = Passing { id: id.get(), from: BANK, to: ANNA, ..assignment };
+    assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
+    assert_eq!(bank.balance(ANNA), 100_000);
+}

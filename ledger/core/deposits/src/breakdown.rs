@@ -1,0 +1,188 @@
+//! How interest comes about: each posting with the balances, days and rates behind it, for people who reckon after it.
+//!
+//! **Invariant.** What the lines of a posting bore adds up to it, but for its rounding: they are written down by the same code that
+//! earns the interest.
+
+use crate::interval::tax;
+use crate::rate::AnnualRate;
+use crate::breakdown_line::{MILLION, BreakdownLine};
+use crate::settle::{EarlyPart, each_period};
+use crate::status::DepositStatus;
+use crate::terms::{Deposit, TakenBack};
+use fen_terms::Day;
+use std::borrow::Cow;
+
+/// How one posting of interest comes about.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct InterestBreakdown {
+    /// The first day of its period.
+    pub from: Day,
+    /// The first day after it.
+    pub to: Day,
+    /// The day that it is booked on.
+    pub on: Day,
+    /// The interest, in minor units; below zero where the holder owes it.
+    pub interest: i128,
+    /// Tax that is kept back of it.
+    pub tax: i128,
+    /// What it comes from, by day.
+    pub lines: Vec<BreakdownLine>,
+}
+
+/// How all interest of a deposit comes about, period by period; with a line for each day if that is asked for. Late bookings count
+/// from their value dates. A part that was taken out early is one posting: what it earned by the terms for that, less what it was paid
+/// before, which has a line without days. Always `Some`: the first release told nothing of such parts.
+///
+/// # Errors
+/// As [`interest()`](crate::interest()).
+pub fn breakdown(deposit: &Deposit, each_day: bool) -> Result<Option<Vec<InterestBreakdown>>, DepositStatus> {
+    breakdown_with_reversals(deposit, &[], each_day).map(Some)
+}
+
+/// The same, some of whose movements are payments that were taken back, as [`interest_with_taken_back()`](crate::interest_with_taken_back())
+/// has them.
+///
+/// # Errors
+/// As [`interest()`](crate::interest()).
+pub fn breakdown_with_reversals(
+    deposit: &Deposit,
+    reversals: &[TakenBack],
+    each_day: bool,
+) -> Result<Vec<InterestBreakdown>, DepositStatus> {
+    deposit.check()?;
+    if let Cow::Owned(terms) = deposit.terms.since_opening(deposit.opened_on) {
+        return breakdown_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals, each_day);
+    }
+    let mut result: Vec<InterestBreakdown> = Vec::new();
+    let mut part_on = None;
+    each_period(deposit, reversals, &mut |part, period, posted| {
+        let interest = posted.earned.on_credit + posted.earned.on_overdraft;
+        let lines = period.breakdown_lines(each_day).ok_or(DepositStatus::AmountTooLarge)?;
+        let previous_part_on = part_on;
+        part_on = part.map(|part| part.on);
+        let Some(part) = part else {
+            let (on, tax) = (posted.on, posted.tax);
+            result.push(InterestBreakdown { from: period.from, to: period.to, on, interest, tax, lines });
+            return Ok(());
+        };
+        if previous_part_on != part_on {
+            let opened_on = deposit.opened_on;
+            let lines = if part.posted == 0 { Vec::new() } else { vec![already_paid_line(opened_on, part)] };
+            let interest = part.posted.saturating_neg();
+            result.push(InterestBreakdown { from: opened_on, to: part.on, on: part.on, interest, tax: 0, lines });
+        }
+        if let Some(current) = result.last_mut() {
+            current.interest += interest;
+            current.lines.extend(lines);
+            current.tax = tax(&deposit.terms, current.interest).ok_or(DepositStatus::AmountTooLarge)?;
+        }
+        Ok(())
+    })?;
+    Ok(result)
+}
+
+/// The interest that was posted on a part before it was taken out.
+fn already_paid_line(opened_on: Day, part: &EarlyPart) -> BreakdownLine {
+    BreakdownLine {
+        from: opened_on,
+        to: part.on,
+        days: 0,
+        amount: part.amount.saturating_mul(MILLION),
+        annual_rate: AnnualRate::ZERO,
+        interest: part.posted.saturating_mul(-MILLION),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        AnnualRate, BalanceRule, Compounding, DepositTerms, Movement, Overdraft, Posting, PostingEvery, Tier,
+        TierRule, interest,
+    };
+    use fen_terms::Money;
+
+    fn day(text: &str) -> Day {
+        Day::parse(text).unwrap()
+    }
+
+    fn tier(above: u128, annual_rate: &str) -> Tier {
+        Tier { above: Money::new(above), annual_rate: AnnualRate::parse(annual_rate).unwrap() }
+    }
+
+    fn deposit(terms: DepositTerms) -> Deposit {
+        let movement = |on, amount| Movement { on: day(on), amount, booked_on: None };
+        let movements = vec![
+            movement("2026-01-05", 1_000_000),
+            movement("2026-02-20", -1_200_000),
+            movement("2026-03-02", 700_000),
+        ];
+        let (opened_on, through) = (day("2026-01-05"), day("2026-07-01"));
+        Deposit { opened_on, through, closed_on: None, movements, terms }
+    }
+
+    #[test]
+    fn lines_add_up_to_what_is_posted() {
+        let overdraft = Overdraft { annual_rate: AnnualRate::parse("12").unwrap(), free: Money::new(10_000) };
+        let plain = DepositTerms {
+            tiers: vec![tier(0, "0.5"), tier(400_000, "1.5")],
+            overdraft: Some(overdraft),
+            posting: Posting { every: PostingEvery::Quarter, last_day: None, booked: None },
+            ..DepositTerms::simple(AnnualRate::ZERO)
+        };
+        for terms in [
+            DepositTerms { tier_rule: TierRule::ByParts, ..plain.clone() },
+            DepositTerms { compounding: Compounding::Daily, ..plain.clone() },
+            DepositTerms { compounding: Compounding::Monthly, ..plain.clone() },
+            DepositTerms { balance: BalanceRule::Average, ..plain.clone() },
+            plain,
+        ] {
+            let deposit = deposit(terms);
+            let posted = interest(&deposit).unwrap();
+            for each_day in [false, true] {
+                let result = breakdown(&deposit, each_day).unwrap().unwrap();
+                assert_eq!(result.iter().map(|result| result.interest).sum::<i128>(), posted.total_interest);
+                for result in &result {
+                    let sum: i128 = result.lines.iter().map(|line| line.interest).sum();
+                    // What is there and what is overdrawn are rounded each by itself.
+                    assert!((sum - result.interest * MILLION).abs() <= MILLION + 200, "{result:?}");
+                    assert_eq!(result.lines.iter().map(|line| line.from).min(), Some(result.from));
+                    assert!(!each_day || result.lines.iter().all(|line| line.days == 1), "{result:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn each_part_of_a_balance_has_its_line() {
+        let terms = DepositTerms {
+            tiers: vec![tier(0, "0.5"), tier(400_000, "1.5")],
+            tier_rule: TierRule::ByParts,
+            ..DepositTerms::simple(AnnualRate::ZERO)
+        };
+        let result = breakdown(&deposit(terms), false).unwrap().unwrap();
+        let lines: Vec<String> = result[0]
+            .lines
+            .iter()
+            .map(|line| {
+                format!(
+                    "{} {} {} {} {}",
+                    line.from,
+                    line.days,
+                    line.amount / MILLION,
+                    line.annual_rate,
+                    line.interest
+                )
+            })
+            .collect();
+        // 4,000.00 x 0.5 % x 46 / 365 = 2.520548; 6,000.00 x 1.5 % x 46 / 365 = 11.342466.
+        let expected = [
+            "2026-01-05 46 400000 0.5 252054795",
+            "2026-01-05 46 600000 1.5 1134246575",
+            "2026-02-20 10 -200000 0 0",
+            "2026-03-02 121 400000 0.5 663013699",
+            "2026-03-02 121 100000 1.5 497260274",
+        ];
+        assert_eq!(lines, expected);
+    }
+}

@@ -1,0 +1,247 @@
+//! A deposit's life from one posting to the next.
+
+use crate::accrual::{Earned, RoundingPeriod, rates};
+use crate::flow::{Flow, PaidInterest};
+use crate::grid::{Anchor, Grid, first_of_month, week_end_after};
+use crate::rate::Scale;
+use crate::status::{COMPOUNDINGS_MAX, DepositStatus};
+use crate::terms::{Booked, Compounding, DepositTerms, PostingEvery, Withholding};
+use fen_terms::Day;
+use num_bigint::{BigInt, BigUint};
+use std::borrow::Cow;
+
+/// A stretch of a deposit's life under the same terms.
+pub(crate) struct DepositInterval<'a> {
+    pub(crate) terms: &'a DepositTerms,
+    pub(crate) flow: &'a Flow,
+    pub(crate) from: Day,
+    /// The first day that earns nothing.
+    pub(crate) until: Day,
+    /// Interest from before that earns interest, in minor units.
+    pub(crate) earning: i128,
+    /// Whether what is earned and not posted by then is posted on that day.
+    pub(crate) settles: bool,
+    /// Interest of before that does not earn.
+    pub(crate) paid: PaidInterest,
+}
+
+/// Interest as it is posted, and the tax on it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Posted {
+    pub(crate) on: Day,
+    pub(crate) earned: Earned,
+    /// Never below zero.
+    pub(crate) tax: i128,
+}
+
+/// Takes a period and what was posted for it.
+pub(crate) type PeriodCallback<'a> = &'a mut dyn FnMut(&RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
+
+/// The postings of a life, what they left that does not earn, and what stayed on deposit.
+#[derive(Debug)]
+pub(crate) struct IntervalResult {
+    pub(crate) postings: Vec<Posted>,
+    pub(crate) paid: PaidInterest,
+    pub(crate) flow: Flow,
+}
+
+impl Posted {
+    /// What the balance grows by.
+    pub(crate) fn net(&self) -> i128 {
+        self.earned.on_credit + self.earned.on_overdraft - self.tax
+    }
+}
+
+impl DepositInterval<'_> {
+    /// Every posting, by day.
+    pub(crate) fn postings(&self) -> Result<IntervalResult, DepositStatus> {
+        self.postings_with(&mut |_period, _posted| Ok(()))
+    }
+
+    /// The same; hands out each period with its posting.
+    pub(crate) fn postings_with(&self, on_period: PeriodCallback<'_>) -> Result<IntervalResult, DepositStatus> {
+        let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
+        let mut posted = Vec::new();
+        // Interest that does not earn is withdrawn before what does.
+        let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
+        let (mut flow, mut paid) = (Cow::Borrowed(self.flow), self.paid.clone());
+        // A month's lowest balance stands for all of the month.
+        let follows_months = self.terms.balance.follows_months();
+        let mut from = if follows_months { first_of_month(self.from) } else { self.from };
+        let (mut earning, mut sum) = (self.earning, 0_i128);
+        while from < self.until {
+            let regular = self.posting_end_after(from);
+            let is_regular = regular.is_some_and(|end| end <= self.until);
+            if !is_regular && !self.settles {
+                break;
+            }
+            let to = regular.map_or(self.until, |end| end.min(self.until));
+            if has_idle_interest {
+                flow.to_mut().restore_withdrawn_interest(&mut paid, to);
+            }
+            let period = self.period(&scale, &flow, (from, to), is_regular, earning)?;
+            let posting = self.posted(&period, is_regular)?;
+            on_period(&period, &posting)?;
+            sum = sum.checked_add(posting.net()).filter(is_in_range).ok_or(DepositStatus::AmountTooLarge)?;
+            if self.compounds_within(from, to) {
+                earning = self.earning + sum;
+            }
+            // Of savings, interest that is booked on the next period's first day comes behind what moves on that day.
+            let is_later = posting.on == to && to < self.until && self.terms.term.is_none();
+            let last = if is_later { to } else { to.plus_days(-1).unwrap_or(to) };
+            if has_idle_interest {
+                paid.pay(posting.on, posting.net());
+                flow.to_mut().restore_withdrawn_interest(&mut paid, last.plus_days(1).unwrap_or(last));
+            }
+            let closing = flow.at(last);
+            if has_idle_interest {
+                let net_interest = self.earning + sum - paid.left_on_deposit();
+                if self.needs_cap(paid.remaining(), closing + net_interest) {
+                    earning = net_interest - paid.cap_at(closing + net_interest);
+                }
+            } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
+                // The same of interest that will earn later.
+                let net_interest = self.earning + sum;
+                let (idle, balance) = (net_interest - earning, closing + net_interest);
+                if self.needs_cap(idle, balance) {
+                    earning = net_interest - idle.clamp(0, balance.max(0));
+                }
+            }
+            posted.push(posting);
+            from = to;
+        }
+        Ok(IntervalResult { postings: posted, paid, flow: flow.into_owned() })
+    }
+
+    /// Whether interest that does not earn has to be held against the balance: what paid for an overdraft lies there no more, and where
+    /// one was agreed, what it cost does not earn on. Without one, an account may have a limit all the same.
+    fn needs_cap(&self, idle: i128, balance: i128) -> bool {
+        let may_be_overdrawn = self.terms.term.is_none() && self.flow.has_withdrawals();
+        self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
+    }
+
+    /// A period, ready to be reckoned.
+    pub(crate) fn period<'p>(
+        &'p self,
+        scale: &'p Scale,
+        flow: &'p Flow,
+        (from, to): (Day, Day),
+        is_regular: bool,
+        earning: i128,
+    ) -> Result<RoundingPeriod<'p>, DepositStatus> {
+        let compounded_on = self.compounded_on(from, to);
+        if compounded_on.len() > COMPOUNDINGS_MAX {
+            return Err(DepositStatus::CompoundedTooOften);
+        }
+        Ok(RoundingPeriod {
+            terms: self.terms,
+            scale,
+            flow,
+            opened_on: self.from,
+            from,
+            to,
+            compounded_on,
+            rate_date: if is_regular { to.plus_days(-1).unwrap_or(to) } else { to },
+            earning,
+        })
+    }
+
+    /// What a period bears, and when it is booked.
+    pub(crate) fn posted(
+        &self,
+        period: &RoundingPeriod<'_>,
+        is_regular: bool,
+    ) -> Result<Posted, DepositStatus> {
+        let earned = period.earned().ok_or(DepositStatus::AmountTooLarge)?;
+        let tax = tax(self.terms, earned.on_credit.max(0)).ok_or(DepositStatus::AmountTooLarge)?;
+        Ok(Posted { on: self.booked_on(period.to, is_regular), earned, tax })
+    }
+
+    /// Where periods begin: savings follow the calendar; term deposits, and what is posted at the end alone, their opening.
+    fn anchor(&self) -> Anchor {
+        let is_savings = self.terms.term.is_none() && self.terms.posting.every != PostingEvery::End;
+        match self.terms.posting.last_day {
+            Some(last_day) => Anchor::Calendar { last_day },
+            None if is_savings || self.terms.balance.follows_months() => Anchor::Calendar { last_day: 31 },
+            None => Anchor::Opening(self.from),
+        }
+    }
+
+    /// Periods of so many months.
+    fn grid(&self, months: u8) -> Grid {
+        Grid { months, anchor: self.anchor(), year_ends_in: self.terms.year_ends_in.unwrap_or(12) }
+    }
+
+    /// The end of the period that holds a day: the first day of the next one. `None` where interest is posted at the end alone.
+    pub(crate) fn posting_end_after(&self, day: Day) -> Option<Day> {
+        match self.terms.posting.every {
+            PostingEvery::End => None,
+            PostingEvery::Day => day.plus_days(1),
+            PostingEvery::Week => week_end_after(self.anchor(), day),
+            every @ (PostingEvery::Month
+            | PostingEvery::Quarter
+            | PostingEvery::HalfYear
+            | PostingEvery::Year) => self.grid(every.months()?).end_after(day),
+        }
+    }
+
+    /// The days after `from` on which interest begins to earn interest, up to `to`, which is always the last.
+    fn compounded_on(&self, from: Day, to: Day) -> Vec<Day> {
+        let next = |day: Day| match self.terms.compounding {
+            Compounding::None | Compounding::WhenPosted => None,
+            Compounding::Daily => day.plus_days(1),
+            compounding @ (Compounding::Monthly
+            | Compounding::Quarterly
+            | Compounding::HalfYearly
+            | Compounding::Yearly) => self.grid(compounding.months()?).end_after(day),
+        };
+        let within = core::iter::successors(next(from), |day| next(*day)).take_while(|day| *day < to);
+        within.chain([to]).collect()
+    }
+
+    /// Whether interest that is posted for a period earns interest from its end on.
+    pub(crate) fn compounds_within(&self, from: Day, to: Day) -> bool {
+        self.compounds_at(to) || self.compounded_on(from, to).len() > 1
+    }
+
+    fn compounds_at(&self, end: Day) -> bool {
+        match self.terms.compounding {
+            Compounding::None => false,
+            Compounding::Daily | Compounding::WhenPosted => true,
+            compounding @ (Compounding::Monthly
+            | Compounding::Quarterly
+            | Compounding::HalfYearly
+            | Compounding::Yearly) => {
+                let grid = compounding.months().map(|months| self.grid(months));
+                let before = end.plus_days(-1);
+                grid.zip(before).and_then(|(grid, before)| grid.end_after(before)) == Some(end)
+            }
+        }
+    }
+
+    /// The day that a period's interest is booked on; what is settled at the end is booked on that day.
+    pub(crate) fn booked_on(&self, end: Day, is_regular: bool) -> Day {
+        let usual = match self.anchor() {
+            Anchor::Opening(_) => Booked::NextDay,
+            Anchor::Calendar { .. } => Booked::LastDay,
+        };
+        match self.terms.posting.booked.unwrap_or(usual) {
+            Booked::LastDay if is_regular => end.plus_days(-1).unwrap_or(end),
+            Booked::LastDay | Booked::NextDay => end,
+        }
+    }
+}
+
+/// Far below 128 bits, so that sums of postings and movements cannot overflow.
+pub(crate) fn is_in_range(sum: &i128) -> bool {
+    sum.unsigned_abs() < 1 << 96
+}
+
+/// The taxes on interest, each rounded by itself, with their sign.
+pub(crate) fn tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
+    let single_tax = |tax: &Withholding| {
+        let (numerator, denominator) = (tax.percent.numerator(), tax.percent.denominator());
+        tax.to.round_to_minor(tax.mode, &(BigInt::from(interest) * numerator), &(BigUint::from(denominator) * 100_u8))
+    };
+    terms.taxes().try_fold(0_i128, |sum, tax| sum.checked_add(single_tax(tax)?))
+}

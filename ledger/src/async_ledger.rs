@@ -1,0 +1,143 @@
+//! A ledger in an async program: commands that are awaited, and questions, which some threads of the ledger answer.
+//!
+//! **Invariants.** A call that is awaited never blocks its task's thread. The threads begin with the first question and are
+//! [`THREADS_MAX`] at most; they end with the ledger. A question that panics is told to who asked it, and to nobody else.
+
+use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::stop::{StopReason, catch_panic};
+use crate::{Body, Coming, Ledger};
+use crossbeam_channel::{Receiver, Sender, unbounded};
+use fen_book::Reply;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// Questions that are answered at the same time.
+const THREADS_MAX: usize = 8;
+
+type QueuedQuery = Box<dyn FnOnce() + Send>;
+
+/// The threads that answer questions.
+pub(crate) struct QueryPool {
+    sender: Sender<QueuedQuery>,
+    receiver: Receiver<QueuedQuery>,
+    threads: AtomicUsize,
+    /// Questions that were asked and are not answered yet.
+    in_flight: Arc<AtomicUsize>,
+}
+
+impl Default for QueryPool {
+    fn default() -> Self {
+        let (sender, receiver) = unbounded();
+        Self { sender, receiver, threads: AtomicUsize::new(0), in_flight: Arc::default() }
+    }
+}
+
+impl QueryPool {
+    fn submit(&self, query_fn: QueuedQuery) -> LedgerResult<()> {
+        let in_flight = self.in_flight.fetch_add(1, Ordering::AcqRel) + 1;
+        let grow = |threads: usize| (threads < in_flight.min(THREADS_MAX)).then_some(threads + 1);
+        if let Ok(threads) = self.threads.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow) {
+            let (receiver, in_flight) = (self.receiver.clone(), self.in_flight.clone());
+            let worker = move || {
+                for query_fn in receiver {
+                    query_fn();
+                    in_flight.fetch_sub(1, Ordering::AcqRel);
+                }
+            };
+            if let Err(error) = std::thread::Builder::new().name("fen-ask".to_owned()).spawn(worker) {
+                self.threads.fetch_sub(1, Ordering::AcqRel);
+                if threads == 0 {
+                    self.in_flight.fetch_sub(1, Ordering::AcqRel);
+                    return Err(LedgerError::Open(error_message(&error)));
+                }
+            }
+        }
+        let send_result = self.sender.send(query_fn);
+        debug_assert!(send_result.is_ok(), "the ledger itself can take it");
+        Ok(())
+    }
+}
+
+impl Ledger {
+    /// Any question as a future, answered by a thread of the ledger's: for async callers, whom reading history from the disk must not hold
+    /// up. Eight are answered at the same time; a question must not wait for another one. One that panics ends with
+    /// [`Fault::Unreadable`], which has the panic's words.
+    ///
+    /// ```
+    /// # use fen_ledger::{AccountId, Ledger, Stamp};
+    /// # use std::sync::Arc;
+    /// async fn balance(ledger: &Arc<Ledger>, id: AccountId) -> fen_ledger::Answer<Option<u128>> {
+    ///     let account = ledger.ask(move |ledger| ledger.lookup_accounts(&[id])).await?.remove(0);
+    ///     Ok(account.map(|account| account.credits_posted.get()))
+    /// }
+    /// ```
+    pub fn ask<T: Send + 'static>(
+        self: &Arc<Self>,
+        query_fn: impl FnOnce(&Self) -> LedgerResult<T> + Send + 'static,
+    ) -> Coming<T> {
+        let (reply, response) = oneshot::async_channel();
+        let (ledger, stop) = (Arc::clone(self), StopReason::default());
+        let submitted = self.query_threads.submit(Box::new(move || {
+            let result = catch_panic(|| query_fn(&ledger)).and_then(|result| result);
+            // The last owner closes the ledger; that must not be this thread after the answer is out.
+            drop(ledger);
+            let _receiver_dropped = reply.send(result);
+        }));
+        if let Err(error) = submitted {
+            stop.record(error);
+        }
+        Coming { receiver: response, stop }
+    }
+}
+
+/// A ledger in an async program: commands to be awaited on any runtime, and [`AsyncLedger::ask`] for questions. Cheap to clone.
+///
+/// ```
+/// use fen_ledger::{Account, AccountId, AllCreated, AsyncLedger, Code, Ledger, LedgerCode};
+///
+/// async fn open(ledger: &AsyncLedger, id: u128) -> Result<(), Box<dyn std::error::Error>> {
+///     let account = Account { id: AccountId::new(id), ledger: LedgerCode::new(156), code: Code::new(1), ..Account::default() };
+///     ledger.create_accounts(&[account]).await?.all_created()?;
+///     let found = ledger.ask(move |ledger| ledger.lookup_accounts(&[AccountId::new(id)])).await?;
+///     assert!(found[0].is_some());
+///     Ok(())
+/// }
+///
+/// # let directory = tempfile::tempdir()?;
+/// let ledger = AsyncLedger::new(Ledger::open(directory.path())?);
+/// # drop(open(&ledger, 1));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct AsyncLedger(Arc<Ledger>);
+
+impl AsyncLedger {
+    /// Of a ledger, or of one that others use as well.
+    pub fn new(ledger: impl Into<Arc<Ledger>>) -> Self {
+        Self(ledger.into())
+    }
+
+    /// The ledger itself, whose calls block.
+    pub const fn ledger(&self) -> &Arc<Ledger> {
+        &self.0
+    }
+
+    /// Carries a command out. Where the queue of commands is full, it waits for room without holding up anybody.
+    ///
+    /// # Errors
+    /// As [`Ledger::submit`], and any [`Fault`] of the command.
+    pub async fn carry_out(&self, body: Body) -> LedgerResult<Reply> {
+        match self.0.try_submit(body)? {
+            Ok(ticket) => ticket.await,
+            Err(body) => self.0.ask(move |ledger| ledger.submit(body)).await?.await,
+        }
+    }
+
+    /// As [`Ledger::ask`].
+    pub fn ask<T: Send + 'static>(
+        &self,
+        query_fn: impl FnOnce(&Ledger) -> LedgerResult<T> + Send + 'static,
+    ) -> Coming<T> {
+        self.0.ask(query_fn)
+    }
+}

@@ -1,0 +1,304 @@
+//! Commands that failed an assertion while they were applied: listed here, and passed over ever after.
+//!
+//! A plan refuses what cannot be done, so no command should ever fail. Should one fail all the same, it stands in the log, and every replay
+//! would fail at it again: the books could never be opened. So it is passed over as a whole, and nothing of it is done. It is listed first,
+//! durably, in a file beside the log, which goes wherever the folder goes. Of a day-end only the loan, deposit or claim is set aside at which
+//! it failed (see [`DayEndItem`]); everything else of that day is done.
+//!
+//! ```text
+//! fen passed over, format 1
+//! entry 8 of write_off, whole, 3f0c...e1: a loan's postings balance
+//! entry 9 of day_end, loan 3 named 12, 77ab...02: interest on bounded principal is bounded
+//! ```
+//! **Invariants.** The list only grows. An entry is applied in the same way on each replay, whichever release replays it. Where the same bytes
+//! come again from a client, they are refused before they reach the log, by the release that listed them.
+//!
+//! Who finds out that a command fails is `recovery.rs`.
+
+use crate::body::Body;
+use crate::error::{LedgerResult, LedgerError, error_message};
+use data_encoding::HEXLOWER;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand};
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanAction;
+use fen_book::{Command, DayEndItem};
+use fen_store::disk::Disk;
+use sha2::{Digest, Sha256};
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+const NAME: &str = "PASSED_OVER";
+const TEMP_NAME: &str = "PASSED_OVER.new";
+const HEADER: &str = "fen passed over, format 1";
+/// What a day-end is called.
+const DAY_END: &str = "day_end";
+/// The longest reason that is kept.
+const REASON_BYTES_MAX: usize = 400;
+/// The longest list that is read.
+const LIST_BYTES_MAX: u64 = 16 << 20;
+
+/// A command of the log that failed an assertion.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SkippedCommand {
+    /// Its place in the log, counted from 1.
+    pub entry: u64,
+    /// What was asked for, as in JSON: `write_off`.
+    pub op: String,
+    /// The rule that was broken.
+    pub reason: String,
+    /// Of a day-end, what alone was set aside, and its client's id; of anything else, nothing of the command was done.
+    pub set_aside: Option<(DayEndItem, u128)>,
+    /// SHA-256 of its kind and bytes.
+    pub(crate) digest: [u8; 32],
+}
+
+impl SkippedCommand {
+    /// A command that may fail.
+    pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
+        let (op, digest) = (op(command).to_owned(), digest(command));
+        Self { entry, op, reason: String::new(), set_aside: None, digest }
+    }
+
+    /// The same once it has failed, with the words of the assertion, and what a day-end was at.
+    pub(crate) fn with_failure(self, reason: &str, item: Option<(DayEndItem, u128)>) -> Self {
+        let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+        let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
+        let quarantined = item.filter(|_| self.op == DAY_END);
+        Self { reason: reason[..end].trim().to_owned(), set_aside: quarantined, ..self }
+    }
+
+    /// Whether the books can go on without it: a day-end only where it is known what it failed at.
+    pub(crate) fn can_be_skipped(&self) -> bool {
+        self.set_aside.is_some() || self.op != DAY_END
+    }
+
+    fn to_line(&self) -> String {
+        let Self { entry, op, reason, set_aside: quarantined, digest } = self;
+        let scope = quarantined.map_or("whole".to_owned(), |(item, id)| format!("{item} named {id}"));
+        format!("entry {entry} of {op}, {scope}, {}: {reason}", HEXLOWER.encode(digest))
+    }
+
+    fn from_line(to_line: &str) -> Option<Self> {
+        let (head, reason) = to_line.split_once(": ")?;
+        let mut parts = head.split(", ");
+        let (entry, op) = parts.next()?.strip_prefix("entry ")?.split_once(" of ")?;
+        let quarantined = match parts.next()? {
+            "whole" => None,
+            scope => {
+                let (item, id) = scope.split_once(" named ")?;
+                let (kind, index) = item.split_once(' ')?;
+                Some((DayEndItem::from_parts(kind, index.parse().ok()?)?, id.parse().ok()?))
+            }
+        };
+        let digest = HEXLOWER.decode(parts.next()?.as_bytes()).ok()?.try_into().ok()?;
+        Some(Self {
+            entry: entry.parse().ok()?,
+            op: op.to_owned(),
+            reason: reason.to_owned(),
+            set_aside: quarantined,
+            digest,
+        })
+    }
+}
+
+/// The list of one ledger. Clones are one.
+#[derive(Clone)]
+pub(crate) struct SkippedList {
+    disk: Arc<dyn Disk>,
+    listed: Arc<Mutex<Vec<SkippedCommand>>>,
+    /// Whether anything is listed: that is all that a sound ledger ever asks.
+    has_any: Arc<AtomicBool>,
+}
+
+impl SkippedList {
+    /// Reads the list; there is none where nothing ever failed.
+    pub(crate) fn open(disk: &Arc<dyn Disk>) -> LedgerResult<Self> {
+        let listed = read(disk.as_ref())?;
+        Ok(Self {
+            disk: Arc::clone(disk),
+            has_any: Arc::new(AtomicBool::new(!listed.is_empty())),
+            listed: Arc::new(Mutex::new(listed)),
+        })
+    }
+
+    /// All that are listed, in order of the log.
+    pub(crate) fn all(&self) -> Vec<SkippedCommand> {
+        self.listed.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// What is listed of an entry: of a day-end there may be several things.
+    pub(crate) fn for_entry(&self, entry: u64) -> Vec<SkippedCommand> {
+        if !self.has_any.load(Ordering::Acquire) {
+            return Vec::new();
+        }
+        self.all().into_iter().filter(|listed| listed.entry == entry).collect()
+    }
+
+    /// The reason for which a command that comes again is not taken.
+    pub(crate) fn rejection(&self, body: &Body) -> Option<LedgerError> {
+        if !self.has_any.load(Ordering::Acquire) {
+            return None;
+        }
+        let command_digest = digest(&body.command());
+        let known =
+            self.all().into_iter().find(|listed| listed.set_aside.is_none() && listed.digest == command_digest)?;
+        Some(failure_error(&known))
+    }
+
+    /// Lists a command, durably.
+    pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
+        let SkippedCommand { entry, op, reason, .. } = &command;
+        let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_known = |known: &SkippedCommand| known.entry == *entry && known.set_aside == command.set_aside;
+        if !command.can_be_skipped() || listed.iter().any(is_known) {
+            let text = format!("entry {entry} of the log, {op}, fails and cannot be passed over: {reason}");
+            return Err(LedgerError::Stopped(Arc::from(text)));
+        }
+        tracing::error!("entry {entry} of the log, {op}, fails an assertion and is passed over: {reason}");
+        listed.push(command);
+        listed.sort_by_key(|known| known.entry);
+        write(self.disk.as_ref(), &listed).map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+        self.has_any.store(true, Ordering::Release);
+        Ok(())
+    }
+}
+
+/// What its sender hears.
+pub(crate) fn failure_error(listed: &SkippedCommand) -> LedgerError {
+    let SkippedCommand { entry, op, reason, .. } = listed;
+    LedgerError::Unreadable(Arc::from(format!(
+        "{op} fails an assertion of this release ({reason}); nothing of it was done, and entry {entry} of the log is passed over"
+    )))
+}
+
+fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
+    let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(Arc::from(format!("{NAME}: {error}")));
+    let file = match disk.open(Path::new(NAME)) {
+        Ok(file) => file,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) => return Err(open_error(&error)),
+    };
+    let size = file.size().map_err(|error| open_error(&error))?.min(LIST_BYTES_MAX);
+    let mut text = vec![0; usize::try_from(size).unwrap_or_default()];
+    file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
+    let text = String::from_utf8_lossy(&text);
+    let mut lines = text.lines();
+    if lines.next() != Some(HEADER) {
+        return Err(open_error(&"it is not a list of this release: use a newer one"));
+    }
+    let line = |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot read {line:?}")));
+    lines.map(line).collect()
+}
+
+fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
+    let lines = [HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
+    let text: String = lines.map(|line| line + "\n").collect();
+    match disk.remove(Path::new(TEMP_NAME)) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        Ok(()) | Err(_) => {}
+    }
+    let file = disk.create(Path::new(TEMP_NAME))?;
+    file.write_at(text.as_bytes(), 0)?;
+    file.sync()?;
+    disk.rename(Path::new(TEMP_NAME), Path::new(NAME))?;
+    disk.sync_dir(Path::new(""))
+}
+
+fn digest(command: &Command<'_>) -> [u8; 32] {
+    let (kind, body) = command.encode();
+    Sha256::new().chain_update(kind.to_le_bytes()).chain_update(body).finalize().into()
+}
+
+/// What a command is called in JSON: of several orders, the first.
+pub fn op(command: &Command<'_>) -> &'static str {
+    match command {
+        Command::CreateAccounts(_) | Command::OpenAccounts(_) => "create_accounts",
+        Command::CreateTransfers(_) | Command::CreateTransfersWithBalances(_) => "create_transfers",
+        Command::SetLimits(_) => "set_limits",
+        Command::EndChains(_) => "post_pending_chains",
+        Command::Loans(body) => match LoanCommand::decode(body) {
+            Ok(LoanCommand::PutProduct(_)) => "put_product",
+            Ok(LoanCommand::DayEnd { .. }) => DAY_END,
+            Ok(LoanCommand::Orders(orders)) => orders.first().map_or("loans", |order| loan_op(&order.act)),
+            Err(_) => "loans",
+        },
+        Command::Agreements(body) => match AgreementCommand::decode(body) {
+            Ok(AgreementCommand::PutProduct(_)) => "put_deposit_product",
+            Ok(AgreementCommand::Lend(_)) => "disburse",
+            Ok(AgreementCommand::Orders(orders)) => {
+                orders.first().map_or("agreements", |order| agreement_op(&order.act))
+            }
+            Err(_) => "agreements",
+        },
+        Command::Batch(_) => "payment_file",
+        Command::Behave(_) => "behave",
+        Command::Caller(_) => "caller",
+        Command::Unreadable { .. } => "unreadable",
+        Command::Pulse => "pulse",
+    }
+}
+
+const fn loan_op(operation: &LoanAction) -> &'static str {
+    match operation {
+        LoanAction::OpenLine(_) => "open_line",
+        LoanAction::Disburse(_) => "disburse",
+        LoanAction::Repay { .. } => "repay",
+        LoanAction::Prepay { .. } => "prepay",
+        LoanAction::Charge { .. } => "charge",
+        LoanAction::Waive { .. } => "waive",
+        LoanAction::Reverse { .. } => "reverse",
+        LoanAction::Chargeback { .. } => "chargeback",
+        LoanAction::Refund { .. } => "refund",
+        LoanAction::Reschedule(_) => "reschedule",
+        LoanAction::ChargeOff => "charge_off",
+        LoanAction::WriteOff => "write_off",
+        LoanAction::Recover { .. } => "recover",
+        LoanAction::Sell { .. } => "sell",
+    }
+}
+
+const fn agreement_op(operation: &AgreementAction) -> &'static str {
+    match operation {
+        AgreementAction::OpenDeposit { .. } => "open_deposit",
+        AgreementAction::CloseDeposit => "close_deposit",
+        AgreementAction::SetRule(_) => "set_rule",
+        AgreementAction::EndRule => "end_rule",
+        AgreementAction::Hold { .. } => "hold",
+        AgreementAction::Release { .. } => "release",
+        AgreementAction::Receivable(_) => "receivable",
+        AgreementAction::Decide(_) => "record_decision",
+        AgreementAction::WithdrawConsent { .. } => "withdraw_consent",
+        AgreementAction::ValueTransfer { .. } => "value_transfer",
+        AgreementAction::SetSweep(_) => "set_sweep",
+        AgreementAction::EndSweep => "end_sweep",
+        AgreementAction::Reactivate => "reactivate_deposit",
+        AgreementAction::SetCustomer(_) => "set_customer",
+        AgreementAction::ClosePeriod { .. } => "close_period",
+        AgreementAction::ReopenPeriod { .. } => "reopen_period",
+    }
+}
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{SkippedCommand as PassedOver};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_round_trips_for_any_reason() {
+        let of = |op: &str, quarantined| SkippedCommand {
+            entry: 8,
+            op: op.to_owned(),
+            reason: "a, b: left == right, 7".to_owned(),
+            set_aside: quarantined,
+            digest: [7; 32],
+        };
+        for listed in [of("write_off", None), of("day_end", Some((DayEndItem::Loan(3), u128::MAX)))] {
+            assert_eq!(SkippedCommand::from_line(&listed.to_line()), Some(listed));
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! A file in pieces, each encrypted by itself, so that it is written and read without all of it being in memory.
+//!
+//! ```text
+//! "FENPARTS", 16 bytes that are this file's alone, then pieces of 64 KiB as `keys` seals them; the last one is shorter, or empty
+//! ```
+//! **Invariants.** A piece opens in its own place of its own file only, and the last one as the last: what was cut off, exchanged or put
+//! together from two files is refused. Plain files are read, too: what a file is, its beginning says.
+
+use crate::keys::{Keys, SEAL_OVERHEAD_BYTES};
+use ring::rand::{SecureRandom as _, SystemRandom};
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const MAGIC: &[u8; 8] = b"FENPARTS";
+const FILE_ID_BYTES: usize = 16;
+const HEADER_BYTES: u64 = (MAGIC.len() + FILE_ID_BYTES) as u64;
+/// What a piece holds.
+const CHUNK_BYTES: usize = 64 << 10;
+const SEALED_CHUNK_BYTES: u64 = CHUNK_BYTES as u64 + SEAL_OVERHEAD_BYTES;
+
+type FileId = [u8; FILE_ID_BYTES];
+
+/// Under which name a piece is sealed.
+fn chunk_name(file_id: &FileId, number: u64, is_last: bool) -> String {
+    let file_id = u128::from_be_bytes(*file_id);
+    format!("{file_id:032x} {number}{}", if is_last { " last" } else { "" })
+}
+
+/// Writes a file from its beginning to its end.
+pub struct EncryptedWriter<W: Write> {
+    inner: W,
+    keys: Arc<Keys>,
+    file_id: FileId,
+    number: u64,
+    chunk: Vec<u8>,
+}
+
+impl<W: Write> EncryptedWriter<W> {
+    /// A new file, under the first of the keys.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn new(mut inner: W, keys: Arc<Keys>) -> io::Result<Self> {
+        let mut file_id = [0; FILE_ID_BYTES];
+        SystemRandom::new().fill(&mut file_id).map_err(|_| io::Error::other("the system has no randomness"))?;
+        inner.write_all(MAGIC)?;
+        inner.write_all(&file_id)?;
+        Ok(Self { inner, keys, file_id, number: 0, chunk: Vec::with_capacity(CHUNK_BYTES) })
+    }
+
+    fn seal(&mut self, is_last: bool) -> io::Result<()> {
+        let name = chunk_name(&self.file_id, self.number, is_last);
+        let sealed = self.keys.seal(&name, &self.chunk).map_err(io::Error::other)?;
+        self.inner.write_all(&sealed)?;
+        self.number += 1;
+        self.chunk.clear();
+        Ok(())
+    }
+
+    /// Ends the file; without it, it cannot be read.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn finish(mut self) -> io::Result<W> {
+        self.seal(true)?;
+        self.inner.flush()?;
+        Ok(self.inner)
+    }
+}
+
+impl<W: Write> Write for EncryptedWriter<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // A full piece waits for more: it may be the last one.
+        if self.chunk.len() == CHUNK_BYTES {
+            self.seal(false)?;
+        }
+        let size = bytes.len().min(CHUNK_BYTES - self.chunk.len());
+        self.chunk.extend_from_slice(&bytes[..size]);
+        Ok(size)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A file that is read at places, encrypted or not.
+#[derive(Debug)]
+pub struct FileContent {
+    file: File,
+    size: u64,
+    sealed: Option<EncryptedChunks>,
+}
+
+#[derive(Debug)]
+struct EncryptedChunks {
+    keys: Arc<Keys>,
+    file_id: FileId,
+    /// How many there are.
+    chunk_count: u64,
+    /// The one that was read last.
+    cached: Mutex<Option<(u64, Vec<u8>)>>,
+}
+
+/// Whether a file is encrypted in pieces.
+///
+/// # Errors
+/// It cannot be read.
+pub fn is_encrypted(file: &File) -> io::Result<bool> {
+    let mut magic = [0; MAGIC.len()];
+    Ok(file.read_at(&mut magic, 0)? == magic.len() && magic == *MAGIC)
+}
+
+impl FileContent {
+    /// Opens a file; `keys` is asked where it is encrypted.
+    ///
+    /// # Errors
+    /// It cannot be read, there is no key, or it is cut off.
+    pub fn open(path: &Path, keys: impl FnOnce() -> io::Result<Option<Arc<Keys>>>) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        if !is_encrypted(&file)? {
+            return Ok(Self { file, size: length, sealed: None });
+        }
+        let keys = keys()?.ok_or_else(|| io::Error::other("it is encrypted, and no key is named"))?;
+        let mut file_id = [0; FILE_ID_BYTES];
+        file.read_exact_at(&mut file_id, MAGIC.len() as u64)?;
+        let content = length.saturating_sub(HEADER_BYTES);
+        let chunk_count = content.div_ceil(SEALED_CHUNK_BYTES);
+        let size = content.checked_sub(chunk_count * SEAL_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
+        let size = size.ok_or_else(|| io::Error::other("it is encrypted, and cut off"))?;
+        let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached: Mutex::default() };
+        // What ends too early is told before anything of it is used.
+        let last = chunk_count.saturating_sub(1);
+        sealed.cached = Mutex::new(Some((last, read_chunk(&file, &sealed, last)?)));
+        Ok(Self { file, size, sealed: Some(sealed) })
+    }
+
+    /// How many bytes it has, as they were written.
+    pub fn size(&self) -> u64 {
+        self.size
+    }
+
+    /// Whether the newest key opens it; a plain file needs none.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn is_under_newest_key(&self) -> io::Result<bool> {
+        let Some(sealed) = &self.sealed else { return Ok(false) };
+        let mut header = [0; crate::keys::HEADER_BYTES];
+        self.file.read_exact_at(&mut header, HEADER_BYTES)?;
+        Ok(sealed.keys.is_newest(&header))
+    }
+
+    /// As [`FileExt::read_at`](std::os::unix::fs::FileExt::read_at).
+    ///
+    /// # Errors
+    /// It cannot be read, or was changed.
+    pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let Some(sealed) = &self.sealed else { return self.file.read_at(buffer, offset) };
+        let number = offset / CHUNK_BYTES as u64;
+        if number >= sealed.chunk_count {
+            return Ok(0);
+        }
+        let mut last = sealed.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.as_ref().is_none_or(|(cached_number, _)| *cached_number != number) {
+            *last = Some((number, read_chunk(&self.file, sealed, number)?));
+        }
+        let chunk = last.as_ref().map_or(&[][..], |(_, chunk)| chunk);
+        let reader_at = usize::try_from(offset % CHUNK_BYTES as u64).unwrap_or(usize::MAX);
+        let available = chunk.get(reader_at..).unwrap_or_default();
+        let size = available.len().min(buffer.len());
+        buffer[..size].copy_from_slice(&available[..size]);
+        Ok(size)
+    }
+
+    /// Reads it from a place on.
+    pub fn reader_at(&self, offset: u64) -> ContentReader<'_> {
+        ContentReader { content: self, offset }
+    }
+}
+
+fn read_chunk(file: &File, sealed: &EncryptedChunks, number: u64) -> io::Result<Vec<u8>> {
+    let offset = HEADER_BYTES + number * SEALED_CHUNK_BYTES;
+    let mut bytes = Vec::new();
+    let mut part = FilePart { file, offset, remaining: SEALED_CHUNK_BYTES };
+    part.read_to_end(&mut bytes)?;
+    let name = chunk_name(&sealed.file_id, number, number + 1 == sealed.chunk_count);
+    sealed.keys.open(&name, bytes).map_err(io::Error::other)
+}
+
+struct FilePart<'a> {
+    file: &'a File,
+    offset: u64,
+    remaining: u64,
+}
+
+impl Read for FilePart<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let limit = buffer.len().min(usize::try_from(self.remaining).unwrap_or(usize::MAX));
+        let size = self.file.read_at(&mut buffer[..limit], self.offset)?;
+        let read = u64::try_from(size).unwrap_or_default();
+        (self.offset, self.remaining) = (self.offset + read, self.remaining - read);
+        Ok(size)
+    }
+}
+
+/// See [`FileContent::from`].
+#[derive(Debug)]
+pub struct ContentReader<'a> {
+    content: &'a FileContent,
+    offset: u64,
+}
+
+impl Read for ContentReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let size = self.content.read_at(buffer, self.offset)?;
+        self.offset += u64::try_from(size).unwrap_or_default();
+        Ok(size)
+    }
+}
+
+/// The same for who keeps the file open itself.
+#[derive(Debug)]
+pub struct OwnedReader {
+    content: FileContent,
+    offset: u64,
+}
+
+impl From<FileContent> for OwnedReader {
+    fn from(content: FileContent) -> Self {
+        Self { content, offset: 0 }
+    }
+}
+
+impl Read for OwnedReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let size = self.content.read_at(buffer, self.offset)?;
+        self.offset += u64::try_from(size).unwrap_or_default();
+        Ok(size)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+    use super::*;
+
+    fn keys(text: &str) -> Arc<Keys> {
+        Arc::new(Keys::read(text).unwrap())
+    }
+
+    fn open(path: &Path, keys: &Arc<Keys>) -> io::Result<FileContent> {
+        FileContent::open(path, || Ok(Some(keys.clone())))
+    }
+
+    #[test]
+    fn reads_at_any_offset_and_detects_tampering() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("file");
+        let (old, new) = ("11".repeat(32), "22".repeat(32));
+        let (old_keys, rotated_keys) = (keys(&old), keys(&format!("{new}\n{old}")));
+        for size in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES] {
+            let plain: Vec<u8> = (0..=250).cycle().take(size).collect();
+            let mut writer = EncryptedWriter::new(Vec::new(), old_keys.clone()).unwrap();
+            plain.chunks(1_000).for_each(|part| writer.write_all(part).unwrap());
+            let written = writer.finish().unwrap();
+            std::fs::write(&path, &written).unwrap();
+            let content = open(&path, &rotated_keys).unwrap();
+            assert_eq!(content.size(), size as u64);
+            assert!(
+                !content.is_under_newest_key().unwrap()
+                    && open(&path, &old_keys).unwrap().is_under_newest_key().unwrap()
+            );
+            let mut read = Vec::new();
+            OwnedReader::from(content).read_to_end(&mut read).unwrap();
+            assert_eq!(read, plain);
+            let mut end = Vec::new();
+            open(&path, &rotated_keys).unwrap().reader_at(size as u64 / 2).read_to_end(&mut end).unwrap();
+            assert_eq!(end, plain[size / 2..]);
+
+            assert!(open(&path, &keys(&new)).unwrap_err().to_string().contains("not given"));
+            assert!(
+                FileContent::open(&path, || Ok(None)).unwrap_err().to_string().contains("no key is named")
+            );
+            for cut in [
+                written.len() - 1,
+                written.len().saturating_sub(usize::try_from(SEALED_CHUNK_BYTES).unwrap()).max(24),
+            ] {
+                std::fs::write(&path, &written[..cut]).unwrap();
+                assert!(open(&path, &rotated_keys).is_err(), "{size} bytes, cut at {cut}");
+            }
+            let mut tampered = written.clone();
+            *tampered.last_mut().unwrap() ^= 1;
+            std::fs::write(&path, &tampered).unwrap();
+            assert!(open(&path, &rotated_keys).is_err());
+        }
+        std::fs::write(&path, b"plain").unwrap();
+        let content = FileContent::open(&path, || unreachable!("nothing is encrypted")).unwrap();
+        let mut read = String::new();
+        content.reader_at(2).read_to_string(&mut read).unwrap();
+        assert_eq!((content.size(), read.as_str()), (5, "ain"));
+    }
+}

@@ -1,0 +1,450 @@
+//! The folder of an index: sled, and what is done when it breaks.
+//!
+//! sled 0.34 may panic on bytes that are not its own, and it writes behind our back only what it is told to: every call
+//! into it is caught, and whatever is not an answer breaks the index. Pages of a run are flushed before the list names
+//! the run, and the list before what it replaces is removed. Each index is a folder `index-N`; a broken one is left
+//! where it is until the next has begun, because sled may still hold its files.
+
+use crate::run::{
+    HashedEntry, IndexRun, LIST_KEY, bits_for, runs_to_merge, hash, hashed, list_value, page_key, pages, read_list,
+    read_page,
+};
+use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
+use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
+use sha2::{Digest, Sha256};
+use std::fmt::Display;
+use std::fs;
+use std::io;
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// What sled may keep in memory.
+const CACHE_BYTES: u64 = 32 << 20;
+const PREFIX: &str = "index-";
+
+/// One kind's tree, and its runs.
+#[derive(Clone)]
+struct KindIndex {
+    tree: sled::Tree,
+    runs: Arc<Vec<IndexRun>>,
+    /// Whether the runs were held against the source since the folder was opened.
+    is_verified: bool,
+}
+
+/// An open index.
+#[derive(Clone)]
+struct OpenIndex {
+    db: sled::Db,
+    kinds: [KindIndex; 2],
+}
+
+enum IndexState {
+    /// Nothing is indexed until it is fed.
+    Closed,
+    Open(Box<OpenIndex>),
+    Broken(BrokenIndex),
+}
+
+/// See the module's words.
+pub struct Lookup {
+    directory: PathBuf,
+    state: Mutex<IndexState>,
+    /// Held while the indexes are fed.
+    update_lock: Mutex<()>,
+}
+
+fn broken(reason: &dyn Display) -> BrokenIndex {
+    BrokenIndex(Arc::from(reason.to_string()))
+}
+
+/// A call into sled: an error and a panic are the same to us.
+fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
+    match catch_unwind(AssertUnwindSafe(call)) {
+        Ok(Ok(value)) => Ok(value),
+        Ok(Err(error)) => Err(broken(&error)),
+        Err(_panic) => Err(broken(&"its files are damaged")),
+    }
+}
+
+fn kind_index(kind: IndexKind) -> usize {
+    match kind {
+        IndexKind::Reference => 0,
+        IndexKind::Customer => 1,
+    }
+}
+
+impl OpenIndex {
+    fn open_dir(directory: &Path) -> Result<Self, BrokenIndex> {
+        catch_sled(|| {
+            let config = sled::Config::default().path(directory).cache_capacity(CACHE_BYTES);
+            let db = config.flush_every_ms(None).open()?;
+            let tree = |kind: IndexKind| -> sled::Result<KindIndex> {
+                let tree = db.open_tree(kind.tree())?;
+                Ok(KindIndex { tree, runs: Arc::default(), is_verified: false })
+            };
+            let kinds = [tree(IndexKind::Reference)?, tree(IndexKind::Customer)?];
+            Ok(Self { db, kinds })
+        })
+        .and_then(Self::read_lists)
+    }
+
+    fn read_lists(mut self) -> Result<Self, BrokenIndex> {
+        for indexed in &mut self.kinds {
+            if let Some(list) = catch_sled(|| indexed.tree.get(LIST_KEY))? {
+                let runs = read_list(&list).ok_or_else(|| broken(&"its list of runs does not hold"))?;
+                indexed.runs = Arc::new(runs);
+            }
+        }
+        Ok(self)
+    }
+}
+
+impl KindIndex {
+    /// The runs that may answer.
+    fn queryable_runs(&self) -> &[IndexRun] {
+        if self.is_verified { &self.runs } else { &[] }
+    }
+
+    /// The entries of a bucket.
+    fn bucket(&self, run: &IndexRun, bucket: u32, visit: &mut dyn FnMut(HashedEntry)) -> Result<(), BrokenIndex> {
+        let (mut page, mut count) = (0, 1);
+        while page < count {
+            let key = page_key(run, bucket, page);
+            let value = catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"a page of it is missing"))?;
+            let read = read_page(&key, &value);
+            let (pages, entries) = read.ok_or_else(|| broken(&"a page of it is damaged"))?;
+            entries.for_each(&mut *visit);
+            (page, count) = (page + 1, pages);
+        }
+        Ok(())
+    }
+
+    /// Writes the pages of a run, piece by piece: sled would hand all of them to the disk at once. `entries` are sorted.
+    fn write(&self, run: &IndexRun, entries: &[HashedEntry]) -> Result<(), BrokenIndex> {
+        let (mut rest, mut unflushed) = (entries, 0);
+        for bucket in 0..run.buckets() {
+            let end = rest.partition_point(|(hash, _)| run.bucket_of(*hash) <= Some(bucket));
+            let (bucket_entries, later) = rest.split_at(end);
+            for (key, value) in pages(run, bucket, bucket_entries) {
+                unflushed += value.len();
+                catch_sled(|| self.tree.insert(key, value))?;
+            }
+            if unflushed >= WRITE_CHUNK_BYTES {
+                unflushed = 0;
+                write_with_pauses(|| catch_sled(|| self.tree.flush()))?;
+            }
+            rest = later;
+        }
+        Ok(())
+    }
+
+    fn remove(&self, run: &IndexRun) -> Result<(), BrokenIndex> {
+        let first = page_key(run, 0, 0);
+        let last = page_key(run, u32::MAX, u32::MAX);
+        let keys: Vec<sled::IVec> =
+            catch_sled(|| self.tree.range(first..=last).keys().collect::<sled::Result<_>>())?;
+        keys.iter().try_for_each(|key| catch_sled(|| self.tree.remove(key)).map(drop))
+    }
+}
+
+fn source_fingerprint<S: IndexSource>(source: &S, units: Range<u32>) -> Result<Option<[u8; 32]>, FeedError> {
+    let mut hasher = Sha256::new();
+    for unit in units {
+        match source.name(unit).map_err(|error| source_error(&error))? {
+            Some(name) => hasher.update(name),
+            None => return Ok(None),
+        }
+    }
+    Ok(Some(hasher.finalize().into()))
+}
+
+/// Whether the runs were made from what the source has.
+fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), FeedError> {
+    let units = source.units().map_err(|error| source_error(&error))?;
+    for run in runs {
+        if run.last >= units {
+            return Err(broken(&"it covers more than there is").into());
+        }
+        if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
+            return Err(broken(&"it was made from other books").into());
+        }
+    }
+    Ok(())
+}
+
+fn source_error(error: &dyn Display) -> FeedError {
+    FeedError::Source(Arc::from(error.to_string()))
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The numbers of the folders of indexes, rising.
+fn numbers(directory: &Path) -> io::Result<Vec<u64>> {
+    let mut numbers = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name();
+        let number: Option<u64> =
+            name.to_str().and_then(|name| name.strip_prefix(PREFIX)).and_then(|name| name.parse().ok());
+        numbers.extend(number);
+    }
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+impl Lookup {
+    /// The index in a directory, which is made when it is first fed. Until then it covers nothing.
+    pub fn new(directory: &Path) -> Self {
+        let state = Mutex::new(IndexState::Closed);
+        Self { directory: directory.to_path_buf(), state, update_lock: Mutex::default() }
+    }
+
+    fn open(&self) -> Result<Option<OpenIndex>, BrokenIndex> {
+        match &*locked(&self.state) {
+            IndexState::Closed => Ok(None),
+            IndexState::Open(open) => Ok(Some(OpenIndex::clone(open))),
+            IndexState::Broken(reason) => Err(reason.clone()),
+        }
+    }
+
+    /// Remembers that the index broke; what is asked meanwhile is looked for everywhere.
+    fn mark_broken(&self, reason: BrokenIndex) -> BrokenIndex {
+        let mut state = locked(&self.state);
+        let previous = std::mem::replace(&mut *state, IndexState::Broken(reason.clone()));
+        drop(state);
+        // sled may panic once more when it is closed.
+        let _closed = catch_unwind(AssertUnwindSafe(|| drop(previous)));
+        reason
+    }
+
+    /// How many places, from the first on, are indexed.
+    pub fn covered(&self, kind: IndexKind) -> u64 {
+        match &*locked(&self.state) {
+            IndexState::Open(open) => covered(open.kinds[kind_index(kind)].queryable_runs()),
+            IndexState::Closed | IndexState::Broken(_) => 0,
+        }
+    }
+
+    /// A reader of the places that may bear a key: they lie among the covered ones, and each must be held against the
+    /// key.
+    ///
+    /// # Errors
+    /// [`BrokenIndex`], where the index cannot answer.
+    pub fn find(&self, kind: IndexKind, key: u128, is_reversed: bool) -> Result<KeyPositions<'_>, BrokenIndex> {
+        let indexed = self.open()?.map(|open| open.kinds[kind_index(kind)].clone());
+        let indexed = indexed.filter(|indexed| indexed.is_verified);
+        let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
+        let pending_runs = 0..runs.len();
+        Ok(KeyPositions { lookup: self, indexed, runs, pending_runs, hash: hash(key), is_reversed })
+    }
+
+    /// Takes over what the source has and the index has not. `is_wanted` is asked after each unit whether to go on.
+    ///
+    /// # Errors
+    /// [`FeedFault`]; it may be called again after any.
+    pub fn feed<S: IndexSource>(
+        &self,
+        kind: IndexKind,
+        source: &S,
+        should_continue: &dyn Fn() -> bool,
+    ) -> Result<(), FeedError> {
+        let _guard = locked(&self.update_lock);
+        let result = self.feed_all(kind, source, should_continue);
+        if let Err(FeedError::Broken(reason)) = &result {
+            self.mark_broken(reason.clone());
+        }
+        result
+    }
+
+    fn feed_all<S: IndexSource>(
+        &self,
+        kind: IndexKind,
+        source: &S,
+        should_continue: &dyn Fn() -> bool,
+    ) -> Result<(), FeedError> {
+        let open = self.open_to_feed()?;
+        let mut indexed = open.kinds[kind_index(kind)].clone();
+        if !indexed.is_verified {
+            verify_runs(&indexed.runs, source)?;
+            indexed.is_verified = true;
+            self.publish(kind, &indexed);
+        }
+        while should_continue() {
+            let unit = indexed.runs.last().map_or(0, |run| run.last + 1);
+            if unit >= source.units().map_err(|error| source_error(&error))? {
+                break;
+            }
+            let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
+                return Err(source_error(&format!("unit {unit} has no name")));
+            };
+            let entries = source.entries(unit).map_err(|error| source_error(&error))?;
+            let mut entries: Vec<HashedEntry> = hashed(&entries, 0).collect();
+            entries.sort_unstable();
+            let run = IndexRun { first: unit, last: unit, bits: bits_for(entries.len()), source: name };
+            indexed.write(&run, &entries)?;
+            let mut runs = Vec::clone(&indexed.runs);
+            runs.push(run);
+            self.replace(kind, &open.db, &mut indexed, runs, &[])?;
+            while let Some(range) = runs_to_merge(&indexed.runs) {
+                if !self.merge(kind, &open.db, &mut indexed, range, source)? {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes one run of some. `false` where the source cannot name their units now: it is tried again later.
+    fn merge<S: IndexSource>(
+        &self,
+        kind: IndexKind,
+        db: &sled::Db,
+        indexed: &mut KindIndex,
+        range: Range<usize>,
+        source: &S,
+    ) -> Result<bool, FeedError> {
+        let old: Vec<IndexRun> = indexed.runs[range.clone()].to_vec();
+        let (Some(first), Some(last)) = (old.first(), old.last()) else { return Ok(false) };
+        let Some(name) = source_fingerprint(source, first.first..last.last + 1)? else { return Ok(false) };
+        let base = first.position(0);
+        let mut entries: Vec<HashedEntry> = Vec::new();
+        for run in &old {
+            let run_offset = u32::try_from(run.position(0) - base).unwrap_or(u32::MAX);
+            for bucket in 0..run.buckets() {
+                indexed.bucket(run, bucket, &mut |(hash, offset)| entries.push((hash, run_offset + offset)))?;
+            }
+        }
+        entries.sort_unstable();
+        let run =
+            IndexRun { first: first.first, last: last.last, bits: bits_for(entries.len()), source: name };
+        indexed.write(&run, &entries)?;
+        let mut runs = Vec::clone(&indexed.runs);
+        runs.splice(range, [run]);
+        self.replace(kind, db, indexed, runs, &old)?;
+        Ok(true)
+    }
+
+    /// Puts another list of runs in force, then removes what it has no more.
+    fn replace(
+        &self,
+        kind: IndexKind,
+        db: &sled::Db,
+        indexed: &mut KindIndex,
+        runs: Vec<IndexRun>,
+        obsolete: &[IndexRun],
+    ) -> Result<(), BrokenIndex> {
+        catch_sled(|| db.flush())?;
+        catch_sled(|| indexed.tree.insert(LIST_KEY, list_value(&runs)))?;
+        catch_sled(|| db.flush())?;
+        indexed.runs = Arc::new(runs);
+        self.publish(kind, indexed);
+        obsolete.iter().try_for_each(|run| indexed.remove(run))
+    }
+
+    fn publish(&self, kind: IndexKind, indexed: &KindIndex) {
+        if let IndexState::Open(open) = &mut *locked(&self.state) {
+            open.kinds[kind_index(kind)] = indexed.clone();
+        }
+    }
+
+    /// The index, opened; a new one where there is none or it broke.
+    fn open_to_feed(&self) -> Result<OpenIndex, BrokenIndex> {
+        let is_broken = match self.open() {
+            Ok(Some(open)) => return Ok(open),
+            Ok(None) => false,
+            Err(_) => true,
+        };
+        let io_error = |error: io::Error| broken(&format!("{}: {error}", self.directory.display()));
+        fs::create_dir_all(&self.directory).map_err(io_error)?;
+        let existing = numbers(&self.directory).map_err(io_error)?;
+        let newest = existing.last().copied().unwrap_or(0);
+        let index_dir = |number: u64| self.directory.join(format!("{PREFIX}{number}"));
+        let reopened =
+            if is_broken { None } else { OpenIndex::open_dir(&index_dir(newest)).ok().map(|open| (newest, open)) };
+        let (number, open) = match reopened {
+            Some(reopened) => reopened,
+            None => (newest + 1, OpenIndex::open_dir(&index_dir(newest + 1))?),
+        };
+        for old in existing.into_iter().filter(|old| *old != number) {
+            fs::remove_dir_all(index_dir(old)).map_err(io_error)?;
+        }
+        *locked(&self.state) = IndexState::Open(Box::new(open.clone()));
+        Ok(open)
+    }
+}
+
+fn covered(runs: &[IndexRun]) -> u64 {
+    runs.last().map_or(0, |run| run.positions().end)
+}
+
+/// See [`Lookup::find`]: for each run, the places that may bear the key, in order.
+pub struct KeyPositions<'a> {
+    lookup: &'a Lookup,
+    indexed: Option<KindIndex>,
+    runs: Arc<Vec<IndexRun>>,
+    pending_runs: Range<usize>,
+    hash: u32,
+    is_reversed: bool,
+}
+
+impl KeyPositions<'_> {
+    /// How many places, from the first on, this reader covers.
+    pub fn covered(&self) -> u64 {
+        covered(&self.runs)
+    }
+
+    /// The covered places that are not told yet.
+    pub fn remaining(&self) -> Range<u64> {
+        let runs = &self.runs[self.pending_runs.clone()];
+        match (runs.first(), runs.last()) {
+            (Some(first), Some(last)) => first.positions().start..last.positions().end,
+            _ => 0..0,
+        }
+    }
+
+    fn positions(&self, run: &IndexRun) -> Result<Vec<u64>, BrokenIndex> {
+        let mut positions = Vec::new();
+        if let (Some(indexed), Some(bucket)) = (&self.indexed, run.bucket_of(self.hash)) {
+            indexed.bucket(run, bucket, &mut |(hash, offset)| {
+                if hash == self.hash {
+                    positions.push(run.position(offset));
+                }
+            })?;
+        }
+        if self.is_reversed {
+            positions.reverse();
+        }
+        Ok(positions)
+    }
+}
+
+impl Iterator for KeyPositions<'_> {
+    type Item = Result<Vec<u64>, BrokenIndex>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let next = if self.is_reversed { self.pending_runs.next_back()? } else { self.pending_runs.next()? };
+        let run = *self.runs.get(next)?;
+        match self.positions(&run) {
+            Ok(positions) => Some(Ok(positions)),
+            // A merge may have removed the run meanwhile; the next reader has the merged one.
+            Err(reason) if self.is_replaced(&run) => Some(Err(reason)),
+            Err(reason) => Some(Err(self.lookup.mark_broken(reason))),
+        }
+    }
+}
+
+impl KeyPositions<'_> {
+    /// Whether the run is not in force any more.
+    fn is_replaced(&self, run: &IndexRun) -> bool {
+        let Some(indexed) = &self.indexed else { return false };
+        match &*locked(&self.lookup.state) {
+            IndexState::Open(open) => {
+                open.kinds.iter().any(|current| current.tree.name() == indexed.tree.name() && !current.runs.contains(run))
+            }
+            IndexState::Closed | IndexState::Broken(_) => true,
+        }
+    }
+}

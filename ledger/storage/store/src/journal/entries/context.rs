@@ -1,0 +1,152 @@
+//! Where an account's entries are: the segments that can have what is asked for, and the chain of opening balances through them.
+
+use super::super::{Journal, JournalError, SealedSnapshot, locate_record};
+use super::EntriesQuery;
+use crate::segment::{BLOCK_RECORDS, SegmentReader, Segment, SegmentAccount, narrow, timestamps_overlap, wide};
+use fen_book::{Balances, RecordNumber, Timestamp};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// So many segments are tried before the chain is asked where the account is.
+pub(super) const PROBES_MAX: u32 = 8;
+
+/// Whether balances are kept along the walk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Tracking {
+    Nothing,
+    Balances,
+}
+
+/// A segment with entries of the account, or why it could not be read.
+pub(super) type SegmentHit = Result<(SegmentReader, SegmentAccount), JournalError>;
+
+/// What a walk goes over; nothing in it changes on the way.
+pub(super) struct WalkContext<'a> {
+    journal: &'a Journal,
+    view: Arc<SealedSnapshot>,
+    pub(super) query: EntriesQuery,
+    /// The segments that can have what is asked for: the first of them, and the one after the last.
+    pub(super) segments: Range<u32>,
+    pub(super) tracking: Tracking,
+}
+
+/// The segments whose records can bear the stamps and numbers asked for.
+fn segments_in_range(view: &SealedSnapshot, query: &EntriesQuery) -> Range<u32> {
+    let segment_of = |number| u32::try_from(locate_record(number).0).unwrap_or(u32::MAX);
+    let newest = query.newest_chunk.map_or(0, |newest| newest.saturating_add(1));
+    let last = RecordNumber::new(query.numbers.end.get().saturating_sub(1));
+    let above = if query.numbers.is_empty() { 0 } else { segment_of(last).saturating_add(1) };
+    let mut end = newest.min(above).min(narrow(view.segments.len()));
+    let mut first = segment_of(query.numbers.start).min(end);
+    let (min, max) = (query.filter.timestamp_min, query.filter.timestamp_max);
+    for number in (first..end).rev() {
+        let Some(Ok(meta)) = view.segments.get(wide(number)) else { continue };
+        if !max.is_zero() && meta.zone.timestamps.min > max {
+            end = number;
+        } else if meta.zone.timestamps.max < min {
+            first = number + 1;
+            break;
+        }
+    }
+    first..end
+}
+
+impl<'a> WalkContext<'a> {
+    pub(super) fn new(journal: &'a Journal, query: EntriesQuery, tracking: Tracking) -> Self {
+        let view = journal.view();
+        let segments = segments_in_range(&view, &query);
+        Self { journal, view, query, segments, tracking }
+    }
+
+    pub(super) fn probe(&self, number: u32) -> Result<Option<(SegmentReader, SegmentAccount)>, JournalError> {
+        let segment = self.journal.segment_in(&self.view, number)?;
+        let account = segment.opening_of(self.query.slot)?;
+        Ok(account.map(|account| (SegmentReader::new(segment), account)))
+    }
+
+    /// Where the chain is to be taken up: the newest segment asked for that knows the account, or that cannot be
+    /// read.
+    pub(super) fn chain_start(&self) -> Option<u32> {
+        let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
+        let last = self.segments.end.checked_sub(1)?;
+        if last >= newest {
+            return Some(newest);
+        }
+        let lowest = last.saturating_sub(PROBES_MAX);
+        let contains_account = |number: &u32| !matches!(self.probe(*number), Ok(None));
+        if let Some(found) = (lowest..=last).rev().find(contains_account) {
+            return Some(found);
+        }
+        let mut cursor = Some(newest);
+        while let Some(number) = cursor.filter(|number| *number > last) {
+            cursor = match self.probe(number) {
+                Ok(Some((_, account))) => account.previous,
+                // What hides here is younger than what is asked for.
+                Ok(None) | Err(_) => number.checked_sub(1),
+            };
+        }
+        cursor
+    }
+
+    /// Follows the chain from a segment to the next that knows the account. The segment after it, then what was
+    /// found; `None` at the end of the chain.
+    pub(super) fn follow(&self, from: Option<u32>, first: u32) -> Option<(Option<u32>, SegmentHit)> {
+        let mut cursor = from;
+        while let Some(number) = cursor.filter(|number| *number >= first) {
+            match self.probe(number) {
+                Ok(Some((reader, account))) => return Some((account.previous, Ok((reader, account)))),
+                Ok(None) => cursor = number.checked_sub(1),
+                Err(error) => return Some((number.checked_sub(1), Err(error))),
+            }
+        }
+        None
+    }
+
+    /// Gathers the chain's segments down to `first`.
+    pub(super) fn collect_chain(&self, first: u32) -> Vec<Result<u32, JournalError>> {
+        let mut numbers = Vec::new();
+        let mut cursor = self.chain_start();
+        while let Some((next, found)) = self.follow(cursor, first) {
+            numbers.push(found.map(|(reader, _)| reader.segment().number()));
+            cursor = next;
+        }
+        numbers
+    }
+
+    /// Whether a block may hold what is asked for, or, where balances run through it, whether they must.
+    pub(super) fn is_block_needed(&self, segment: &Segment, block: u8) -> bool {
+        let records = u64::from(narrow(BLOCK_RECORDS));
+        let first = segment.first().get() + u64::from(block) * records;
+        let needs_earlier_blocks = self.tracking == Tracking::Balances && !self.query.filter.reversed;
+        let (from, min) = if needs_earlier_blocks {
+            (RecordNumber::ZERO, Timestamp::ZERO)
+        } else {
+            (self.query.numbers.start, self.query.filter.timestamp_min)
+        };
+        let timestamps = segment.block_timestamps(u32::from(block));
+        first < self.query.numbers.end.get()
+            && first + records > from.get()
+            && timestamps.is_none_or(|timestamps| timestamps_overlap(timestamps, min, self.query.filter.timestamp_max))
+    }
+
+    /// What the account had after a segment that knows it: what it had before its first entry behind it.
+    pub(super) fn closing_of(&self, number: u32) -> Option<Balances> {
+        let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
+        for next in (number + 1..=newest).take(wide(PROBES_MAX)) {
+            if let Some((_, account)) = self.probe(next).ok()? {
+                return Some(account.opening);
+            }
+        }
+        let (mut cursor, mut closing) = (Some(newest), self.query.closing);
+        while let Some(next) = cursor.filter(|next| *next > number) {
+            cursor = match self.probe(next).ok()? {
+                Some((_, account)) => {
+                    closing = Some(account.opening);
+                    account.previous
+                }
+                None => next.checked_sub(1),
+            };
+        }
+        closing
+    }
+}

@@ -1,0 +1,118 @@
+//! A reading keeps the last block, whose memory serves for the next, and the account pages that it met, for records
+//! asked for one after another.
+
+use super::accounts::page_and_row;
+use super::{
+    AccountPage, Block, JournalError, PAGE_ACCOUNTS, Section, Segment, SegmentAccount, block_of, wide,
+};
+use fen_book::{AccountId, Transfer, TransferId};
+use std::sync::Arc;
+
+/// See the module's words. It keeps at most the segment's whole dictionary.
+pub(crate) struct SegmentReader {
+    segment: Arc<Segment>,
+    block: Option<(u32, Block)>,
+    pages: Vec<Option<AccountPage>>,
+}
+
+impl SegmentReader {
+    pub(crate) fn new(segment: Arc<Segment>) -> Self {
+        let pages = wide(segment.account_count()).div_ceil(PAGE_ACCOUNTS);
+        Self { segment, block: None, pages: std::iter::repeat_with(|| None).take(pages).collect() }
+    }
+
+    pub(crate) fn segment(&self) -> &Arc<Segment> {
+        &self.segment
+    }
+
+    /// All of the block of that number, read now unless it is held.
+    pub(crate) fn block(&mut self, number: u32) -> Result<&Block, JournalError> {
+        if self.block.as_ref().is_none_or(|(cached_block, block)| *cached_block != number || !block.is_complete()) {
+            let recycled = self.block.take().map(|(_, block)| block);
+            self.block = Some((number, self.segment.block_reusing(number, recycled)?));
+        }
+        self.cached_block(number)
+    }
+
+    /// The rows of an account in a block. The block then holds these rows, and may hold no others.
+    pub(crate) fn rows_of(&mut self, number: u32, reference: u32) -> Result<Vec<usize>, JournalError> {
+        if let Some((_, block)) =
+            self.block.as_ref().filter(|(cached_block, block)| *cached_block == number && block.is_complete())
+        {
+            return Ok(block.rows_of(reference));
+        }
+        let recycled = self.block.take().map(|(_, block)| block);
+        let (block, rows) = self.segment.account_rows_reusing(number, reference, recycled)?;
+        self.block = Some((number, block));
+        Ok(rows)
+    }
+
+    /// The block of that number as it was read last.
+    pub(crate) fn cached_block(&self, number: u32) -> Result<&Block, JournalError> {
+        match &self.block {
+            Some((cached_block, block)) if *cached_block == number => Ok(block),
+            Some(_) | None => Err(self.segment.missing_part_error(Section::Block(number))),
+        }
+    }
+
+    fn account_id(&mut self, reference: u32) -> Result<AccountId, JournalError> {
+        if reference == self.segment.account_count() {
+            return Ok(AccountId::ZERO);
+        }
+        self.segment.check_reference(reference)?;
+        let (number, row) = page_and_row(reference);
+        let cached_block = &mut self.pages[wide(number)];
+        if let Some(page) = cached_block {
+            return Ok(page.id(row));
+        }
+        let page = self.segment.account_page(number)?;
+        let id = page.id(row);
+        *cached_block = Some(page);
+        Ok(id)
+    }
+
+    /// The record in a row of the block that is held, an entry of an account that is known.
+    pub(crate) fn entry_in(
+        &mut self,
+        number: u32,
+        row: usize,
+        account: &SegmentAccount,
+    ) -> Result<Transfer, JournalError> {
+        let references = self.cached_block(number)?.references(row);
+        let mut ids = [account.id; 2];
+        for (id, reference) in ids.iter_mut().zip(references) {
+            if reference != account.reference {
+                *id = self.account_id(reference)?;
+            }
+        }
+        Ok(self.cached_block(number)?.record(row, ids[0], ids[1]))
+    }
+
+    /// The record in a row of a block.
+    pub(crate) fn record_in(&mut self, number: u32, row: usize) -> Result<Transfer, JournalError> {
+        let [debit, credit] = self.block(number)?.references(row);
+        let (debit, credit) = (self.account_id(debit)?, self.account_id(credit)?);
+        Ok(self.block(number)?.record(row, debit, credit))
+    }
+
+    /// The record at a position, if its id is the one asked for.
+    pub(crate) fn record_with_id(
+        &mut self,
+        position: u32,
+        id: TransferId,
+    ) -> Result<Option<Transfer>, JournalError> {
+        let (number, row) = block_of(position);
+        if self.block(number)?.id(row) == id { self.record_in(number, row).map(Some) } else { Ok(None) }
+    }
+
+    /// The record at a position, if it ended the pending transfer asked for.
+    pub(crate) fn record_with_pending_id(
+        &mut self,
+        position: u32,
+        pending_id: TransferId,
+    ) -> Result<Option<Transfer>, JournalError> {
+        let (number, row) = block_of(position);
+        let matches = self.block(number)?.pending_id(row) == pending_id;
+        if matches { self.record_in(number, row).map(Some) } else { Ok(None) }
+    }
+}

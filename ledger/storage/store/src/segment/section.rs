@@ -1,0 +1,128 @@
+//! Pieces: the parts of a file that are read and checked each by itself.
+//!
+//! On disk a piece is its body and a crc32c (little-endian) over what the piece is and the body: kind, number in
+//! the file, number of the file. A piece in another's place is therefore as damaged as one with a flipped bit.
+
+use super::bits::{Malformed, SLACK, wide};
+use super::{JournalError, Section};
+use crate::disk::File;
+use std::ops::Range;
+use std::path::Path;
+
+/// Ends every piece.
+pub(crate) const CRC_BYTES: usize = 4;
+
+/// Which file a piece belongs to, for its checksum and for faults.
+#[derive(Clone, Copy)]
+pub(crate) struct SectionFile<'a> {
+    pub(crate) file: &'a dyn File,
+    pub(crate) path: &'a Path,
+    /// The segment's number; of a run, its first segment's.
+    pub(crate) number: u32,
+}
+
+/// A piece in memory, checked; zeros follow it.
+pub(crate) struct SectionBody {
+    bytes: Vec<u8>,
+}
+
+impl SectionBody {
+    /// The body with the zeros behind it.
+    #[inline]
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Where the zeros begin.
+    pub(crate) fn end(&self) -> usize {
+        self.bytes.len() - SLACK
+    }
+}
+
+fn checksum(section: Section, number: u32, body: &[u8]) -> u32 {
+    let (kind, index) = match section {
+        Section::Frame => (1u32, 0),
+        Section::Directory => (2, 0),
+        Section::Block(index) => (3, index),
+        Section::AccountPage(index) => (4, index),
+        Section::OpeningPage(index) => (5, index),
+        Section::Filter => (6, 0),
+        Section::WholeFile => (7, 0),
+        Section::Rows(index) => (8, index),
+    };
+    let mut identity = [0; 12];
+    for (slot, part) in identity.chunks_exact_mut(4).zip([kind, index, number]) {
+        slot.copy_from_slice(&part.to_le_bytes());
+    }
+    crc32c::crc32c_append(crc32c::crc32c(&identity), body)
+}
+
+/// Appends the checksum of the body that begins at `start`.
+pub(crate) fn seal(section: Section, number: u32, start: usize, out: &mut Vec<u8>) {
+    let crc = checksum(section, number, &out[start..]);
+    out.extend_from_slice(&crc.to_le_bytes());
+}
+
+impl SectionFile<'_> {
+    /// Reads and checks the piece in `range`, which the caller knows to lie in the file.
+    pub(crate) fn read(&self, section: Section, range: &Range<u64>) -> Result<SectionBody, JournalError> {
+        let length = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(0);
+        let Some(body) = length.checked_sub(CRC_BYTES) else {
+            return Err(self.corrupt(section, range.start, "shorter than its checksum"));
+        };
+        let mut bytes = vec![0; length + SLACK];
+        self.read_at(&mut bytes[..length], range.start)?;
+        self.check(section, range.start, &bytes[..length])?;
+        bytes[body..].fill(0);
+        bytes.truncate(body + SLACK);
+        Ok(SectionBody { bytes })
+    }
+
+    /// Reads bytes that are still to be checked.
+    pub(crate) fn read_at(&self, bytes: &mut [u8], start: u64) -> Result<(), JournalError> {
+        self.file.read_at(bytes, start).map_err(|source| JournalError::disk(self.path, "reading", source))
+    }
+
+    /// Checks a piece that was read with its checksum; `start` is its place in the file.
+    pub(crate) fn check(&self, section: Section, start: u64, bytes: &[u8]) -> Result<(), JournalError> {
+        let Some((body, stored)) = bytes.split_last_chunk::<CRC_BYTES>() else {
+            return Err(self.corrupt(section, start, "shorter than its checksum"));
+        };
+        if u32::from_le_bytes(*stored) == checksum(section, self.number, body) {
+            Ok(())
+        } else {
+            Err(self.corrupt(section, start, "its checksum differs"))
+        }
+    }
+
+    /// Reads and checks the piece at `start` whose body is as long as `out`, without another copy.
+    pub(crate) fn read_into(&self, section: Section, start: u64, out: &mut [u8]) -> Result<(), JournalError> {
+        let mut crc = [0; CRC_BYTES];
+        self.read_at(out, start)?;
+        let end = start.saturating_add(u64::try_from(out.len()).unwrap_or(u64::MAX));
+        self.read_at(&mut crc, end)?;
+        if u32::from_le_bytes(crc) == checksum(section, self.number, out) {
+            Ok(())
+        } else {
+            Err(self.corrupt(section, start, "its checksum differs"))
+        }
+    }
+
+    /// The fault of a piece that is not what was written.
+    pub(crate) fn corrupt(&self, section: Section, offset: u64, reason: &'static str) -> JournalError {
+        JournalError::Corrupt { file: self.path.to_path_buf(), section, offset, reason }
+    }
+
+    /// The fault of a piece whose checksum holds but which says what cannot be.
+    pub(crate) fn malformed(&self, section: Section, start: u64, malformed: Malformed) -> JournalError {
+        let offset = start.saturating_add(u64::try_from(malformed.offset).unwrap_or(0));
+        self.corrupt(section, offset, "it says what cannot be")
+    }
+}
+
+/// The range between two ends in a list of ends that begins at `start`.
+pub(crate) fn range_of(start: u32, ends: &[u32], index: u32) -> Option<Range<u64>> {
+    let end = *ends.get(wide(index))?;
+    let range_start = index.checked_sub(1).map_or(Some(start), |previous| ends.get(wide(previous)).copied())?;
+    Some(u64::from(range_start)..u64::from(end))
+}

@@ -1,0 +1,110 @@
+//! One line of a script, cut into words and `key=value` options. Every word and option must be used by someone, so
+//! that a misspelt one is an error and not a silent nothing.
+
+/// A line of a script.
+#[derive(Debug)]
+pub(crate) struct ScriptArgs<'a> {
+    positional: Vec<&'a str>,
+    next: usize,
+    options: Vec<(&'a str, &'a str, bool)>,
+}
+
+impl<'a> ScriptArgs<'a> {
+    pub(crate) fn of(line: &'a str) -> Self {
+        let mut positional = Vec::new();
+        let mut options = Vec::new();
+        for required in line.split_whitespace() {
+            match required.split_once('=') {
+                Some((key, value)) => options.push((key, value, false)),
+                None => positional.push(required),
+            }
+        }
+        Self { positional, next: 0, options }
+    }
+
+    /// The next plain word, or what is missing.
+    pub(crate) fn required(&mut self, description: &str) -> Result<&'a str, String> {
+        self.optional().ok_or_else(|| format!("{description} is missing"))
+    }
+
+    /// The next plain word, if there is one.
+    pub(crate) fn optional(&mut self) -> Option<&'a str> {
+        let required = self.positional.get(self.next).copied();
+        self.next += usize::from(required.is_some());
+        required
+    }
+
+    /// The next plain word, if it is one of these.
+    pub(crate) fn optional_of(&mut self, choices: &[&str]) -> Option<&'a str> {
+        let required = self.positional.get(self.next).copied().filter(|required| choices.contains(required));
+        self.next += usize::from(required.is_some());
+        required
+    }
+
+    /// The options that nobody has asked for yet, in the order written.
+    pub(crate) fn unused_options(&mut self) -> Vec<(&'a str, &'a str)> {
+        let unused = self.options.iter_mut().filter(|(_, _, used)| !*used);
+        unused
+            .map(|option| {
+                option.2 = true;
+                (option.0, option.1)
+            })
+            .collect()
+    }
+
+    /// Uses up the next plain word if it is this one.
+    pub(crate) fn consume(&mut self, required: &str) -> bool {
+        let found = self.positional.get(self.next) == Some(&required);
+        self.next += usize::from(found);
+        found
+    }
+
+    /// All plain words that are left, as one name: "card-1 post".
+    pub(crate) fn rest(&mut self) -> String {
+        let rest = self.positional[self.next..].join(" ");
+        self.next = self.positional.len();
+        rest
+    }
+
+    /// The value of an option, if it is given.
+    pub(crate) fn option(&mut self, key: &str) -> Option<&'a str> {
+        let option = self.options.iter_mut().find(|(name, _, _)| *name == key)?;
+        option.2 = true;
+        Some(option.1)
+    }
+
+    /// The value of an option as a number, if it is given.
+    pub(crate) fn number<T: std::str::FromStr>(&mut self, key: &str) -> Result<Option<T>, String> {
+        self.option(key)
+            .map(|text| text.parse().map_err(|_| format!("{key}={text} is not a number in range")))
+            .transpose()
+    }
+
+    /// Whether the option says `yes`.
+    pub(crate) fn flag(&mut self, key: &str) -> Result<bool, String> {
+        match self.option(key) {
+            None | Some("no") => Ok(false),
+            Some("yes") => Ok(true),
+            Some(other) => Err(format!("{key}={other} is neither yes nor no")),
+        }
+    }
+
+    /// All options at once, in the order written.
+    pub(crate) fn all_options(&mut self) -> Vec<(&'a str, &'a str)> {
+        for option in &mut self.options {
+            option.2 = true;
+        }
+        self.options.iter().map(|(key, value, _)| (*key, *value)).collect()
+    }
+
+    /// Complains of whatever nobody asked for.
+    pub(crate) fn finish(self) -> Result<(), String> {
+        if let Some(required) = self.positional.get(self.next) {
+            return Err(format!("`{required}` has no meaning here"));
+        }
+        match self.options.iter().find(|(_, _, used)| !used) {
+            Some((key, value, _)) => Err(format!("`{key}={value}` has no meaning here")),
+            None => Ok(()),
+        }
+    }
+}

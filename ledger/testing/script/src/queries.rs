@@ -1,0 +1,184 @@
+//! The lines of a script that only look.
+
+use crate::money::Currency;
+use crate::run::Runner;
+use crate::args::ScriptArgs;
+use crate::{output, time};
+use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
+
+/// What a query may give where the script sets no limit.
+const LIMIT: u32 = 8_189;
+const _: () = assert!(LIMIT as usize == EVENTS_MAX);
+
+impl Runner<'_> {
+    /// `balance`, `position`, `show`, `statement`, `history`, `query`.
+    pub(crate) fn query_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        match verb {
+            "balance" => self.balance(args).map(|_| ()),
+            "position" => self.position(args),
+            "show" => self.show(args),
+            "statement" => self.statement(args),
+            "history" => self.history(args),
+            "query" => self.query(args),
+            _ => Err(format!("`{verb}` is not a verb of a script")),
+        }
+    }
+
+    fn balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<Position>, String> {
+        let name = args.required("the account's name")?;
+        let id = self.names.account(name);
+        let position = self.subject.position(id);
+        self.output.push(match &position {
+            Some(position) => output::balance(name, position),
+            None => output::line(name, "not found"),
+        });
+        Ok(position)
+    }
+
+    /// `position NAME`: the balance and the open reservations behind it, read at one moment.
+    fn position(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        if let Some(position) = self.balance(args)? {
+            let ledger = position.account.ledger;
+            let lines =
+                position.pendings.iter().map(|pending| output::open_pending(pending, ledger, &self.names));
+            self.output.extend(lines);
+        }
+        Ok(())
+    }
+
+    fn show(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let kind = args.required("`account` or `transfer`")?;
+        let name = args.rest();
+        let fields = match kind {
+            "account" => self.account(&name).map(|account| output::account_fields(&account)),
+            "transfer" => {
+                let id = self.names.transfer(&name);
+                let found = self.subject.lookup_transfers(&[id]).remove(0);
+                found.map(|transfer| output::transfer_fields(&transfer, &self.names))
+            }
+            _ => return Err(format!("`{kind}` is neither account nor transfer")),
+        };
+        self.output.push(format!("{name} {}", fields.unwrap_or_else(|| " not found".to_owned())));
+        Ok(())
+    }
+
+    /// `statement NAME [from=] [to=] [limit=] [code=] [debits] [credits] [reversed]`
+    fn statement(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the account's name")?;
+        let filter = self.account_filter(name, args)?;
+        let account = self.account(name).unwrap_or_default();
+        let found = self.subject.account_transfers(&filter);
+        self.output.push(format!("statement of {name}"));
+        let lines = found.iter().map(|transfer| output::entry(transfer, &account, &self.names));
+        self.output.extend(lines);
+        self.end_of_list(found.len());
+        Ok(())
+    }
+
+    /// `history NAME`, with the options of `statement`: the balances after each entry.
+    fn history(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the account's name")?;
+        let filter = self.account_filter(name, args)?;
+        let account = self.account(name).unwrap_or_default();
+        let lines = self.subject.account_balances(&filter);
+        let transfers = self.subject.account_transfers(&filter);
+        self.output.push(format!("history of {name}"));
+        for line in &lines {
+            let transfer = transfers.iter().find(|transfer| transfer.timestamp == line.timestamp);
+            let transfer = transfer.ok_or("a line of the history has the stamp of no entry")?;
+            let balances =
+                output::balances(&line.balances, Currency::of(account.ledger), output::is_asset(&account));
+            let label = self.names.transfer_name(transfer.id);
+            self.output.push(output::list_line(&label, &balances));
+        }
+        self.end_of_list(lines.len());
+        Ok(())
+    }
+
+    /// `query accounts|transfers [currency=] [code=] [user_data_*=] [from=] [to=] [limit=] [reversed]`
+    fn query(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let kind = args.required("`accounts` or `transfers`")?;
+        let reversed = args.consume("reversed");
+        let (timestamp_min, timestamp_max) = self.period(args)?;
+        let ledger = args.option("currency").map(Currency::named).transpose()?;
+        let filter = QueryFilter {
+            user_data_128: args.number("user_data_128")?.unwrap_or(0),
+            user_data_64: args.number("user_data_64")?.unwrap_or(0),
+            user_data_32: args.number("user_data_32")?.unwrap_or(0),
+            ledger: ledger.map_or(0, |currency| currency.ledger.get()),
+            code: args.number("code")?.unwrap_or(0),
+            timestamp_min,
+            timestamp_max,
+            limit: args.number("limit")?.unwrap_or(LIMIT),
+            reversed,
+        };
+        let names: Vec<String> = match kind {
+            "accounts" => {
+                let found = self.subject.query_accounts(&filter);
+                found.iter().map(|account| self.names.account_name(account.id)).collect()
+            }
+            "transfers" => {
+                let found = self.subject.query_transfers(&filter);
+                found.iter().map(|transfer| self.names.transfer_name(transfer.id)).collect()
+            }
+            _ => return Err(format!("`{kind}` is neither accounts nor transfers")),
+        };
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        self.output.push(format!("{kind}: {names}"));
+        Ok(())
+    }
+
+    fn account(&mut self, name: &str) -> Option<Account> {
+        let id = self.names.account(name);
+        self.subject.lookup_accounts(&[id]).remove(0)
+    }
+
+    fn account_filter(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<AccountFilter, String> {
+        let debits_only = args.consume("debits");
+        let credits_only = args.consume("credits");
+        let reversed = args.consume("reversed");
+        let (timestamp_min, timestamp_max) = self.period(args)?;
+        Ok(AccountFilter {
+            account_id: self.names.account(name),
+            user_data_128: args.number("user_data_128")?.unwrap_or(0),
+            user_data_64: args.number("user_data_64")?.unwrap_or(0),
+            user_data_32: args.number("user_data_32")?.unwrap_or(0),
+            code: args.number("code")?.unwrap_or(0),
+            timestamp_min,
+            timestamp_max,
+            limit: args.number("limit")?.unwrap_or(LIMIT),
+            debits: !credits_only,
+            credits: !debits_only,
+            reversed,
+        })
+    }
+
+    /// `from=` and `to=`: a day (all of it) or the name of a record (its stamp), both inclusive.
+    fn period(&mut self, args: &mut ScriptArgs<'_>) -> Result<(Timestamp, Timestamp), String> {
+        let from = match args.option("from") {
+            Some(text) => self.bound(text, |day_start| day_start)?,
+            None => Timestamp::ZERO,
+        };
+        let to = match args.option("to") {
+            Some(text) => self.bound(text, time::end_of_day)?,
+            None => Timestamp::ZERO,
+        };
+        Ok((from, to))
+    }
+
+    fn bound(&mut self, text: &str, from_day_start: fn(Timestamp) -> Timestamp) -> Result<Timestamp, String> {
+        if text == "max" {
+            return Ok(Timestamp::MAX);
+        }
+        match self.timestamp_of(text) {
+            Some(timestamp) => Ok(timestamp),
+            None => time::parse_timestamp(text).map(from_day_start),
+        }
+    }
+
+    fn end_of_list(&mut self, count: usize) {
+        if count == 0 {
+            self.output.push("  nothing".to_owned());
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Standing orders in scripts: given once, and paid on their days as the end of each day comes to them.
+//!
+//! The book keeps them in its register; what falls on a day is told as a `pay` line of that day, named by the order and the day.
+
+use crate::instructions::Instructions;
+use crate::run::Runner;
+use crate::output;
+use crate::args::ScriptArgs;
+use fen_book::batches::{BatchOrder, Instruction};
+use fen_book::{BusinessDate, Command, Reply};
+use fen_terms::{Day, Period, PeriodUnit};
+
+fn date(text: &str) -> Result<BusinessDate, String> {
+    Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| format!("{text} is no date"))
+}
+
+impl Runner<'_> {
+    pub(crate) fn standing_order(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("its name")?;
+        let payer = args.required("who pays")?;
+        if !args.consume("->") {
+            return Err("-> is missing".to_owned());
+        }
+        let (payee, amount) = (args.required("who is paid")?, args.required("the amount")?);
+        let unit = match args.option("every").unwrap_or("month") {
+            "day" => PeriodUnit::Day,
+            "week" => PeriodUnit::Week,
+            "month" => PeriodUnit::Month,
+            other => return Err(format!("every={other}: day, week or month")),
+        };
+        let debit = self.names.account(payer);
+        let currency = self.currency_in(debit);
+        let instruction = Instruction {
+            name: name.to_owned(),
+            debit_account_id: debit,
+            credit_account_id: self.names.account(payee),
+            loan_id: 0,
+            amount: Some(currency.amount(amount)?),
+            ledger: currency.ledger,
+            first_on: date(args.option("from").ok_or("from= is missing")?)?,
+            every: Period { unit, every: 1 },
+            last_on: args.option("until").map(date).transpose()?,
+            given_by: payer.to_owned(),
+            cancelled_by: String::new(),
+        };
+        let text = self.register(&BatchOrder::Instruct(Box::new(instruction.clone())));
+        if text == "created" {
+            self.standing_orders.orders.push((instruction, format!("{payer} -> {payee} {amount}")));
+        }
+        self.output.push(output::line(name, &text));
+        Ok(())
+    }
+
+    fn register(&mut self, order: &BatchOrder) -> String {
+        let Reply::Batch(reply) = self.subject.apply(&Command::Batch(&order.encode())) else {
+            panic!("the register has a reply of its own")
+        };
+        reply.outcome.status.to_string()
+    }
+
+    /// The next day on which something falls.
+    pub(crate) fn next_standing_order_date(&self) -> Option<BusinessDate> {
+        let Instructions { orders: given, last_paid_on: begun } = &self.standing_orders;
+        given.iter().filter_map(|(instruction, _)| instruction.next_after(*begun)).min()
+    }
+
+    /// Pays what falls on the days up to the bank's.
+    pub(crate) fn pay_standing_orders(&mut self, today: BusinessDate) -> Result<(), String> {
+        while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
+            self.register(&BatchOrder::Begin { day });
+            self.standing_orders.last_paid_on = day;
+            let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
+            let due = self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.falls_on(day));
+            let lines =
+                due.map(|(instruction, payment)| format!("pay {payment} id={}-{on}", instruction.name));
+            for line in lines.collect::<Vec<_>>() {
+                self.line(&line)?;
+            }
+        }
+        Ok(())
+    }
+}

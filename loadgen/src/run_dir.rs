@@ -1,0 +1,115 @@
+//! Where a run keeps its data: a directory that the caller names, or a temporary one that goes with the run.
+//!
+//! Never one in memory: a ledger that is measured there is measured without its disk. Who interrupts a run gets the room of
+//! a temporary one back, too.
+
+use crate::error::{LoadError, LoadResult};
+use crate::machine::is_in_memory;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, Once, PoisonError};
+use tempfile::TempDir;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// The temporary directories of this process.
+static TEMP_DIRS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+/// Processes of the run may still write a file into a directory while it is being removed.
+const REMOVE_ATTEMPTS_MAX: usize = 100;
+/// What a shell says of a program that Ctrl-C ended.
+const INTERRUPTED_EXIT_CODE: i32 = 130;
+
+/// A directory for one run.
+#[derive(Debug)]
+pub struct RunDir {
+    path: PathBuf,
+    /// Removes the directory when the run ends.
+    temporary: Option<TempDir>,
+}
+
+impl RunDir {
+    /// The directory `named`, which must be new or empty; without one, a temporary directory under `$TMPDIR`, or
+    /// beside the current directory where that is in memory.
+    ///
+    /// # Errors
+    /// There is something in the directory, it cannot be made, or it is in memory.
+    pub fn open(named: Option<&Path>) -> LoadResult<Self> {
+        install_signal_handler();
+        match named {
+            Some(path) => Self::named(path),
+            None => Self::temporary(),
+        }
+    }
+
+    fn named(path: &Path) -> LoadResult<Self> {
+        let dir_error = |message: String| LoadError::DataDir { path: path.to_owned(), message };
+        std::fs::create_dir_all(path).map_err(|error| dir_error(format!("cannot be made: {error}")))?;
+        let mut entries =
+            std::fs::read_dir(path).map_err(|error| dir_error(format!("cannot be read: {error}")))?;
+        if entries.next().is_some() {
+            return Err(dir_error("is not empty; a run needs books of its own, name a new directory".to_owned()));
+        }
+        if is_in_memory(path) {
+            return Err(dir_error("is in memory, not on a disk; name another directory".to_owned()));
+        }
+        Ok(Self { path: path.to_owned(), temporary: None })
+    }
+
+    fn temporary() -> LoadResult<Self> {
+        let candidates = [std::env::var_os("TMPDIR").map(PathBuf::from), Some(PathBuf::from("."))];
+        let chosen = candidates.into_iter().flatten().find(|path| path.is_dir() && !is_in_memory(path));
+        let Some(parent) = chosen else {
+            let message = "is in memory, and so is $TMPDIR; name a directory on a disk with --data".to_owned();
+            return Err(LoadError::DataDir { path: PathBuf::from("."), message });
+        };
+        let temp_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(&parent);
+        let temp_dir = temp_dir.map_err(|error| LoadError::DataDir {
+            path: parent,
+            message: format!("cannot be written: {error}; name a directory with --data"),
+        })?;
+        TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).push(temp_dir.path().to_owned());
+        Ok(Self { path: temp_dir.path().to_owned(), temporary: Some(temp_dir) })
+    }
+
+    /// The directory.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Leaves the directory where it is when the run ends, so that one can see why it ended so.
+    pub fn keep(&mut self) {
+        if let Some(temporary) = &mut self.temporary {
+            temporary.disable_cleanup(true);
+            TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).retain(|path| *path != self.path);
+        }
+    }
+}
+
+/// From now on Ctrl-C and SIGTERM remove the temporary directories, then end the process.
+fn install_signal_handler() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        // Without a listener a signal ends the process as ever, and the directories stay.
+        let _listener = std::thread::Builder::new().name("interrupted".to_owned()).spawn(|| {
+            if wait_for_interruption().is_err() {
+                return;
+            }
+            for path in TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+                let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();
+                let _removal = (0..REMOVE_ATTEMPTS_MAX).find(try_remove);
+            }
+            std::process::exit(INTERRUPTED_EXIT_CODE);
+        });
+    });
+}
+
+fn wait_for_interruption() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    runtime.block_on(async {
+        let mut terminated = signal(SignalKind::terminate())?;
+        let mut interrupted = signal(SignalKind::interrupt())?;
+        tokio::select! {
+            _signal = terminated.recv() => {}
+            _signal = interrupted.recv() => {}
+        }
+        Ok(())
+    })
+}

@@ -1,0 +1,91 @@
+//! How much of everything a bank needs by its payments a day, and when a node's own disk is full: for planning.
+//!
+//! Accounts grow with payments, as the prices' file says how accounts are used.
+
+use crate::capacity::Capacity;
+use crate::cost::{GIBIBYTE, Prices, SECONDS_PER_DAY, cost};
+use crate::measure::ratio;
+use serde::Serialize;
+
+/// What payments of one day ask for, over all replicas.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize)]
+pub struct Sizing {
+    /// Transfers of an average day.
+    pub payments_per_day: f64,
+    /// Processors that the busiest hour keeps busy.
+    pub processors: f64,
+    /// Memory of all accounts, in gibibytes.
+    pub memory_gibibytes: f64,
+    /// What history grows by, in gigabytes.
+    pub disk_gigabytes_per_day: f64,
+    /// Nodes for this.
+    pub nodes: f64,
+    /// Days until the nodes' own disks are full.
+    pub disk_days: f64,
+}
+
+/// The room for so many payments a day.
+pub fn sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Sizing {
+    let mut prices = prices.clone();
+    prices.usage.accounts = ratio(payments_per_day, prices.usage.transfers_per_account_day);
+    let (usage, node) = (&prices.usage, &prices.node);
+    let nodes = cost(capacity, &prices).nodes;
+    let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
+    let seconds = capacity.cpu_per_transfer.at(usage.shards_per_node) * overhead * usage.replicas;
+    let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
+    let disk_gigabytes_per_day = payments_per_day * usage.replicas * capacity.disk_per_transfer.mean / 1e9;
+    let free = node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9;
+    Sizing {
+        payments_per_day,
+        processors: payments_per_day / SECONDS_PER_DAY * usage.peak_over_mean * seconds,
+        memory_gibibytes: memory / GIBIBYTE,
+        disk_gigabytes_per_day,
+        nodes,
+        disk_days: ratio(nodes * free.max(0.0), disk_gigabytes_per_day),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::capacity::{CostLine, Mean};
+    use crate::cost::{Node, Usage};
+
+    /// A microsecond, 1 GiB a million accounts, 100 bytes a transfer; three nodes with 300 GB.
+    #[test]
+    fn sizing_matches_hand_calculation() {
+        let capacity = Capacity {
+            runs: 1,
+            is_replicated: true,
+            shards: (1, 1),
+            accounts: (1, 1),
+            cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
+            memory_of_node: CostLine::default(),
+            disk_of_node: CostLine::default(),
+            memory_per_account: Mean { mean: GIBIBYTE / 1e6, ..Mean::default() },
+            disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
+            network_per_transfer: Mean::default(),
+        };
+        let node = Node {
+            name: "a node".to_owned(),
+            yuan_per_year: 1.0,
+            processors: 8.0,
+            memory_gibibytes: 64.0,
+            disk_gigabytes: 300.0,
+        };
+        let prices = Prices {
+            source: String::new(),
+            date: String::new(),
+            node,
+            disk_yuan_per_gigabyte_month: 1.0,
+            network_yuan_per_gigabyte: 0.0,
+            usage: Usage { transfers_per_account_day: 10.0, peak_over_mean: 8.64, ..Usage::default() },
+        };
+        let sizing = sizing(&capacity, &prices, 100e6);
+        // 100 million a day are 1,157 a second, 10,000 in the busiest hour; each takes a microsecond on three replicas.
+        assert!((sizing.processors - 0.03).abs() < 1e-9, "{sizing:?}");
+        assert!((sizing.memory_gibibytes - 30.0).abs() < 1e-9, "{sizing:?}");
+        assert!((sizing.disk_gigabytes_per_day - 30.0).abs() < 1e-9, "{sizing:?}");
+        assert!((sizing.nodes - 3.0).abs() < 1e-9 && (sizing.disk_days - 30.0).abs() < 1e-9, "{sizing:?}");
+    }
+}

@@ -1,0 +1,207 @@
+//! What `fen batch` says, for people and for machines.
+
+use crate::print::{Column, count, shell_quote, table as print_table};
+use data_encoding::HEXLOWER;
+use fen_book::Timestamp;
+use fen_book::batches::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
+use fen_payments::values::currency_code;
+use fen_payments::file_store::format_sum;
+use fen_payments::run::RunResult;
+use fen_terms::Day;
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+pub(super) fn day(number: i32) -> Option<String> {
+    Day::from_number(number).filter(|_| number != 0).map(|day| day.to_string())
+}
+
+/// One file, as an object.
+fn entry(entry: &BatchEntry) -> Value {
+    let file = &entry.file;
+    json!({
+        "message_id": file.message_id,
+        "initiator": file.initiator,
+        "format": file.format,
+        "state": entry.state.name(),
+        "items": file.items,
+        "sum": format_sum(file, file.sum),
+        "currency": currency_code(file.ledger.get()),
+        "position": entry.progress.position,
+        "taken": entry.progress.taken,
+        "taken_sum": format_sum(file, entry.progress.taken_sum),
+        "refused": entry.progress.refused,
+        "next_on": if entry.state == BatchState::Waits { day(entry.next_on.get()) } else { None },
+        "submitted_by": file.submitted_by,
+        "released_by": entry.released_by,
+        "cancelled_by": entry.cancelled_by,
+        "submitted_at": entry.submitted_at.get(),
+        "changed_at": entry.changed_at.get(),
+        "key": format!("0x{:032x}", file.key),
+        "sha256": HEXLOWER.encode(&file.content),
+        "per_second": throughput(entry).map(|(rate, _)| rate.round()),
+        "seconds_left": throughput(entry).map(|(_, left)| left.round()),
+    })
+}
+
+/// Items a second of a file that is under way, since it goes without a pause, and the seconds that the rest takes at that
+/// rate.
+fn throughput(entry: &BatchEntry) -> Option<(f64, f64)> {
+    let is_running = matches!(entry.state, BatchState::GoesOn | BatchState::Posts | BatchState::Voids);
+    let nanoseconds = entry.changed_at.get().saturating_sub(entry.goes_since.get());
+    let items = entry.progress.position.saturating_sub(entry.goes_from);
+    if !is_running || nanoseconds == 0 || items == 0 {
+        return None;
+    }
+    let to_f64 = |count: u64| u32::try_from(count).map_or(f64::from(u32::MAX), f64::from);
+    let rate = to_f64(items) / Duration::from_nanos(nanoseconds).as_secs_f64();
+    Some((rate, to_f64(entry.file.items.saturating_sub(entry.progress.position)) / rate))
+}
+
+/// What a file moves, with its currency; nothing where the caller is not shown it.
+fn sum(file: &BatchFile) -> String {
+    let ledger = file.ledger.get();
+    if ledger == 0 {
+        String::new()
+    } else {
+        format!("{} {}", format_sum(file, file.sum), currency_code(ledger))
+    }
+}
+
+/// What was moved so far, with its currency.
+pub(super) fn moved(file: &BatchFile, progress: &BatchProgress) -> String {
+    format!("{} {}", format_sum(file, progress.taken_sum), currency_code(file.ledger.get()))
+}
+
+/// Files, one object a line.
+pub(super) fn json(entries: &[BatchEntry]) -> String {
+    entries.iter().fold(String::new(), |mut out, file_entry| {
+        writeln!(out, "{}", entry(file_entry)).expect("writing to a string cannot fail");
+        out
+    })
+}
+
+/// Files as a table; with this instant, where somebody else may carry them out meanwhile.
+pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
+    if entries.is_empty() {
+        return translate!("no file was submitted yet\n");
+    }
+    let columns = [
+        Column::Text("message id"),
+        Column::Text("format"),
+        Column::Text("state"),
+        Column::Number("items"),
+        Column::Number("done"),
+        Column::Number("refused"),
+        Column::Number("sum"),
+        Column::Text("by"),
+    ];
+    let rows = entries.iter().map(|entry| {
+        let file = &entry.file;
+        vec![
+            file.message_id.clone(),
+            file.format.clone(),
+            state(entry, now),
+            count(file.items),
+            count(entry.progress.taken),
+            count(entry.progress.refused),
+            sum(file),
+            [&file.submitted_by, &entry.released_by]
+                .into_iter()
+                .filter(|name| !name.is_empty())
+                .cloned()
+                .collect::<Vec<String>>()
+                .join(", "),
+        ]
+    });
+    print_table(&columns, rows)
+}
+
+fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
+    let is_active =
+        now.is_some_and(|now| now.get().saturating_sub(entry.changed_at.get()) <= PAUSE_NANOSECONDS);
+    match entry.state {
+        BatchState::AwaitsRelease => translate!("awaits release"),
+        BatchState::GoesOn if is_active => {
+            let rate = throughput(entry)
+                .map_or_else(String::new, |(rate, _)| translate!(", {} a second", format_args!("{rate:.0}")));
+            translate!("at {} of {}{}", count(entry.progress.position), count(entry.file.items), rate)
+        }
+        BatchState::GoesOn => translate!("stopped at {}", count(entry.progress.position)),
+        BatchState::Posts => translate!("reserved, posted up to {}", count(entry.progress.position)),
+        BatchState::Voids => translate!("let go up to {}", count(entry.progress.position)),
+        BatchState::Waits => day(entry.next_on.get())
+            .map_or_else(|| translate!("waits"), |day| translate!("waits for {}", day)),
+        BatchState::Done => translate!("done"),
+        BatchState::Cancelled => translate!("cancelled at {}", count(entry.progress.position)),
+    }
+}
+
+/// Where a file stands after a run, as an object.
+pub(super) fn run_json(
+    current: &BatchEntry,
+    outcome: Option<&RunResult>,
+    seconds: f64,
+    moved: Option<Value>,
+) -> String {
+    let mut object = entry(current);
+    object["seconds"] = json!((seconds * 1_000.0).round() / 1_000.0);
+    object["looked_at"] = json!(outcome.map_or(0, |outcome| outcome.progress.position));
+    if let Some(moved) = moved {
+        object["moved"] = moved;
+    }
+    format!("{object}\n")
+}
+
+/// Where a file stands after a run, in words.
+/// `books` are the arguments that name them.
+pub(super) fn run_text(current: &BatchEntry, outcome: Option<&RunResult>, seconds: f64, books: &str) -> String {
+    let (file, progress) = (&current.file, &current.progress);
+    let mut out = format!("{}: {}\n", file.message_id, state(current, None));
+    if progress.position > 0 || outcome.is_some() {
+        let open = file.items.saturating_sub(progress.taken + progress.refused);
+        out += &translate!(
+            "  {} of {} items done, {}; {} refused, {} open\n",
+            count(progress.taken),
+            count(file.items),
+            moved(file, progress),
+            count(progress.refused),
+            count(open)
+        );
+    }
+    if outcome.is_some() && seconds > 0.0 {
+        out += &translate!("  in {} s\n", format_args!("{seconds:.1}"));
+    }
+    if current.state == BatchState::AwaitsRelease {
+        let (id, by) = (shell_quote(&file.message_id), &file.submitted_by);
+        out += &translate!(
+            "  to release it, by somebody other than {}: fen batch release {}{} --by NAME\n",
+            by,
+            id,
+            books
+        );
+    } else if progress.refused > 0 {
+        out += &translate!("  to see why: fen batch result {}{}\n", shell_quote(&file.message_id), books);
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::batches::{BatchOrder, Batches, Next};
+
+    #[test]
+    fn file_without_recent_progress_is_shown_as_stopped() {
+        let file = BatchFile { key: 7, message_id: "M".to_owned(), items: 50_000, ..BatchFile::default() };
+        let progress = BatchProgress { position: 20_000, ..BatchProgress::default() };
+        let mut batches = Batches::default();
+        batches.take(&BatchOrder::Enter(Box::new(file)), Timestamp::new(0));
+        let report = BatchOrder::Report { key: 7, progress, next: Next::GoesOn };
+        let entry = batches.take(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
+        let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
+        assert_eq!(state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");
+        assert_eq!(state(&entry, seconds(13)), "stopped at 20,000");
+        assert_eq!(state(&entry, None), "stopped at 20,000", "who has a directory open is alone there");
+    }
+}

@@ -1,0 +1,52 @@
+//! Asks for a change of members and watches it being carried out.
+
+use crate::exit::{Failure, print_stdout};
+use crate::connect::{ClusterArgs, failure, block_on};
+use fen_api::{Client, ClientError};
+use serde_json::json;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+
+/// Between two looks.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Asks for a change, tells what is under way as it changes, and returns when nothing is left.
+pub(super) fn apply_change(
+    connection: &ClusterArgs,
+    detach: bool,
+    json: bool,
+    done_message: &str,
+    change: impl AsyncFnOnce(&Client) -> Result<(), ClientError>,
+) -> Result<(), Failure> {
+    block_on(async {
+        let client = connection.client()?;
+        change(&client).await.map_err(failure)?;
+        if detach {
+            return print_stdout(&if json {
+                format!("{}\n", json!({"kept": true, "done": false}))
+            } else {
+                "kept; the cluster carries it out: fen cluster status\n".to_owned()
+            });
+        }
+        wait_for_plan(&client, json).await?;
+        print_stdout(&if json { format!("{}\n", json!({"kept": true, "done": true})) } else { format!("{done_message}\n") })
+    })
+}
+
+async fn wait_for_plan(client: &Client, json: bool) -> Result<(), Failure> {
+    let shows_progress = !json && std::io::stderr().is_terminal();
+    let mut last_steps: Vec<String> = Vec::new();
+    loop {
+        let steps = client.plan().await.map_err(failure)?;
+        if steps.is_empty() {
+            return Ok(());
+        }
+        if shows_progress && steps != last_steps {
+            for step in &steps {
+                eprintln!("  {step}");
+            }
+        }
+        last_steps = steps;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

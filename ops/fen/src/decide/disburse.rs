@@ -1,0 +1,28 @@
+//! Whether approved loans can be paid out under a product, before the first case is decided.
+
+use crate::exit::Failure;
+use crate::order::execute;
+use crate::print;
+use fen_connection::Connection;
+use fen_credit::Decider;
+use serde_json::json;
+
+/// Refuses a product that is not there or of another currency, and books in which no day has begun.
+pub(super) fn check(books: &dyn Connection, product: u128, decider: &Decider) -> Result<(), Failure> {
+    let command = json!({"op": "lookup_products", "ids": [product.to_string()]});
+    let found = execute(books, &command)?.result;
+    let Some(ledger) = found["ledger"].as_u64() else {
+        return Err(Failure::rejected(format!("there is no product {}", print::id(product))));
+    };
+    let currency = decider.policy().currency;
+    if ledger != u64::from(currency.number()) {
+        let message = format!("the policy is in {currency}, product {} in another currency", print::id(product));
+        return Err(Failure::rejected(message));
+    }
+    if books.day_end_status()?.business_date.is_none() {
+        let message =
+            "the books have no business date yet: pay out a first loan by `fen loan disburse --on DATE`";
+        return Err(Failure::usage(message));
+    }
+    Ok(())
+}

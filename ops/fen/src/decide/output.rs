@@ -1,0 +1,172 @@
+//! A decision as it is told, to machines and to people.
+
+use crate::model::ReasonJson;
+use crate::print;
+use fen_book::agreement::status::AgreementStatus;
+use fen_credit::{Cause, Decider, Decision, PolicyOutcome};
+use fen_workflows::credit::case::Case;
+use fen_workflows::credit::record::{Disbursement, RecordedDecision, is_recorded};
+use serde::Serialize;
+use uuid::Uuid;
+
+#[derive(Serialize)]
+pub(super) struct DecisionJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<&'a str>,
+    decision: &'static str,
+    cause: &'static str,
+    score: String,
+    band: &'a str,
+    limit: Option<String>,
+    annual_rate: Option<String>,
+    periods: Option<u32>,
+    reasons: Vec<ReasonJson<'a>>,
+    unseen: &'a [&'a str],
+    model: String,
+    features: String,
+    policy: String,
+    hash: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_model: Option<OtherModelJson>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    shared: Vec<SharedJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recorded: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paid_out: Option<DisbursementJson>,
+}
+
+#[derive(Serialize)]
+struct DisbursementJson {
+    status: &'static str,
+    loan_id: String,
+    event_id: String,
+}
+
+#[derive(Serialize)]
+struct SharedJson {
+    consent: String,
+    record: String,
+}
+
+#[derive(Serialize)]
+struct OtherModelJson {
+    model: String,
+    score: String,
+    decision: &'static str,
+}
+
+impl<'a> DecisionJson<'a> {
+    pub(super) fn new(decision: &'a Decision, case: &'a Case, result: &RecordedDecision) -> Self {
+        Self {
+            id: case.id.as_deref(),
+            decision: decision.outcome.name(),
+            cause: decision.cause.name(),
+            score: decision.score.to_string(),
+            band: decision.band,
+            limit: decision.limit.map(|limit| limit.get().to_string()),
+            annual_rate: decision.annual_rate.map(|rate| rate.to_string()),
+            periods: decision.periods,
+            reasons: reasons(decision),
+            unseen: &decision.unseen,
+            model: decision.model.to_string(),
+            features: decision.features.to_string(),
+            policy: decision.policy.to_string(),
+            hash: decision.hash().to_string(),
+            other_model: decision.shadow.map(|other| OtherModelJson {
+                model: other.model.to_string(),
+                score: other.score.to_string(),
+                decision: other.outcome.name(),
+            }),
+            shared: decision
+                .shared
+                .iter()
+                .map(|shared| SharedJson {
+                    consent: Uuid::from_u128(shared.consent).to_string(),
+                    record: shared.record.to_string(),
+                })
+                .collect(),
+            recorded: result.recorded.map(AgreementStatus::name),
+            paid_out: result.disbursement.map(|Disbursement { status, loan_id, event_id }| DisbursementJson {
+                status: status.name(),
+                loan_id: loan_id.to_string(),
+                event_id: event_id.to_string(),
+            }),
+        }
+    }
+}
+
+fn reasons<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
+    let views = decision.reasons.iter().map(|reason| ReasonJson {
+        feature: reason.feature,
+        value: reason.value.clone(),
+        points: reason.points.to_string(),
+        words: reason.description,
+    });
+    views.collect()
+}
+
+/// The decision in words, with its strongest reasons below.
+pub(super) fn format_decision(
+    decision: &Decision,
+    case: &Case,
+    line: u64,
+    decider: &Decider,
+    result: &RecordedDecision,
+) -> String {
+    let ledger = decider.policy().currency.number();
+    let name = case.id.clone().unwrap_or_else(|| format!("line {line}"));
+    let outcome = match decision.outcome {
+        PolicyOutcome::Approve => "approved",
+        PolicyOutcome::Refer => "for a person to decide",
+        PolicyOutcome::Refuse => "refused",
+    };
+    let limit = decision.limit.map_or(String::new(), |limit| {
+        let comma = if decision.outcome == PolicyOutcome::Refer { "," } else { "" };
+        format!("{comma} up to {} {}", print::unsigned_money(ledger, limit.get()), print::currency(ledger))
+    });
+    let rate = decision.annual_rate.map_or(String::new(), |rate| format!(", {rate} % a year"));
+    let periods = decision.periods.map_or(String::new(), |periods| format!(", {periods} periods"));
+    let cause = match decision.cause {
+        Cause::Score => "",
+        Cause::Stopped => "; decisions are stopped",
+        Cause::Unseen => "; it has numbers that the model never met",
+        Cause::AboveLimit => "; more is asked for than the band's limit",
+        Cause::AboveAutomatic => "; more is asked for than is approved without a person",
+        Cause::Sandbox => "; the model has approved as much as it may while it is tried out",
+    };
+    let reasons: Vec<String> = reasons(decision).iter().map(ReasonJson::to_text).collect();
+    let reasons =
+        if reasons.is_empty() { String::new() } else { format!("  reasons: {}\n", reasons.join(", ")) };
+    let not_recorded = result.recorded.filter(|status| !is_recorded(*status));
+    let not_recorded =
+        not_recorded.map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
+    let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
+        if paid_out.is_disbursed() {
+            format!("  paid out: loan {}\n", print::id(paid_out.loan_id))
+        } else {
+            format!("  not paid out: {}\n", paid_out.status.name().replace('_', " "))
+        }
+    });
+    let (score, band) = (decision.score, decision.band);
+    format!(
+        "{name}: {outcome}{limit}{rate}{periods} (score {score}, band {band}){cause}\n{reasons}{not_recorded}{paid_out}"
+    )
+}
+
+/// Why the books do not have a decision, and what to do.
+fn explain_rejection(status: AgreementStatus) -> String {
+    let help = match status.name() {
+        "exists_with_different_decision" => {
+            "this id was decided before, for another account, from other features or by another policy; a new case needs a new id"
+        }
+        "consent_withdrawn" => {
+            "the customer withdrew a consent that it stands on; decide without that record"
+        }
+        "customer_shares_no_facts" => {
+            "the customer did not agree that facts about him are shared (`fen customer --shares-facts`); decide without these records"
+        }
+        other => return other.replace('_', " "),
+    };
+    help.to_owned()
+}

@@ -1,0 +1,259 @@
+//! Three nodes on this machine: the leader is killed in mid-load, loans are paid out and repaid, days are closed, and
+//! every member adds the books up again.
+
+use super::heading;
+use super::bank_day::{account, payment};
+use crate::exit::Failure;
+use crate::print::{self, count};
+use crate::connect::{failure, runtime};
+use crate::verify::found_in_cluster;
+use fen_api::Client;
+use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
+use fen_cluster::local::{Hosts, Layout, LocalCluster, open_consoles};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+const BANK: AccountId = AccountId::new(u128::MAX << 64 | 1);
+const PAYEE: AccountId = AccountId::new(9 << 64 | 1);
+const PAYERS: u128 = 4;
+const BATCH: u128 = 100;
+/// Answered before the leader is killed, and again after it.
+const BATCHES_PER_PHASE: u64 = if cfg!(debug_assertions) { 20 } else { 100 };
+const LOANS: u128 = 200;
+/// A year's microloan in twelve months, collected from the borrower's account.
+const PRODUCT: &str = r#"{"op":"put_product","id":"1","ledger":156,"annual_rate":"12","periods":12,
+    "period":{"unit":"month","every":1},"amortisation":"equal_instalment","auto_debit":true,
+    "provisioning":{"normal":"1","special_mention":"2","substandard":"25","doubtful":"50","loss":"100"}}"#;
+const DAYS: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
+
+/// What happened.
+pub(super) struct ClusterDemo {
+    pub(super) acknowledged: u64,
+    pub(super) lost: u64,
+    pub(super) duplicated: u64,
+    gap_ms: u128,
+    portfolio: Portfolio,
+    trial_balance: String,
+    pub(super) is_verified: bool,
+    pub(super) errors: Vec<String>,
+}
+
+#[derive(Default)]
+struct Portfolio {
+    loans: usize,
+    past_due: usize,
+    principal: u128,
+    paid: u128,
+}
+
+/// Founds the town in a folder and lives through its days; its nodes run until the cluster is dropped. Where it is kept, they
+/// serve the console to browsers, too.
+pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, LocalCluster), Failure> {
+    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three nodes: {error}"));
+    let port = Layout::free_port(3).map_err(|error| fault(&error))?;
+    let files = Layout { nodes: 3, port, is_plaintext: false, hosts: Hosts::Loopback }
+        .files(directory)
+        .map_err(|error| fault(&error))?;
+    if is_kept {
+        let port = Layout::free_port(3).map_err(|error| fault(&error))?;
+        open_consoles(&files, port).map_err(|error| fault(&error))?;
+    }
+    let program = std::env::current_exe().map_err(|error| fault(&error))?;
+    // A node's log is for operators; here it would stand between the lines of the tour.
+    let mut cluster = LocalCluster::start_quietly(&program, &files).map_err(|error| fault(&error))?;
+    let demo: Result<ClusterDemo, Failure> = runtime()?.block_on(async {
+        cluster.bootstrap(1).await.map_err(|error| fault(&error))?;
+        let client = cluster.client().map_err(|error| fault(&error))?;
+        let opened = [account(BANK, AccountFlags::NONE), account(PAYEE, AccountFlags::NONE)];
+        client.create_accounts(&opened).await.map_err(failure)?;
+        let (acknowledged, gap_ms) = kill_the_leader(&mut cluster, &client).await?;
+        let (lost, duplicated) = count_lost_and_duplicated(&client, &acknowledged).await?;
+        let portfolio = lend(&client).await?;
+        let started = Instant::now();
+        let (audit, digest) = found_in_cluster(&client).await?;
+        let finding = crate::verify::VerifyReport {
+            audit: &audit,
+            notes: &[],
+            skipped: &[],
+            digest: &digest,
+            seconds: started.elapsed().as_secs_f64(),
+        };
+        Ok(ClusterDemo {
+            acknowledged: acknowledged.len() as u64,
+            lost,
+            duplicated,
+            gap_ms,
+            portfolio,
+            trial_balance: finding.trial_balance(),
+            is_verified: finding.passed(),
+            errors: audit.faults.clone(),
+        })
+    });
+    Ok((demo?, cluster))
+}
+
+/// Payers pay; the leader is killed among them; they go on. The ids that were answered, and the longest silence.
+async fn kill_the_leader(
+    cluster: &mut LocalCluster,
+    client: &Client,
+) -> Result<(Vec<TransferId>, u128), Failure> {
+    let (stop, acked_batches) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    let payers: Vec<_> = (1..=PAYERS)
+        .map(|payer| tokio::spawn(send_payments(client.clone(), payer << 64, stop.clone(), acked_batches.clone())))
+        .collect();
+    let wait_for = async |goal: u64| {
+        while acked_batches.load(Ordering::Relaxed) < goal
+            && !payers.iter().any(tokio::task::JoinHandle::is_finished)
+        {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    wait_for(BATCHES_PER_PHASE).await;
+    let status = client.status().await.map_err(failure)?;
+    let leader = status.groups.iter().find(|group| group.group == 1).map_or(1, |group| group.leader);
+    let index = (0..cluster.size()).find(|index| cluster.node(*index).0 == leader).unwrap_or(0);
+    cluster.kill(index);
+    let killed_at = Instant::now();
+    let before = acked_batches.load(Ordering::Relaxed);
+    wait_for(before + 1).await;
+    let gap_ms = killed_at.elapsed().as_millis();
+    wait_for(before + BATCHES_PER_PHASE).await;
+    cluster.start_node(index).map_err(|error| Failure::unreachable(error.to_string()))?;
+    stop.store(true, Ordering::Relaxed);
+    let mut acknowledged = Vec::new();
+    for payer in payers {
+        let result = payer.await.map_err(|error| Failure::rejected(format!("a payer ended: {error}")))?;
+        acknowledged.extend(result?);
+    }
+    Ok((acknowledged, gap_ms))
+}
+
+/// Pays one fen a transfer, batch after batch, until it is told to stop.
+async fn send_payments(
+    client: Client,
+    first: u128,
+    stop: Arc<AtomicBool>,
+    acked_batches: Arc<AtomicU64>,
+) -> Result<Vec<TransferId>, Failure> {
+    let mut acknowledged = Vec::new();
+    let mut next = first;
+    while !stop.load(Ordering::Relaxed) {
+        let batch: Vec<_> = (next..next + BATCH).map(|id| payment(id, BANK, PAYEE, 1)).collect();
+        for outcome in client.create_transfers(&batch).await.map_err(failure)? {
+            if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
+                return Err(Failure::rejected(format!("a payment was refused: {}", outcome.status)));
+            }
+        }
+        acknowledged.extend(batch.iter().map(|payment| payment.id));
+        acked_batches.fetch_add(1, Ordering::Relaxed);
+        next += BATCH;
+    }
+    Ok(acknowledged)
+}
+
+/// How many acknowledged payments are not there, and how many the payee has more than once.
+async fn count_lost_and_duplicated(client: &Client, acknowledged: &[TransferId]) -> Result<(u64, u64), Failure> {
+    let mut lost = 0;
+    for chunk in acknowledged.chunks(4_000) {
+        let found = client.lookup_transfers(chunk).await.map_err(failure)?;
+        lost += found.iter().filter(|found| found.is_none()).count() as u64;
+    }
+    let payee = client.lookup_accounts(&[PAYEE]).await.map_err(failure)?;
+    let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
+    let paid = u64::try_from(paid).unwrap_or(u64::MAX);
+    Ok((lost, paid.abs_diff(acknowledged.len() as u64 - lost)))
+}
+
+fn borrower(number: u128) -> String {
+    ((1_000 + number) << 64 | 1).to_string()
+}
+
+async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure> {
+    let reply = client.execute(&command.to_string()).await.map_err(failure)?;
+    let reply: Value = serde_json::from_str(&reply)
+        .map_err(|error| Failure::unreachable(format!("the cluster's answer is not JSON: {error}")))?;
+    let results = reply["results"].as_array().cloned().unwrap_or_default();
+    // The client asks again where an answer is late; what was done by then answers so.
+    let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
+    let rejected =
+        results.iter().filter_map(|result| result["status"].as_str()).find(|status| !is_done(status));
+    match rejected {
+        Some(status) => {
+            Err(Failure::rejected(format!("the tour expected created, the cluster said {status}")))
+        }
+        None => Ok(results),
+    }
+}
+
+/// Two hundred microloans, paid out in one batch, collected at three day-ends; every tenth borrower has spent it all.
+async fn lend(client: &Client) -> Result<Portfolio, Failure> {
+    let product: Value = serde_json::from_str(PRODUCT)
+        .map_err(|error| Failure::rejected(format!("the tour's product is not JSON: {error}")))?;
+    execute(client, &product).await?;
+    let for_all_loans = |event: &dyn Fn(u128) -> Value| (0..LOANS).map(event).collect::<Vec<_>>();
+    let open = |number| json!({"id": borrower(number), "ledger": 156, "code": 1, "flags": ["debits_must_not_exceed_credits"]});
+    execute(client, &json!({"op": "create_accounts", "events": for_all_loans(&open)})).await?;
+    let disburse = |number: u128| {
+        json!({"id": (1_u128 << 100 | number).to_string(), "loan_id": (7_000_000 + number).to_string(),
+            "product_id": "1", "account_id": borrower(number), "amount": "120000", "effective_on": "2026-03-02"})
+    };
+    execute(client, &json!({"op": "disburse", "events": for_all_loans(&disburse)})).await?;
+    let spend: Vec<Value> = (0..LOANS)
+        .step_by(10)
+        .map(|number| {
+            json!({"id": (2_u128 << 100 | number).to_string(), "debit_account_id": borrower(number),
+                "credit_account_id": PAYEE.to_string(), "amount": "120000", "ledger": 156, "code": 1})
+        })
+        .collect();
+    execute(client, &json!({"op": "create_transfers", "events": spend})).await?;
+    for day in DAYS {
+        execute(client, &json!({"op": "day_end", "through": day})).await?;
+    }
+    let ids: Vec<String> = (0..LOANS).map(|number| (7_000_000 + number).to_string()).collect();
+    let loans = execute(client, &json!({"op": "lookup_loans", "ids": ids})).await?;
+    let minor = |value: &Value| value.as_str().and_then(|text| text.parse::<u128>().ok()).unwrap_or(0);
+    Ok(loans.iter().fold(Portfolio::default(), |sum, loan| Portfolio {
+        loans: sum.loans + 1,
+        past_due: sum.past_due + usize::from(loan["days_past_due"].as_u64().unwrap_or(0) > 0),
+        principal: sum.principal + minor(&loan["balances"]["principal"]),
+        paid: sum.paid + minor(&loan["paid"]["principal"]) + minor(&loan["paid"]["interest"]),
+    }))
+}
+
+impl ClusterDemo {
+    pub(super) fn text(&self) -> String {
+        let Portfolio { loans, past_due, principal, paid } = &self.portfolio;
+        let money = |minor: u128| print::unsigned_money(156, minor);
+        let verdict_line = if self.is_verified {
+            "All three nodes added everything up again and have the same books.".to_owned()
+        } else {
+            format!("THE BOOKS ARE NOT RIGHT: {}", self.errors.join("; "))
+        };
+        format!(
+            "{}Three processes on this machine keep one book among them, each answer durable on two of them before it\n\
+             is given. Four clients pay in batches of {BATCH}; the leader is killed among them (signal 9), and the\n\
+             clients go on with the next one after {} ms:\n\n  \
+             acknowledged {:>10}\n  lost         {:>10}\n  doubled      {:>10}\n{}\
+             {} loans of 1,200.00 are paid out in one batch, and three month-ends collect their instalments; every\n\
+             tenth borrower has spent the money elsewhere.\n\n  \
+             loans        {:>10}\n  past due     {:>10}\n  owed         {:>10}\n  repaid       {:>10}\n{}\
+             {}{verdict_line}\n",
+            heading("11. Three nodes, and the leader is killed"),
+            self.gap_ms,
+            count(self.acknowledged),
+            count(self.lost),
+            count(self.duplicated),
+            heading("12. Loans on the cluster"),
+            count(LOANS),
+            count(*loans as u64),
+            count(*past_due as u64),
+            money(*principal),
+            money(*paid),
+            heading("13. The cluster's trial balance"),
+            self.trial_balance,
+        )
+    }
+}

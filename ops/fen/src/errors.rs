@@ -1,0 +1,103 @@
+//! What a broken world means to the person at the terminal.
+
+use crate::exit::Failure;
+use crate::i18n::translate;
+use fen_cluster::certificates::CertificateError;
+use fen_connection::ConnectionError;
+use fen_ledger::{LedgerError, Ledger};
+use fen_workflows::order::OrderError;
+use std::path::Path;
+
+/// What says that a directory is a ledger's.
+const FORMAT_FILE: &str = "FORMAT";
+/// What a node keeps in its data directory, and in the folder of each shard there.
+const NODE_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
+
+/// Opens the ledger of a data directory, which may be new.
+pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
+    let has = |name: &str| directory.join(name).exists();
+    if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
+        return not_a_ledger(directory, translate("is a node's own folder"))
+            .map_err(|failure| failure.help("ask the node instead, with --endpoint"));
+    }
+    Ledger::open(directory).map_err(|error| Failure::unreachable(format!("{}: {error}", directory.display())))
+}
+
+/// Opens the ledger of a data directory that has one.
+pub(crate) fn open_existing(directory: &Path) -> Result<Ledger, Failure> {
+    require_ledger(directory)?;
+    open(directory)
+}
+
+fn not_a_ledger<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
+    Err(Failure::unreachable(format!("{}: {reason}", directory.display())))
+}
+
+/// Opening makes books where there are none; looking must not.
+fn require_ledger(directory: &Path) -> Result<(), Failure> {
+    let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(FORMAT_FILE).exists());
+    let found = match is_ledger {
+        Err(error) => not_a_ledger(directory, &translate!("cannot be read: {}", error)),
+        Ok(false) => not_a_ledger(directory, translate("there are no books in it")),
+        Ok(true) => Ok(()),
+    };
+    found.map_err(|failure| failure.help("name the directory of a ledger"))
+}
+
+/// What a fault of the authority means to the person at the terminal.
+pub(crate) fn ca_failure(error: CertificateError) -> Failure {
+    match error {
+        CertificateError::Rejected(reason) => Failure::rejected(reason),
+        CertificateError::File { .. } => Failure::unreachable(error.to_string()),
+        CertificateError::Authority(error) => Failure::rejected(error.to_string()),
+    }
+}
+
+/// A question that was refused, a piece of history that is damaged, or a ledger that stopped.
+pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
+    match error {
+        LedgerError::Cursor(_) => Failure::rejected(error.to_string())
+            .help("begin again without it, or name the ledger and account that it is of"),
+        LedgerError::Damaged(_) => Failure::rejected(error.to_string()),
+        LedgerError::Open(_)
+        | LedgerError::Stopped(_)
+        | LedgerError::DiskFull(_)
+        | LedgerError::TooManyEvents { .. }
+        | LedgerError::TooLarge { .. }
+        | LedgerError::Unreadable(_)
+        | LedgerError::ClockIsNotOurs
+        | LedgerError::ClockAtItsEnd => ledger_stopped(error),
+    }
+}
+
+/// The ledger stopped while it was in use.
+pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
+    Failure::unreachable(translate!("the ledger has stopped: {}", error))
+        .help("what was answered is safe; open it again, it recovers by itself, and `fen verify` tells what is wrong")
+}
+
+/// Books that gave no answer, wherever they are.
+impl From<ConnectionError> for Failure {
+    fn from(error: ConnectionError) -> Self {
+        match error {
+            ConnectionError::Rejected(reason) => Self::rejected(reason),
+            ConnectionError::Cursor(reason) => {
+                Self::usage(format!("--after: {reason}")).help("give the text that the page before printed")
+            }
+            ConnectionError::Config(reason) => Self::usage(reason),
+            ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
+            ConnectionError::Ledger(error) => ledger_failure(&error),
+        }
+    }
+}
+
+/// An order without an outcome.
+impl From<OrderError> for Failure {
+    fn from(error: OrderError) -> Self {
+        match error {
+            OrderError::Books(error) => error.into(),
+            OrderError::Field { .. } => Self::rejected(error.to_string()),
+            OrderError::InvalidResponse(_) => Self::unreachable(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Whether the printed balances say that the file is misread.
+//!
+//! A single balance that does not follow is a missing row or a slip of the bank, and is named. Where most do not follow, or
+//! where the balances follow once the sign of an amount is turned, the mapping is wrong, and nothing may be posted.
+
+use super::balance_check::CheckedRow;
+use super::running_balance::Agreement;
+
+/// One row in so many may be turned without more than being named: a bank's own slip in a long file.
+const INVERTED_RATIO: u64 = 20;
+
+/// What the balances have shown so far.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct Evidence {
+    /// Rows behind another balance of their account, and those of them that do not follow.
+    checked: u64,
+    broken: u64,
+    debits: Direction,
+    credits: Direction,
+}
+
+/// Rows that move money one way.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+struct Direction {
+    /// Their balance follows.
+    consistent: u64,
+    /// It would follow if they moved it the other way; the first line, too.
+    inverted: u64,
+    line: u64,
+}
+
+impl Evidence {
+    /// Takes a row in; `rounding` is the source's own.
+    pub(crate) fn observe(&mut self, checked_row: &CheckedRow, rounding: i128) {
+        let row = &checked_row.row;
+        let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
+        let is_broken = agreement == Agreement::Breaks;
+        self.checked += u64::from(checked_row.has_previous_balance);
+        self.broken += u64::from(checked_row.has_previous_balance && is_broken);
+        if row.amount == 0 {
+            return;
+        }
+        let direction = if row.amount < 0 { &mut self.debits } else { &mut self.credits };
+        let inverted = checked_row.expected - 2 * row.amount;
+        if !is_broken {
+            direction.consistent += 1;
+        } else if (inverted - balance).unsigned_abs() <= rounding.unsigned_abs() {
+            direction.inverted += 1;
+            if direction.inverted == 1 {
+                direction.line = row.line;
+            }
+        }
+    }
+
+    /// Why nothing may be posted, and what to look at; `None` where the balances are in order but for single rows.
+    pub(crate) fn objection(&self) -> Option<(String, &'static str)> {
+        for (direction, parsed_as, actual) in
+            [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
+        {
+            if direction.inverted * INVERTED_RATIO > direction.inverted + direction.consistent {
+                let Direction { inverted, line, .. } = direction;
+                return Some((
+                    format!(
+                        "by the printed balances, {inverted} {parsed_as} are {actual} (the first on line {line}): the mapping reads their sign the wrong way"
+                    ),
+                    "correct amount.sign, amount.credit_column and amount.debit_column, or amount.minus in the mapping",
+                ));
+            }
+        }
+        let Self { checked, broken, .. } = self;
+        (*broken > 1 && broken * 2 > *checked).then(|| {
+            (
+                format!("{broken} of {checked} printed balances do not follow from the rows"),
+                "check the mapping's [amount] and [balance]; where only the order within a day is lost, say order = \"by running balance\"",
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::import::balance_check::BalanceChecker;
+    use crate::import::mapping::{OpeningRule, RowOrder};
+    use crate::import::row::Row;
+
+    fn objection(rows: &[(i128, i128)]) -> Option<String> {
+        let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
+        let mut evidence = Evidence::default();
+        let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| Row {
+            number,
+            line: number,
+            key: "".into(),
+            is_fee: false,
+            account: 0,
+            day: 1,
+            amount,
+            balance: Some(balance),
+            contra: 0,
+            code: 1,
+            user_data: (0, 0, 0),
+        });
+        checker.check_day(rows.collect()).iter().for_each(|checked_row| evidence.observe(checked_row, 0));
+        evidence.objection().map(|(message, _)| message)
+    }
+
+    #[test]
+    fn inverted_sign_is_distinguished_from_a_single_break() {
+        assert!(objection(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
+        let mut long: Vec<(i128, i128)> = (1..=40).map(|number| (1, number)).collect();
+        long.push((5, 35));
+        assert_eq!(objection(&long), None, "one in forty is named, as any break");
+        let misread = objection(&[(900, 900), (400, 500), (35, 465)]).unwrap();
+        assert!(
+            misread.starts_with("by the printed balances, 2 deposits are withdrawals (the first on line 2)")
+        );
+        assert_eq!(objection(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
+        assert_eq!(objection(&[(100, 700), (-5, 695)]), None, "the file begins after its account");
+        let shuffled = objection(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
+        assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
+    }
+}

@@ -1,0 +1,82 @@
+//! The books that an import goes into, with what only an import asks of them.
+//!
+//! Both kinds answer alike: a row that is there already answers `exists`, with the stamp that it has there.
+
+use super::report::date_text;
+use super::timestamps::BookedUntil;
+use crate::exit::Failure;
+use data_encoding::HEXLOWER;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::{LimitChange, Reply, Timestamp};
+use fen_ledger::{AccountSearch, Body, Direction, Period, TransferSearch};
+use serde_json::Value;
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// See the module.
+pub(crate) struct ImportTarget(pub(crate) Arc<dyn fen_connection::Connection>);
+
+impl Deref for ImportTarget {
+    type Target = dyn fen_connection::Connection;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl ImportTarget {
+    /// How far the books are: nothing can be booked before that.
+    pub(crate) fn booked_until(&self) -> Result<BookedUntil, Failure> {
+        let direction = Direction::NewestFirst;
+        let accounts = AccountSearch { direction, limit: 1, ..AccountSearch::default() };
+        let transfers = TransferSearch { direction, limit: 1, ..TransferSearch::default() };
+        let (accounts, _) = self.find_accounts(accounts, Period::All, None)?;
+        let (found, _) = self.find_transfers(transfers, Period::All, None)?;
+        let date = self.day_end_status()?.business_date;
+        let day_start = date.map(|date| self.begin_of_day(date)).transpose()?;
+        let before = day_start.flatten().map_or(Timestamp::ZERO, |day_start| Timestamp::new(day_start.get().saturating_sub(1)));
+        let last = found.transfers.first().map_or(Timestamp::ZERO, |transfer| transfer.timestamp);
+        Ok(BookedUntil {
+            accounts: accounts.first().map_or(Timestamp::ZERO, |account| account.timestamp),
+            transfers: last.max(before),
+            only_now: day_start == Some(None),
+        })
+    }
+
+    /// The bank's day, as `2026-03-02`; none before the first loan event or day-end.
+    pub(crate) fn business_date(&self) -> Result<Option<String>, Failure> {
+        let date = self.day_end_status()?.business_date;
+        Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(date_text))
+    }
+
+    /// Carries out a command of `fen exec`, and gives the reply.
+    pub(crate) fn execute(&self, command: &Value) -> Result<Value, Failure> {
+        let reply = self.execute_line(&command.to_string())?;
+        serde_json::from_str(&reply)
+            .map_err(|error| Failure::unreachable(format!("the answer cannot be read: {error}")))
+    }
+
+    /// Changes accounts' limits, and gives the statuses.
+    pub(crate) fn set_limits(&self, changes: &[LimitChange]) -> Result<Vec<String>, Failure> {
+        if changes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let Reply::Limits(outcomes) = self.0.execute(Body::Limits(changes.to_vec()))? else {
+            return Err(Failure::unreachable("the books answered something else than limits"));
+        };
+        Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
+    }
+
+    /// Carries out a command about deposits and what is agreed on accounts, and gives the statuses.
+    pub(crate) fn execute_agreements(&self, command: &AgreementCommand) -> Result<Vec<&'static str>, Failure> {
+        let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
+            return Err(Failure::unreachable("the books answered something else than agreements"));
+        };
+        Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
+    }
+
+    /// Of the whole ledger; a cluster has none over all shards, `fen verify --endpoint` tells theirs.
+    pub(crate) fn digest(&self) -> Result<Option<String>, Failure> {
+        Ok(self.digest_of_all()?.map(|digest| HEXLOWER.encode(&digest)))
+    }
+}

@@ -1,0 +1,145 @@
+//! When rows are booked: on their own day, or as soon after it as the books still take them.
+//!
+//! A ledger's stamps only rise, and a business date that is closed stays as it was. So a row that is older than the last
+//! entry of the books is booked right behind that entry, and its own day is kept beside it, in the field of user data that
+//! the mapping leaves free.
+
+use super::mapping::UserDataRule;
+use fen_book::{Timestamp, Transfer};
+
+const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
+const NANOSECONDS_PER_DAY: u64 = 86_400 * NANOSECONDS_PER_SECOND;
+
+/// What the books have already.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct BookedUntil {
+    /// The stamp of the newest account.
+    pub(crate) accounts: Timestamp,
+    /// The stamp of the newest transfer, or the last one of the business dates that are closed.
+    pub(crate) transfers: Timestamp,
+    /// Whether nothing can be booked but now: days are closed, and where is not known.
+    pub(crate) only_now: bool,
+}
+
+/// Gives stamps: the accounts of a day bear the nanoseconds of its first second, its rows those after it.
+#[derive(Debug)]
+pub(crate) struct TimestampGenerator {
+    day: u32,
+    accounts: u64,
+    transfers: u64,
+    pub(crate) until: BookedUntil,
+}
+
+impl TimestampGenerator {
+    /// For books with these entries.
+    pub(crate) fn new(until: BookedUntil) -> Self {
+        Self { day: 0, accounts: 0, transfers: 0, until }
+    }
+
+    /// The rows to come are of this day.
+    pub(crate) fn set_day(&mut self, day: u32) {
+        if self.day != day {
+            (self.day, self.accounts, self.transfers) = (day, 0, 0);
+        }
+    }
+
+    fn midnight(&self) -> u64 {
+        u64::from(self.day) * NANOSECONDS_PER_DAY
+    }
+
+    /// The stamp of the day's next account, by the file alone.
+    pub(crate) fn next_account(&mut self) -> Timestamp {
+        self.accounts += 1;
+        Timestamp::new(self.midnight() + self.accounts - 1)
+    }
+
+    /// The stamp of the day's next row, by the file alone.
+    pub(crate) fn next_transfer(&mut self) -> Timestamp {
+        self.transfers += 1;
+        Timestamp::new(self.midnight() + NANOSECONDS_PER_SECOND + self.transfers - 1)
+    }
+}
+
+/// The first stamp behind this one.
+pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
+    Timestamp::new(timestamp.get().saturating_add(1))
+}
+
+/// The calendar's day of a stamp, since 1970-01-01.
+fn day_of(timestamp: Timestamp) -> u64 {
+    timestamp.get() / NANOSECONDS_PER_DAY
+}
+
+/// The field of user data in which a row's own day is kept.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DayField {
+    /// `user_data_32`
+    Short,
+    /// `user_data_64`
+    Long,
+    /// `user_data_128`
+    Wide,
+    /// The mapping uses all three.
+    None,
+}
+
+impl DayField {
+    /// The smallest one that a mapping leaves free.
+    pub(crate) fn free_in(rule: &UserDataRule) -> Self {
+        match (&rule.short, &rule.long, &rule.wide) {
+            (None, _, _) => Self::Short,
+            (Some(_), None, _) => Self::Long,
+            (Some(_), Some(_), None) => Self::Wide,
+            (Some(_), Some(_), Some(_)) => Self::None,
+        }
+    }
+
+    /// The transfer with this day in the field; 0 clears it.
+    pub(crate) fn with_day(self, transfer: Transfer, day: u32) -> Transfer {
+        match self {
+            Self::Short => Transfer { user_data_32: day, ..transfer },
+            Self::Long => Transfer { user_data_64: u64::from(day), ..transfer },
+            Self::Wide => Transfer { user_data_128: u128::from(day), ..transfer },
+            Self::None => transfer,
+        }
+    }
+
+    /// Whether a transfer of the books is of this day: it says so, or it was booked on it.
+    pub(crate) fn belongs_to_day(self, transfer: &Transfer, day: u32) -> bool {
+        let stored_day = match self {
+            Self::Short => u128::from(transfer.user_data_32),
+            Self::Long => u128::from(transfer.user_data_64),
+            Self::Wide => transfer.user_data_128,
+            Self::None => 0,
+        };
+        if stored_day == 0 { day_of(transfer.timestamp) == u64::from(day) } else { stored_day == u128::from(day) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn original_day_is_preserved_when_posted_late() {
+        let booked = Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
+        for field in [DayField::Short, DayField::Long, DayField::Wide] {
+            assert!(field.belongs_to_day(&booked, 20));
+            let late = field.with_day(booked, 7);
+            assert!(field.belongs_to_day(&late, 7) && !field.belongs_to_day(&late, 20));
+            assert_eq!(field.with_day(late, 0), booked);
+        }
+    }
+
+    #[test]
+    fn timestamps_derive_from_day_and_position() {
+        let mut timestamps = TimestampGenerator::new(BookedUntil::default());
+        timestamps.set_day(2);
+        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY);
+        assert_eq!(timestamps.next_transfer().get(), 2 * NANOSECONDS_PER_DAY + NANOSECONDS_PER_SECOND);
+        timestamps.set_day(2);
+        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY + 1);
+        timestamps.set_day(3);
+        assert_eq!(timestamps.next_account().get(), 3 * NANOSECONDS_PER_DAY);
+    }
+}

@@ -1,0 +1,185 @@
+//! How interest was reckoned, for people and machines: `fen deposit interest`, and `fen interest --reckoned`.
+
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::ids::{day, id};
+use crate::print::{self, Column};
+use clap::Args;
+use fen_book::AccountId;
+use fen_deposits::{MILLION, BreakdownLine, InterestBreakdown};
+use fen_terms::{Currency, Day, Money};
+use fen_workflows::interest::{self, InterestError, InterestReport, InterestPosting};
+use serde_json::{Value, json};
+
+/// Show how an account's interest was calculated: balances, days and rates.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen deposit interest 1001 --data ./books
+  fen deposit interest 1001 --daily --from 2026-10-01 --to 2026-12-31 --data ./books
+
+Without dates: the last interest posting, and what was earned since. Each line is balance x rate x days, over the days of a year. Postings are
+rounded as the product states.")]
+pub(crate) struct InterestArguments {
+    /// The account.
+    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    account: u128,
+    /// Show every day on its own line.
+    #[arg(long)]
+    daily: bool,
+    /// Interest posted from this business date.
+    #[arg(long, value_name = "DATE", value_parser = day)]
+    from: Option<Day>,
+    /// Interest posted up to and including this business date.
+    #[arg(long, value_name = "DATE", value_parser = day)]
+    to: Option<Day>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+impl InterestArguments {
+    /// Runs the command.
+    pub(crate) fn run(&self, json: bool) -> Result<Exit, Failure> {
+        let connection = self.books.open()?;
+        let name = print::id(self.account);
+        let report = interest::explain(connection.as_ref(), AccountId::new(self.account), self.daily);
+        let report = report.map_err(failure)?;
+        let postings = self.selected_postings(&report);
+        if json {
+            let postings: Vec<Value> = postings
+                .iter()
+                .map(|posting| {
+                    let mut value = as_json(&posting.calculation, report.currency);
+                    value["posted"] = json!(posting.interest.map(|interest| format_major(interest, report.currency)));
+                    value
+                })
+                .collect();
+            let output = json!({"account_id": self.account.to_string(), "currency": report.currency.code(),
+                "product_id": report.product_id, "day_count": report.terms.day_count.name(), "postings": postings});
+            print_stdout(&format!("{output}\n"))?;
+            return Ok(Exit::Done);
+        }
+        let mut out = translate!(
+            "account {} in {}, product {}, days counted by {}\n",
+            name,
+            report.currency,
+            report.product_id,
+            report.terms.day_count.name()
+        );
+        if postings.is_empty() {
+            out += &translate!("\nNothing was earned on these days.\n");
+        }
+        for posting in postings {
+            for part in ["\n", &describe_posting(posting, &report), "\n\n", &table(&posting.calculation, report.currency)] {
+                out.push_str(part);
+            }
+        }
+        print_stdout(&out)?;
+        Ok(Exit::Done)
+    }
+
+    /// The postings for the days that are asked for; else the last one, and what was earned since.
+    fn selected_postings<'p>(&self, report: &'p InterestReport) -> &'p [InterestPosting] {
+        let postings = &report.postings;
+        if self.from.is_none() && self.to.is_none() {
+            // Those of a certificate are known up to the day that it matures.
+            let has_started =
+                |posting: &InterestPosting| report.today.is_none_or(|today| posting.calculation.from < today);
+            let end = postings.partition_point(has_started).max(1).min(postings.len());
+            return postings.get(end.saturating_sub(2)..end).unwrap_or_default();
+        }
+        let first =
+            postings.partition_point(|posting| self.from.is_some_and(|from| posting.calculation.to <= from));
+        let end = postings.partition_point(|posting| self.to.is_none_or(|to| posting.calculation.from <= to));
+        postings.get(first..end).unwrap_or_default()
+    }
+}
+
+/// What became of a period's interest.
+fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> String {
+    let InterestBreakdown { from, to, on, interest, .. } = posting.calculation;
+    let money = |minor| print::money(report.currency.number(), minor);
+    let last = to.plus_days(-1).unwrap_or(to);
+    let status = match posting.interest {
+        Some(posted) if posted == interest => translate!("{}, posted on {}", money(posted), on),
+        Some(posted) => translate!(
+            "{}; posted on {} were {}, as other terms or value dates held then",
+            money(interest),
+            on,
+            money(posted)
+        ),
+        None if interest == 0 => translate!("nothing to post"),
+        None if report.today.is_some_and(|today| on > today) => {
+            translate!("{}, to be posted on {}", money(interest), on)
+        }
+        None => translate!("{} so far", money(interest)),
+    };
+    translate!("{} to {}: {}", from, last, status)
+}
+
+/// Minor units in major ones, with their sign.
+pub(crate) fn format_major(minor: i128, currency: Currency) -> String {
+    let sign = if minor < 0 { "-" } else { "" };
+    format!("{sign}{}", Money::new(minor.unsigned_abs()).display(currency.decimals()))
+}
+
+/// Decimals of a minor unit that are told of what a line bore.
+const EXTRA_DECIMALS: u8 = 4;
+
+/// Millionths of a minor unit in major ones, with four decimals more than the currency has.
+fn format_precise(millionths: i128, currency: Currency) -> String {
+    let sign = if millionths < 0 { "-" } else { "" };
+    let rounded = (millionths.unsigned_abs() + 50) / 100;
+    format!("{sign}{}", Money::new(rounded).display(currency.decimals() + EXTRA_DECIMALS))
+}
+
+/// A line's balance, to the minor unit.
+fn balance(line: &BreakdownLine) -> i128 {
+    let half = if line.amount < 0 { -MILLION / 2 } else { MILLION / 2 };
+    (line.amount + half) / MILLION
+}
+
+/// A posting's lines for people.
+pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> String {
+    let columns = [
+        Column::Text("first day"),
+        Column::Text("last day"),
+        Column::Number("days"),
+        Column::Number("balance"),
+        Column::Number("rate %"),
+        Column::Number("interest"),
+    ];
+    let rows = calculation.lines.iter().map(|line| {
+        vec![
+            line.from.to_string(),
+            line.to.plus_days(-1).unwrap_or(line.to).to_string(),
+            line.days.to_string(),
+            print::money(currency.number(), balance(line)),
+            line.annual_rate.to_string(),
+            format_precise(line.interest, currency),
+        ]
+    });
+    print::table(&columns, rows)
+}
+
+/// A posting for machines, money in major units.
+pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Value {
+    let lines = calculation.lines.iter().map(|line| {
+        json!({"from": line.from.to_string(), "to": line.to.to_string(), "days": line.days,
+            "balance": format_major(balance(line), currency), "annual_rate": line.annual_rate.to_string(),
+            "interest": format_precise(line.interest, currency)})
+    });
+    json!({"from": calculation.from.to_string(), "to": calculation.to.to_string(), "on": calculation.on.to_string(),
+        "interest": format_major(calculation.interest, currency), "tax": format_major(calculation.tax, currency),
+        "lines": lines.collect::<Vec<_>>()})
+}
+
+/// Why a deposit's interest cannot be told.
+pub(crate) fn failure(error: InterestError) -> Failure {
+    match error {
+        InterestError::Books(error) => Failure::from(error),
+        error @ InterestError::NotADeposit => {
+            Failure::rejected(error.to_string()).help("`fen deposit open` makes it one")
+        }
+        error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
+    }
+}

@@ -1,0 +1,356 @@
+//! `fen loan disburse`, `repay`, `refund`, `write-off` and `recover`: what a clerk does to a loan.
+
+use super::LoanResponse;
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure};
+use crate::ids::{day, id};
+use crate::order::{account, amount, require_success, money, new_id, new_number, next_step, send, print_outcome};
+use crate::print;
+use crate::i18n::translate;
+use clap::Args;
+use fen_connection::Connection;
+use fen_terms::Day;
+use fen_workflows::repayment::{Repayment, RepaymentAmount};
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// Disburse a loan, or a further draw on one.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan disburse 1001 30000.00 --product 102 --annual-rate 12 --periods 12 --data ./books
+  fen loan disburse 1001 500.00 --product 102 --loan 5 --data ./books             a further draw
+
+State only terms that the product leaves open. Exit codes: 0 disbursed, 1 refused.")]
+pub(crate) struct Disburse {
+    /// The borrower's account.
+    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    account: u128,
+    /// The amount, such as 30000.00.
+    #[arg(value_name = "AMOUNT")]
+    amount: String,
+    /// The loan product's id.
+    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    product: u128,
+    /// The loan's id [default: a new one, which is printed].
+    #[arg(long, value_name = "LOAN", value_parser = id)]
+    loan: Option<u128>,
+    /// The interest rate, in per cent per year.
+    #[arg(long, value_name = "PERCENT", conflicts_with = "daily_rate")]
+    annual_rate: Option<String>,
+    /// The interest rate, in per cent per day.
+    #[arg(long, value_name = "PERCENT")]
+    daily_rate: Option<String>,
+    /// The number of instalments.
+    #[arg(long, value_name = "N")]
+    periods: Option<u16>,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// Repay a loan: first what is past due, then what is due, then later instalments.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan repay 5 2150.00 --data ./books
+  fen loan repay 5 due --data ./books             whatever is due today
+  fen loan repay 5 all --data ./books             settles the loan early
+  fen loan repay 5 2150.00 --from 1002 --data ./books
+
+Without --from the borrower's account pays. Paying all that is owed today settles the loan. Exit codes: 0 repaid, 1 refused.")]
+pub(crate) struct Repay {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    loan: u128,
+    /// The amount, such as 2150.00; `due` for what is due today; `all` to settle the loan.
+    #[arg(value_name = "AMOUNT")]
+    amount: String,
+    /// The account that pays.
+    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    from: Option<u128>,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// Write off a loan: what is still owed becomes a loss.
+#[derive(Args, Debug)]
+#[command(after_help = "Example:
+  fen loan write-off 5 --data ./books
+  fen loan write-off 5 --reason \"bankrupt, file 2026/118\" --endpoint 127.0.0.1:7001 --certificates li
+
+Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 written off, 1 refused.")]
+pub(crate) struct WriteOff {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    loan: u128,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// Book a recovery: a payment on a loan that was written off.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan recover 5 300.00 --data ./books
+  fen loan recover 5 300.00 --from 1002 --data ./books
+
+Without --from the borrower's account pays. Exit codes: 0 booked, 1 refused.")]
+pub(crate) struct Recover {
+    #[command(flatten)]
+    sum: LoanAmount,
+    /// The account that pays.
+    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    from: Option<u128>,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// Refund what the customer overpaid on a loan.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan refund 5 --data ./books
+  fen loan refund 5 10.00 --data ./books
+
+The borrower's account gets it. Exit codes: 0 refunded, 1 refused.")]
+pub(crate) struct Refund {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    loan: u128,
+    /// The amount, such as 10.00 [default: all that was overpaid].
+    #[arg(value_name = "AMOUNT")]
+    amount: Option<String>,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// A loan, and an amount paid or charged on it.
+#[derive(Args, Debug)]
+pub(super) struct LoanAmount {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    loan: u128,
+    /// The amount, such as 300.00.
+    #[arg(value_name = "AMOUNT")]
+    amount: String,
+}
+
+impl LoanAmount {
+    /// Sends an event with this amount and these fields; `said` puts the amount and the loan into words.
+    pub(super) fn send(
+        &self,
+        options: &LoanEventOptions,
+        mut fields: Value,
+        message: impl FnOnce(&str, &str) -> String,
+        json: bool,
+    ) -> Result<Exit, Failure> {
+        let connection = options.open()?;
+        let ledger = ledger_of(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
+        let minor = amount(&self.amount, ledger)?;
+        fields["amount"] = json!(minor.to_string());
+        let message = message(&money(ledger, minor), &print::id(self.loan));
+        send_event(connection.as_ref(), (self.loan, options), fields, &message, json)
+    }
+}
+
+/// What every event of a loan may say.
+#[derive(Args, Debug)]
+pub(super) struct LoanEventOptions {
+    /// The value date [default: the business date].
+    #[arg(long, value_name = "DATE", value_parser = day)]
+    on: Option<Day>,
+    /// An id for this event, which makes it safe to repeat [default: a new one, which is printed].
+    #[arg(long, value_name = "ID", value_parser = id)]
+    id: Option<u128>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+impl LoanEventOptions {
+    /// The books that are named.
+    pub(super) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
+        self.books.open()
+    }
+}
+
+/// A loan as it stands.
+pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
+    connection.loan(loan)?.ok_or_else(|| super::not_found(loan))
+}
+
+/// The currency of a loan, by its account.
+fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
+    Ok(account(connection, id(&loan.account_id).map_err(Failure::unreachable)?)?.ledger.get())
+}
+
+/// Refuses a day far from today's as the first of new books: it becomes their business date, and no date can be taken back.
+fn check_first_business_date(on: Day) -> Result<(), Failure> {
+    let (today, _) = fen_workflows::files::now(&fen_payments::rules::Rules::default());
+    let Some(reason) = fen_workflows::first_day::implausibility(on, today) else { return Ok(()) };
+    let before = on.plus_days(-1).unwrap_or(on);
+    Err(Failure::rejected(reason).help(translate!(
+        "look at the year; if it is meant, begin the books first: fen day-end run --through {}",
+        before
+    )))
+}
+
+/// Runs `fen loan disburse`.
+pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.event.books.open()?;
+    let connection = connection.as_ref();
+    if connection.day_end_status()?.business_date.is_none() {
+        let Some(on) = arguments.event.on else {
+            return Err(Failure::usage("the books have no business date yet").help("name the day: --on DATE"));
+        };
+        check_first_business_date(on)?;
+    }
+    let ledger = account(connection, arguments.account)?.ledger.get();
+    let minor = amount(&arguments.amount, ledger)?;
+    let loan = match arguments.loan {
+        Some(loan) => loan,
+        None => new_number(|loan| Ok(connection.loan(loan)?.is_some()))?,
+    };
+    let event = arguments.event.id.unwrap_or_else(new_id);
+    let command = json!({"op": "disburse", "id": event.to_string(), "loan_id": loan.to_string(),
+        "product_id": arguments.product.to_string(), "account_id": arguments.account.to_string(),
+        "amount": minor.to_string(), "annual_rate": arguments.annual_rate, "daily_rate": arguments.daily_rate,
+        "periods": arguments.periods, "effective_on": arguments.event.on.map(|day| day.to_string())});
+    let outcome = send(connection, &command)?;
+    let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
+    let name = print::id(loan);
+    let message = translate!(
+        "Paid out {} to {}: loan {}, {}.\n  event {}\n{}\n{}",
+        money(ledger, minor),
+        print::id(arguments.account),
+        name,
+        price,
+        print::id(event),
+        next_step("to look at it", &format!("loan {name}"), &arguments.event.books),
+        next_step("to take it back", &format!("reverse {}", print::id(event)), &arguments.event.books)
+    );
+    print_outcome(&outcome, &[("id", event), ("loan_id", loan)], &message, json)
+}
+
+/// Runs `fen loan repay`.
+pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.event.books.open()?;
+    let connection = connection.as_ref();
+    let before = fetch_loan(connection, arguments.loan)?;
+    let ledger = ledger_of(connection, &before)?;
+    let sum = match arguments.amount.as_str() {
+        "due" => RepaymentAmount::Due,
+        "all" => RepaymentAmount::All,
+        text => RepaymentAmount::Minor(amount(text, ledger)?),
+    };
+    let event = arguments.event.id.unwrap_or_else(new_id);
+    let (loan, from, on) = (arguments.loan, arguments.from, arguments.event.on);
+    let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
+    if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
+        let name = print::id(arguments.loan);
+        return Err(Failure::rejected(translate!("nothing of loan {} is due", name)).help(translate!(
+            "`fen loan {}{}` shows what comes next; `all` instead of `due` settles it",
+            name,
+            arguments.event.books.arguments()
+        )));
+    }
+    let outcome = require_success(outcome)?;
+    let after = fetch_loan(connection, arguments.loan)?;
+    let parts = [
+        ("principal", after.paid.principal.0 - before.paid.principal.0),
+        ("interest", after.paid.interest.0 - before.paid.interest.0),
+        ("fees", after.paid.fees.0 - before.paid.fees.0),
+        ("penalties", after.paid.penalties.0 - before.paid.penalties.0),
+        ("more than was owed", after.overpaid.0 - before.overpaid.0),
+    ];
+    let breakdown = parts.iter().filter(|(_, part)| *part != 0);
+    let breakdown: Vec<String> =
+        breakdown.map(|(name, part)| format!("{} {}", translate(name), print::money(ledger, *part))).collect();
+    let total: i128 = parts.iter().map(|(_, part)| part).sum();
+    let books = &arguments.event.books;
+    let name = print::id(arguments.loan);
+    let refund_hint = (after.overpaid.0 > 0).then(|| {
+        let sum = money(ledger, after.overpaid.0.unsigned_abs());
+        next_step(
+            &translate!("{} is owed to the customer; to pay it back", sum),
+            &format!("loan refund {name}"),
+            books,
+        )
+    });
+    let message = translate!(
+        "Repaid {} of loan {}: {}.\n  left to settle it today: {}\n  event {}\n{}{}",
+        money(ledger, total.unsigned_abs()),
+        name,
+        if breakdown.is_empty() { translate!("nothing new") } else { breakdown.join(translate(", ")) },
+        print::money(ledger, after.payoff.0),
+        print::id(event),
+        next_step("to take it back", &format!("reverse {}", print::id(event)), books),
+        refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
+    );
+    print_outcome(&outcome, &[("id", event)], &message, json)
+}
+
+/// Runs `fen loan write-off`.
+pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.event.books.open()?;
+    let connection = connection.as_ref();
+    let before = fetch_loan(connection, arguments.loan)?;
+    let ledger = ledger_of(connection, &before)?;
+    let event = arguments.event.id.unwrap_or_else(new_id);
+    let command = json!({"op": "write_off", "id": event.to_string(), "loan_id": arguments.loan.to_string(),
+        "effective_on": arguments.event.on.map(|day| day.to_string())});
+    let outcome = send(connection, &command)?;
+    let after = fetch_loan(connection, arguments.loan)?;
+    let written_off = after.given_up.unwrap_or_default();
+    let message = translate!(
+        "Wrote off loan {}: principal {}, interest {}, in {}.\n  event {}\n{}",
+        print::id(arguments.loan),
+        print::money(ledger, written_off.principal.0),
+        print::money(ledger, written_off.interest.0),
+        print::currency(ledger),
+        print::id(event),
+        next_step("to take it back", &format!("reverse {}", print::id(event)), &arguments.event.books)
+    );
+    print_outcome(&outcome, &[("id", event)], &message, json)
+}
+
+/// Runs `fen loan recover`.
+pub(crate) fn recover(arguments: &Recover, json: bool) -> Result<Exit, Failure> {
+    let Recover { sum, from, event } = arguments;
+    let fields = json!({"op": "recover", "account_id": from.map(|account| account.to_string())});
+    sum.send(event, fields, |sum, loan| translate!("Took {} of loan {}", sum, loan), json)
+}
+
+/// Runs `fen loan refund`.
+pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.event.books.open()?;
+    let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
+    let ledger = ledger_of(connection.as_ref(), &loan)?;
+    let minor = match &arguments.amount {
+        Some(text) => amount(text, ledger)?,
+        None => loan.overpaid.0.unsigned_abs(),
+    };
+    let name = print::id(arguments.loan);
+    if minor == 0 {
+        return Err(Failure::rejected(translate!(
+            "loan {} was not overpaid: there is nothing to refund",
+            name
+        )));
+    }
+    let message = translate!("Paid {} of loan {} back to {}", money(ledger, minor), name, loan.account_id);
+    let fields = json!({"op": "refund", "amount": minor.to_string()});
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
+}
+
+/// Sends an event of a loan with these fields, and says what was done.
+pub(super) fn send_event(
+    connection: &dyn Connection,
+    (loan, options): (u128, &LoanEventOptions),
+    mut fields: Value,
+    message: &str,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let event = options.id.unwrap_or_else(new_id);
+    fields["id"] = json!(event.to_string());
+    fields["loan_id"] = json!(loan.to_string());
+    fields["effective_on"] = json!(options.on.map(|day| day.to_string()));
+    let outcome = send(connection, &fields)?;
+    let name = print::id(event);
+    let reverse_hint = next_step("to take it back", &format!("reverse {name}"), &options.books);
+    print_outcome(&outcome, &[("id", event)], &translate!("{}.\n  event {}\n{}", message, name, reverse_hint), json)
+}

@@ -1,0 +1,189 @@
+//! Who asked for something, and who let them, as a file that proves it: see `fen_proof::excerpt`.
+
+use super::check::{digest_json, transfer_of};
+use super::stored::StoredDigest;
+use crate::exit::Failure;
+use crate::print::{self, Column, table};
+use crate::statement::{format_requester, transfer_name};
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use fen_book::callers::caller_in;
+use fen_book::loan::codes::EVENT_CODE;
+use fen_book::non_money::last_in;
+use fen_json::loans::LOAN_OPS;
+use fen_json::reply::JsonResponse as _;
+use fen_json::report::feed::write_non_money;
+use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
+use fen_proof::{Digest, Excerpt, RECORD_BYTES, TreeHash};
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use zerocopy::IntoBytes as _;
+
+/// Which event of a loan is to be proved.
+#[derive(Args, Debug)]
+pub(super) struct LoanEvent {
+    /// Prove an event of this loan instead of a transfer: what it posted, and who requested it.
+    #[arg(long, value_name = "ID", value_parser = crate::ids::id, requires = "event", conflicts_with_all = ["transfer", "from"])]
+    loan: Option<u128>,
+    /// With --loan: the kind of event. The latest one is proved.
+    #[arg(long, requires = "loan", value_parser = PossibleValuesParser::new(LOAN_OPS))]
+    event: Option<String>,
+}
+
+impl LoanEvent {
+    /// The loan, where one is named.
+    pub(super) fn loan(&self) -> Option<u128> {
+        self.loan
+    }
+
+    /// What the event posted last, among the loan's postings, newest first.
+    pub(super) fn transfer(&self, loan: u128, postings: &[Transfer]) -> Result<TransferId, Failure> {
+        let event_name = self.event.as_deref().unwrap_or_default();
+        let found = postings.iter().find(|posting| event_of(posting) == Some(event_name));
+        found.map(|posting| posting.id).ok_or_else(|| {
+            Failure::rejected(format!("no {event_name} of loan {loan} has posted anything"))
+                .help(format!("fen statement --loan {loan} --who lists what its events posted"))
+        })
+    }
+}
+
+fn event_of(posting: &Transfer) -> Option<&'static str> {
+    let op_index = posting.code.get().checked_sub(EVENT_CODE)?.checked_sub(1)?;
+    LOAN_OPS.get(usize::from(op_index)).copied()
+}
+
+/// The file, from the records as the books tell them.
+pub(super) fn excerpt(
+    first: u64,
+    records: &[Transfer],
+    path: Vec<TreeHash>,
+    stored: StoredDigest,
+) -> Result<String, Failure> {
+    let record = |record: &Transfer| -> Result<[u8; RECORD_BYTES], Failure> {
+        record.as_bytes().try_into().map_err(|_| Failure::rejected("a record has 128 bytes"))
+    };
+    let records = records.iter().map(record).collect::<Result<_, _>>()?;
+    Ok(Excerpt { first, records, path, note: stored.note }.to_text())
+}
+
+/// History has no name near the transfer.
+pub(super) fn no_caller_recorded(name: &str) -> Failure {
+    Failure::rejected(format!("history names nobody who asked for {name}")).help(
+        "prove it alone, without --who; names are recorded since the second release, of callers who have one",
+    )
+}
+
+/// What an excerpt says.
+pub(super) struct ExcerptReport {
+    /// As history has it; `None` where no name is among the records.
+    requested_by: Option<String>,
+    /// What was asked for: the last record, with what the same loan event posted before it.
+    transfers: Vec<Transfer>,
+    /// The order instead, where it moved no money.
+    order: Option<Value>,
+    /// The number of the last record.
+    index: u64,
+    digest: Digest,
+}
+
+impl ExcerptReport {
+    pub(super) fn read(excerpt: &Excerpt, digest: Digest) -> Self {
+        let records: Vec<Transfer> = excerpt.records.iter().map(transfer_of).collect();
+        let requested_by = caller_in(records.iter().rev().copied());
+        let last = records.last().copied().unwrap_or_default();
+        let order = last_in(&records).filter(|_| !last.is_transfer()).map(|order| {
+            let mut text = String::new();
+            write_non_money(&mut text, &order);
+            serde_json::from_str(&text).unwrap_or(Value::Null)
+        });
+        // The postings of one event are linked up to its last one.
+        let is_linked =
+            |record: &&Transfer| record.is_transfer() && record.flags.contains(TransferFlags::LINKED);
+        let same_event =
+            records.iter().rev().skip(1).take_while(is_linked).filter(|_| loan_posting(&last).is_some());
+        let mut transfers: Vec<Transfer> = std::iter::once(&last).chain(same_event).copied().collect();
+        transfers.reverse();
+        let index = excerpt.first + u64::try_from(records.len()).unwrap_or(u64::MAX).saturating_sub(1);
+        Self { requested_by, transfers, order, index, digest }
+    }
+
+    fn last(&self) -> Transfer {
+        self.transfers.last().copied().unwrap_or_default()
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let transfer = |transfer: &Transfer| {
+            let mut text = String::new();
+            transfer.write(&mut text);
+            serde_json::from_str::<Value>(&text).unwrap_or(Value::Null)
+        };
+        if let Some(order) = &self.order {
+            return json!({
+                "proves": "order", "asked_by": self.requested_by, "record": self.index, "order": order,
+                "digest": digest_json(&self.digest),
+            });
+        }
+        let last = self.last();
+        let loan = loan_posting(&last).map(|_| last.user_data_128.to_string());
+        json!({
+            "proves": "caller", "asked_by": self.requested_by, "loan": loan, "event": event_of(&last).filter(|_| loan.is_some()),
+            "record": self.index, "transfers": self.transfers.iter().map(transfer).collect::<Vec<_>>(),
+            "digest": digest_json(&self.digest),
+        })
+    }
+
+    /// An order with its fields, by the names that `fen exec` has for them.
+    fn describe_operation(&self, order: &Value, history: &str) -> String {
+        let requested_by = self.requested_by.as_deref().map(|name| format!("asked for by {}\n", format_requester(Some(name))));
+        let mut describe = format!(
+            "{}\n{}\nThis is record {} in the history that was signed: the first {history}.\n\n",
+            order["op"].as_str().unwrap_or("an order").replace('_', " "),
+            requested_by.unwrap_or_default(),
+            self.index
+        );
+        let ledger = order["ledger"].as_u64().and_then(|ledger| ledger.try_into().ok()).unwrap_or_default();
+        let money =
+            |minor: u128| format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger));
+        let fields = order.as_object().into_iter().flatten();
+        for (name, value) in
+            fields.filter(|(name, _)| !["op", "code", "ledger", "encoded"].contains(&name.as_str()))
+        {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            let minor = text.parse().ok().filter(|_| ["amount", "price"].contains(&name.as_str()));
+            let value = minor.map_or(text, money);
+            writeln!(describe, "  {:20}  {value}", name.replace('_', " "))
+                .expect("writing to a string cannot fail");
+        }
+        describe
+    }
+
+    /// `about` says which history it is.
+    pub(super) fn describe(&self, history: &str) -> String {
+        if let Some(order) = &self.order {
+            return self.describe_operation(order, history);
+        }
+        let last = self.last();
+        let subject = match loan_posting(&last) {
+            Some(event) => format!("loan {} {event}", last.user_data_128),
+            None => format!("transfer {}", last.id),
+        };
+        let row = |transfer: &Transfer| {
+            vec![
+                transfer_name(transfer.id),
+                print::account_name(transfer.debit_account_id).replace('_', " "),
+                print::account_name(transfer.credit_account_id).replace('_', " "),
+                print::unsigned_money(transfer.ledger.get(), transfer.amount.get()),
+                print::currency(transfer.ledger.get()),
+            ]
+        };
+        let columns = ["transfer", "debit", "credit"].map(Column::Text).into_iter();
+        let columns: Vec<Column> =
+            columns.chain([Column::Number("amount"), Column::Text("currency")]).collect();
+        format!(
+            "{subject}\nasked for by {}\n\nThis is record {} in the history that was signed: the first {history}.\n\n{}",
+            format_requester(self.requested_by.as_deref()),
+            self.index,
+            table(&columns, self.transfers.iter().map(row)),
+        )
+    }
+}

@@ -1,0 +1,123 @@
+//! The digests that were signed, kept beside the books: proofs are made against the newest, and `fen verify` holds
+//! the books against every one.
+
+use crate::exit::Failure;
+use crate::errors::ledger_stopped;
+use fen_ledger::Ledger;
+use fen_proof::{Digest, TreeHash};
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+const DIR_NAME: &str = "digests";
+const EXTENSION: &str = ".digest";
+
+/// A digest and where it is.
+pub(super) struct StoredDigest {
+    pub(super) digest: Digest,
+    pub(super) note: String,
+}
+
+/// Where the digests of a ledger in a directory are kept.
+pub(super) fn digest_dir(directory: &Path) -> PathBuf {
+    directory.join(DIR_NAME)
+}
+
+/// Where those of one shard of a cluster are kept, in the folder that was named for them.
+pub(super) fn shard_digest_dir(digests: &Path, shard: u32) -> PathBuf {
+    digests.join(format!("shard-{shard}"))
+}
+
+/// Writes a digest into the folder; durable on return. One of the same size and date is replaced.
+pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, Failure> {
+    let date = digest.date.as_deref().unwrap_or("none");
+    let path = dir.join(format!("{:020}-{date}{EXTENSION}", digest.head.size));
+    let draft = path.with_extension("draft");
+    let write = || -> io::Result<()> {
+        fs::create_dir_all(dir)?;
+        let mut file = fs::File::create(&draft)?;
+        file.write_all(note.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(&draft, &path)?;
+        fs::File::open(dir)?.sync_all()
+    };
+    write().map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+    Ok(path)
+}
+
+/// Paths of all kept digests, the smallest history first.
+fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let failure = |error: io::Error| Failure::unreachable(format!("{}: {error}", dir.display()));
+    let items = match fs::read_dir(dir) {
+        Ok(items) => items,
+        Err(absent) if absent.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) => return Err(failure(error)),
+    };
+    let paths = items.map(|item| item.map(|item| item.path())).collect::<io::Result<Vec<_>>>();
+    let mut paths = paths.map_err(failure)?;
+    paths.retain(|path| path.to_string_lossy().ends_with(EXTENSION));
+    paths.sort_unstable();
+    Ok(paths)
+}
+
+/// The newest kept digest.
+pub(super) fn newest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
+    let Some(path) = paths(dir)?.pop() else { return Ok(None) };
+    let note = super::read(&path)?;
+    let digest = Digest::read_unchecked(&note)
+        .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
+    Ok(Some(StoredDigest { digest, note }))
+}
+
+/// What is wrong between the books and the digests kept beside them, in words.
+pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<Vec<String>, Failure> {
+    let dir = digest_dir(directory);
+    if paths(&dir)?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    let root = |digest: &Digest| {
+        let root = tree.root(digest.head.size).map_err(|error| error.to_string())?;
+        Ok((root, tree.size()))
+    };
+    check_digests_in(&dir, root).map(|(_, mismatches)| mismatches)
+}
+
+/// Holds every digest in a folder against what the books have: the root of as many records as it covers, and how many
+/// there are. How many digests there were, and what is wrong, in words.
+pub(super) fn check_digests_in(
+    dir: &Path,
+    mut root: impl FnMut(&Digest) -> Result<(Option<TreeHash>, u64), String>,
+) -> Result<(usize, Vec<String>), Failure> {
+    let (paths, mut mismatches) = (paths(dir)?, Vec::new());
+    let count = paths.len();
+    for path in paths {
+        let digest = match super::read(&path).map(|note| Digest::read_unchecked(&note)) {
+            Ok(Ok(digest)) => digest,
+            Ok(Err(error)) => {
+                mismatches.push(format!("{}: {error}", path.display()));
+                continue;
+            }
+            Err(failure) => {
+                mismatches.push(failure.to_string());
+                continue;
+            }
+        };
+        match root(&digest) {
+            Ok((root, _)) if root == Some(digest.head.root) => {}
+            Ok((None, records)) => mismatches.push(format!(
+                "{}: it covers {} records, the journal has {records}: history was cut off",
+                path.display(),
+                digest.head.size
+            )),
+            Ok((Some(root), _)) => mismatches.push(format!(
+                "{}: its root is {}, that of the same {} records in the journal is {root}: history was changed",
+                path.display(),
+                digest.head.root,
+                digest.head.size
+            )),
+            Err(error) => mismatches.push(format!("{}: {error}", path.display())),
+        }
+    }
+    Ok((count, mismatches))
+}

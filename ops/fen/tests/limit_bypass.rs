@@ -1,0 +1,238 @@
+//! What people try who want to move more than they may: by what is agreed on an account instead of a payment, under another name, bit by bit.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use crate::bank::{Bank, CNY, USD, account_of};
+
+use fen_access::Role;
+use fen_access::access::Scope;
+use fen_api::{ClientError, records, wire};
+use fen_book::BusinessDate;
+use fen_book::batches::{BatchOrder, BatchProgress, Next};
+
+const PRODUCTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/deposits");
+
+/// A teller and a loan officer who move 50.00 alone, and one of each who may move anything.
+async fn bank() -> Bank {
+    let mut bank = Bank::open();
+    for name in ["current.toml", "savings.toml"] {
+        let text = std::fs::read_to_string(format!("{PRODUCTS}/{name}")).unwrap();
+        bank.write(name, &text.replace("978", &CNY.to_string()));
+    }
+    bank.fen("root", &["deposit", "product", "current.toml", "savings.toml"]);
+    let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
+    for (account, product) in [("1001", "204"), ("1002", "202"), (&own, "204"), (&saved, "202")] {
+        let opened = bank.fen("root", &["deposit", "open", account, "--product", product]);
+        assert!(opened.contains("earns from today on"), "{opened}");
+    }
+    let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
+    for (name, role, scope) in [
+        ("anna", Role::Teller, small.clone()),
+        ("bo", Role::Teller, Scope::default()),
+        ("cy", Role::Teller, Scope { ledgers: [CNY].into(), per_day: Some(10_000), ..Scope::default() }),
+        ("li", Role::LoanOfficer, small.clone()),
+        ("sub", Role::Submitter, small),
+        ("tom", Role::Submitter, Scope { ledgers: [CNY].into(), per_day: Some(10_000), ..Scope::default() }),
+        ("rel", Role::Releaser, Scope::default()),
+        ("eva", Role::Teller, Scope { ledgers: [USD].into(), ..Scope::default() }),
+        ("he", Role::LoanOfficer, Scope::default()),
+        ("op", Role::Operator, Scope::default()),
+        ("sun", Role::SecurityOfficer, Scope::default()),
+        ("wu", Role::SecurityOfficer, Scope::default()),
+    ] {
+        bank.add_user(name, &[(role, scope)]).await;
+    }
+    bank.enforce_grants("sun").await;
+    bank
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sweep_to_another_customer_counts_as_unlimited_payment() {
+    let bank = bank().await;
+    let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
+    let agreed = bank.fen("anna", &["deposit", "sweep", &own, "--to", &saved, "--ceiling", "0.00"]);
+    assert!(agreed.contains("At the end of each day"), "a customer's own accounts: {agreed}");
+    let sweep = ["deposit", "sweep", "1001", "--to", "1002", "--ceiling", "0.00"];
+    // Who may not pay at all does not pay so.
+    assert!(bank.fen("li", &sweep).contains("create_transfers: person/li lacks the role"));
+    let proposed = bank.fen("anna", &sweep);
+    assert!(proposed.contains("alone, 50.00 CNY") && proposed.contains("it waits as proposal 1"), "{proposed}");
+    let proposals = bank.fen("bo", &["proposals"]);
+    assert!(proposals.contains("what is above 0.00 CNY goes to account 1002"), "{proposals}");
+    let closed = bank.fen("op", &["day-end", "run", "--through", "2026-03-02"]);
+    assert!(closed.contains("Closed through"), "{closed}");
+    assert!(bank.fen("bo", &["account", "1001"]).contains("900,000.00"), "nothing has gone");
+    let approved = bank.fen("bo", &["approve", "1"]);
+    assert!(approved.contains("created"), "{approved}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rule_remainder_to_another_customer_needs_approval() {
+    let bank = bank().await;
+    let proposed = bank.fen("he", &["rule", "set", "1001", "--until", "2026-03-31", "--rest-to", "1002"]);
+    assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
+    let proposals = bank.fen("he", &["proposals"]);
+    assert!(proposals.contains("until 2026-03-31, then the rest goes to account 1002"), "{proposals}");
+    // Who releases it lets any amount go.
+    assert!(bank.fen("li", &["approve", "1"]).contains("does not reach so far, only 50.00 CNY"));
+    let set = bank.fen("he", &["rule", "set", "1001", "--payment-max", "10.00"]);
+    assert!(!set.contains("waits"), "a rule that only forbids needs nobody else: {set}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn manual_interest_counts_against_the_officers_limit() {
+    let bank = bank().await;
+    let command = |interest: u64| {
+        format!(
+            "{{\"op\":\"value_transfer\",\"account_id\":\"1001\",\"transfer_id\":\"5\",\"value_on\":\"2026-03-02\",\"interest\":\"{interest}\",\"tax\":\"0\"}}"
+        )
+    };
+    assert!(bank.exec("li", &command(5_001)).contains("it waits as proposal 1"));
+    let reply = bank.exec("li", &command(5_000));
+    assert!(!reply.contains("waits") && !reply.contains("lacks"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn posting_another_users_reservation_is_subject_to_the_limit() {
+    let bank = bank().await;
+    assert!(bank.fen("bo", &["reserve", "1001", "1002", "60.00", "--id", "501"]).contains("501"));
+    let proposed = bank.fen("anna", &["post", "501"]);
+    assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
+    assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
+    assert!(bank.fen("bo", &["account", "1001"]).contains("899,940.00"));
+    // What is released stays where it is.
+    bank.fen("bo", &["reserve", "1001", "1002", "60.00", "--id", "502"]);
+    assert!(!bank.fen("anna", &["void", "502"]).contains("waits"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn blocking_a_customer_applies_to_every_currency() {
+    let bank = bank().await;
+    let [yuan, dollars] = [1, 9].map(|number| account_of(1_000, number).to_string());
+    bank.fen("bo", &["account", "open", &dollars, "--currency", "USD"]);
+    assert!(bank.fen("bo", &["pay", "2001", &dollars, "90.00"]).contains("Paid 90.00"));
+    let blocked = bank.fen("anna", &["customer", &yuan, "--state", "blocked"]);
+    assert!(blocked.contains("blocked"), "{blocked}");
+    let rejected = bank.fen("bo", &["pay", &dollars, "2001", "40.00"]);
+    assert!(rejected.contains("customer may not pay"), "{rejected}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn proposal_stays_open_after_approver_exceeds_limit() {
+    let bank = bank().await;
+    assert!(bank.fen("anna", &["pay", "1001", "1002", "60.00"]).contains("it waits as proposal 1"));
+    assert!(bank.fen("cy", &["pay", "1001", "1002", "50.00"]).contains("Paid 50.00"));
+    // With it she would have moved 110.00 today.
+    let over_limit = bank.fen("cy", &["approve", "1"]);
+    assert!(over_limit.contains("does not reach so far, only 100.00 CNY a day"), "{over_limit}");
+    assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
+    // How much is due the books alone know: thousands.
+    bank.fen("op", &["day-end", "run", "--through", "2026-06-02"]);
+    let due = bank.fen("anna", &["loan", "repay", "17", "due"]);
+    assert!(due.contains("it waits as proposal 2"), "{due}");
+    let over_limit = bank.fen("cy", &["approve", "2"]);
+    assert!(over_limit.contains("does not reach so far"), "{over_limit}");
+    let approved = bank.fen("bo", &["approve", "2"]);
+    assert!(approved.contains("created"), "{approved}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn file_above_submitter_limit_needs_approval() {
+    let mut bank = bank().await;
+    bank.log_in("op").await;
+    let paid = || bank.fen("bo", &["account", "1002"]).contains("100,060.00");
+    let file = |amount: &str| {
+        format!(
+            "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-1,transfer,1001,1002,Payee,{amount},CNY\n"
+        )
+    };
+    // There are no rules that would have it wait.
+    bank.write("large.csv", &file("60.00"));
+    let submitted = bank.fen("sub", &["batch", "submit", "large.csv"]);
+    assert!(submitted.contains("awaits release"), "{submitted}");
+    bank.fen("rel", &["batch", "run"]);
+    assert!(!paid(), "nobody has released it");
+    let is_id = |word: &&str| word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let id = submitted.split_whitespace().find(is_id).unwrap();
+    // Who closes days hears which files are due, and nothing of what is in them.
+    let page = bank.page("op", &format!("/console/files/{id}/answer.csv"));
+    assert!(page.contains("person/op lacks the role"), "{page}");
+    let released = bank.fen("rel", &["batch", "release", id]);
+    bank.fen("rel", &["batch", "run"]);
+    assert!(paid(), "{released}");
+    bank.write("standing.csv", &file("60.00"));
+    let standing = bank.fen("sub", &["batch", "standing", "give", "standing.csv", "--every", "month"]);
+    assert!(standing.contains("more than person/sub may move alone"), "{standing}");
+    // Many small ones come to no more on one day.
+    let submitted = [("P-1", "60.01"), ("P-2", "40.02"), ("P-3", "39.99")].map(|(name, amount)| {
+        bank.write("part.csv", &file(amount).replace("S-1", name));
+        bank.fen("tom", &["batch", "submit", "part.csv", "--message-id", name])
+    });
+    let awaits_release = |reply: &String| reply.contains("awaits release");
+    assert_eq!(submitted.each_ref().map(awaits_release), [false, true, false], "{submitted:?}");
+    let created = [("S-2", "60.01"), ("S-3", "40.00"), ("S-4", "39.99")].map(|(name, amount)| {
+        bank.write("standing.csv", &file(amount).replace("S-1", name));
+        let every_day = ["--every", "day", "--from", "2099-01-01"];
+        bank.fen("tom", &[&["batch", "standing", "give", "standing.csv"][..], &every_day].concat())
+    });
+    let is_rejected = |reply: &String| reply.contains("does not reach so far on one of its days");
+    assert_eq!(created.each_ref().map(is_rejected), [false, true, false], "{created:?}");
+}
+
+/// Payments that others asked for are made, whatever a teller for another currency says of them.
+#[tokio::test(flavor = "multi_thread")]
+async fn scoped_teller_cannot_block_files_in_other_currencies() {
+    let bank = bank().await;
+    let file = "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-1,transfer,1001,1002,Payee,10.00,CNY\n";
+    bank.write("rent.csv", file);
+    let submitted = bank.fen("sub", &["batch", "submit", "rent.csv"]);
+    let (entries, _) = bank.client_of("rel").batches(0, "").await.unwrap();
+    let key = entries[0].file.key;
+    let teller = bank.client_of("eva");
+    let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
+    for command in [report, BatchOrder::Begin { day: BusinessDate::new(40_000) }] {
+        let reply = teller.batch(&command).await;
+        assert!(matches!(reply, Err(ClientError::Refused(_))), "{command:?}: {reply:?}");
+    }
+    let texts =
+        wire::TextsPiece { key: records::halves(key), content: vec![b'x'; 9], size: 9, ..Default::default() };
+    let reply = teller.keep_texts(&texts).await;
+    assert!(matches!(reply, Err(ClientError::Refused(_))), "{reply:?}");
+    bank.fen("rel", &["batch", "run"]);
+    assert!(bank.fen("bo", &["account", "1002"]).contains("100,010.00"), "{submitted}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resubmitted_form_does_not_restore_old_values() {
+    let mut bank = bank().await;
+    bank.log_in("anna").await;
+    let form = format!("form={}&id={:032x}&name=Li+Na", bank.users["anna"].form_token, 77);
+    let send = || bank.browse("anna", "POST", "/console/customers/1003/details", &form);
+    assert_eq!(send().0, 303);
+    assert!(bank.fen("bo", &["customer", "1003"]).contains("Li Na"));
+    bank.fen("bo", &["customer", "1003", "--name", "Wang Wei"]);
+    assert_eq!(send().0, 303);
+    let name = bank.fen("bo", &["customer", "1003"]);
+    assert!(name.contains("Wang Wei"), "{name}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn account_turnover_requires_customer_access() {
+    let mut bank = Bank::open();
+    for (name, role) in [
+        ("po", Role::ProductOwner),
+        ("re", Role::Reader),
+        ("sun", Role::SecurityOfficer),
+        ("wu", Role::SecurityOfficer),
+    ] {
+        bank.add_user(name, &[(role, Scope::default())]).await;
+    }
+    bank.enforce_grants("sun").await;
+    let single_account = ["turnover", "--account", "1001"];
+    let rejected = bank.fen("po", &single_account);
+    assert!(rejected.contains("person/po lacks the role"), "{rejected}");
+    for (user, arguments) in [("re", &single_account[..]), ("po", &["turnover"])] {
+        let reply = bank.fen(user, arguments);
+        assert!(reply.contains("900,000.00"), "what the bank adds up to is theirs: {reply}");
+    }
+}

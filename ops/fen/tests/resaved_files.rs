@@ -1,0 +1,316 @@
+//! The sample files of `ops/examples`, saved again as people, Windows and spreadsheets do: each gives the books of the clean one, or is
+//! refused with the cause. Another sum, or a payment to somebody else, is what must not come out.
+
+use crate::fen::{code, err, out, run, text};
+use fen_accounting::rates::Rates;
+use fen_connection::Connection;
+use fen_credit::Model;
+use fen_ledger::{Ledger, Timestamp};
+use fen_tabular::{TextEncoding, TextReader, read_document};
+use fen_terms::Currency;
+use fen_workflows::files::{PaymentFiles, LoadedRules};
+use serde_json::{Value, json};
+use std::fmt::Debug;
+use std::fs;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+fn examples() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples")
+}
+
+fn sample(name: &str) -> Vec<u8> {
+    fs::read(examples().join(name)).unwrap()
+}
+
+/// A way to save a text again, and what a refusal must say; where that is nothing, it must be read.
+type Variant<'w> = (&'w str, Vec<u8>, &'w str);
+
+fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    text.encode_utf16().flat_map(to_bytes).collect()
+}
+
+/// What editors and programs do to any text.
+fn text_variants(text: &str) -> Vec<Variant<'static>> {
+    let marked = format!("\u{feff}{text}");
+    vec![
+        ("a mark of UTF-8", marked.clone().into_bytes(), ""),
+        ("UTF-16", utf16(&marked, u16::to_le_bytes), ""),
+        ("UTF-16 of the other order, without a mark", utf16(text, u16::to_be_bytes), ""),
+        ("line ends of Windows", text.replace('\n', "\r\n").into_bytes(), ""),
+        ("old line ends", text.replace('\n', "\r").into_bytes(), ""),
+        ("no line end behind the last line", text.trim_end().as_bytes().to_vec(), ""),
+        ("empty lines at the end", format!("{text}\n\n").into_bytes(), ""),
+    ]
+}
+
+/// The cells of a CSV.
+struct Sheet {
+    /// With the header, and without titles and empty rows.
+    rows: Vec<Vec<String>>,
+    delimiter: char,
+    decimal: char,
+}
+
+impl Sheet {
+    fn read(bytes: &[u8]) -> Self {
+        let mut text = String::new();
+        TextReader::new(bytes, Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text).unwrap();
+        let (delimiter, decimal) = if text.contains(';') { (';', ',') } else { (',', '.') };
+        let lines: Vec<Vec<String>> =
+            text.lines().map(|line| line.split(delimiter).map(str::to_owned).collect()).collect();
+        let is_row = |row: &Vec<String>| row.iter().filter(|cell| !cell.is_empty()).count() > 1;
+        Self { rows: lines.into_iter().filter(is_row).collect(), delimiter, decimal }
+    }
+
+    fn write(rows: &[Vec<String>], delimiter: char) -> String {
+        let cell = |cell: &String| {
+            if cell.contains([delimiter, '"']) { format!("\"{cell}\"") } else { cell.clone() }
+        };
+        let line =
+            |row: &Vec<String>| row.iter().map(cell).collect::<Vec<_>>().join(&delimiter.to_string()) + "\n";
+        rows.iter().map(line).collect()
+    }
+
+    /// The same with other rows below the header.
+    fn with(&self, change: impl Fn(&str) -> String) -> String {
+        let change = |row: &Vec<String>| row.iter().map(|cell| change(cell)).collect();
+        let rows: Vec<Vec<String>> = self.rows[1..].iter().map(change).collect();
+        Self::write(&[&self.rows[..1], &rows].concat(), self.delimiter)
+    }
+
+    fn is_integer(cell: &str) -> bool {
+        !cell.is_empty() && cell.bytes().all(|byte| byte.is_ascii_digit())
+    }
+
+    /// `1234.5` as `1.234,5` and the other way round.
+    fn swap_separators(cell: &str) -> String {
+        let is_day = cell.split('.').count() == 3;
+        let is_number = !is_day && cell.bytes().all(|byte| byte.is_ascii_digit() || b".,-".contains(&byte));
+        let swap = |sign| match sign {
+            '.' => ',',
+            ',' => '.',
+            other => other,
+        };
+        if is_number { cell.chars().map(swap).collect() } else { cell.to_owned() }
+    }
+
+    /// What spreadsheets do to a table.
+    fn variants(&self) -> Vec<Variant<'static>> {
+        let (rows, delimiter) = (&self.rows, self.delimiter);
+        let plain = Self::write(rows, delimiter);
+        let (header, below) = plain.split_once('\n').unwrap();
+        let width = rows[0].len();
+        let empty = delimiter.to_string().repeat(width - 1);
+        let quoted = |row: &Vec<String>| {
+            let cells: Vec<String> = row.iter().map(|cell| format!("\"{cell}\"")).collect();
+            cells.join(&delimiter.to_string()) + "\n"
+        };
+        let swap_separators: Vec<Vec<String>> =
+            rows.iter().map(|row| row.iter().map(|cell| Self::swap_separators(cell)).collect()).collect();
+        let reversed: Vec<Vec<String>> = rows.iter().map(|row| row.iter().rev().cloned().collect()).collect();
+        let other = if delimiter == ';' { ',' } else { ';' };
+        let mut variants = text_variants(&plain);
+        let mut add = |name, text: String, cause| variants.push((name, text.into_bytes(), cause));
+        add("tabs", Self::write(rows, '\t'), "");
+        add("bars", Self::write(rows, '|'), "");
+        add("another decimal sign and delimiter", Self::write(&swap_separators, other), "");
+        add("quotes around every cell", rows.iter().map(quoted).collect(), "");
+        add("a title above", format!("Saved on 21 December{empty}\n{empty}\n{plain}"), "");
+        add("empty columns to the right", plain.replace('\n', &format!("{delimiter}{delimiter}\n")), "");
+        add(
+            "empty rows between",
+            format!("{header}\n{empty}\n{}", below.replacen('\n', &format!("\n{empty}\n\n"), 1)),
+            "",
+        );
+        add("a header in capitals", format!("{}\n{below}", header.to_uppercase()), "");
+        add(
+            "a header with spaces",
+            format!("{}\n{below}", header.replace('_', " ").replace(delimiter, &format!(" {delimiter} "))),
+            "",
+        );
+        add("a line that names the delimiter", format!("sep={delimiter}\r\n{plain}"), "");
+        add("spaces that do not break around cells", self.with(|cell| format!("\u{a0}{cell} ")), "");
+        add("columns in another order", Self::write(&reversed, delimiter), "");
+        add("the header once more at the end", format!("{plain}{header}\n"), "");
+        let decimal = self.decimal;
+        let with_decimal =
+            |cell: &str| if Self::is_integer(cell) { format!("{cell}{decimal}0") } else { cell.to_owned() };
+        add("whole numbers with a decimal", self.with(with_decimal), "as a spreadsheet has written it");
+        add(
+            "a sheet cut off in its last row",
+            plain.trim_end().rsplit_once(delimiter).unwrap().0.to_owned(),
+            "line",
+        );
+        variants
+    }
+}
+
+/// Reads a sample in every way: each must say what the clean one says, or why not.
+fn compare<T: PartialEq + Debug>(
+    name: &str,
+    clean: &[u8],
+    variants: Vec<Variant<'_>>,
+    mut read: impl FnMut(&[u8]) -> Result<T, String>,
+) {
+    let expected = read(clean).unwrap_or_else(|reason| panic!("{name} itself: {reason}"));
+    for (variant, bytes, cause) in variants {
+        match read(&bytes) {
+            Ok(found) => assert_eq!(found, expected, "{name} with {variant}"),
+            Err(reason) => {
+                assert!(!cause.is_empty() && reason.contains(cause), "{name} with {variant} is refused: {reason}");
+            }
+        }
+    }
+}
+
+/// Books with the accounts and the product of the samples, in memory.
+fn sample_ledger() -> Ledger {
+    let sample_ledger = Ledger::in_memory(Timestamp::new(1_797_000_000_000_000_000));
+    let mut product: Value =
+        toml::from_str(&String::from_utf8(sample("products/microloan.toml")).unwrap()).unwrap();
+    product["op"] = json!("put_product");
+    let accounts = String::from_utf8(sample("payments/accounts.ndjson")).unwrap();
+    for line in accounts.lines().chain([product.to_string().as_str()]) {
+        let reply = Connection::execute_line(&sample_ledger, line).unwrap();
+        assert!(reply.contains("created"), "{reply}");
+    }
+    sample_ledger
+}
+
+/// What accounts came to when a payment file was carried out; or why it, or an item of it, would be refused.
+fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec<(u128, u128)>, String> {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("file");
+    fs::write(&path, file).unwrap();
+    let bank = PaymentFiles::new(ledger, directory.path().join("files"));
+    // Another name for each content, as the ids of payments follow from it.
+    let name = format!("M-{}", file.len());
+    let check = bank.check(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
+    if let Some((position, id, error)) = check.inspection.checked.listed_errors.first().or(check.rejections.examples.first()) {
+        return Err(format!("item {position} '{id}': {error}"));
+    }
+    let entry = bank.submit(&path, rules, ("anna", Some(&name)), false).map_err(|error| error.to_string())?;
+    let finished = bank.resume(&entry).unwrap().unwrap();
+    assert_eq!(finished.progress.refused, 0);
+    let accounts = [1, 1_001, 1_002, 1_003, 2, 2_001, 2_002].map(fen_book::AccountId::new);
+    let found = <dyn Connection>::accounts(ledger, accounts.to_vec()).unwrap().into_iter().flatten();
+    Ok(found.map(|account| (account.debits_posted.get(), account.credits_posted.get())).collect())
+}
+
+#[test]
+fn resaved_payment_files_pay_the_same() {
+    let rules = |name: &str| LoadedRules::parse(&sample(name)).unwrap();
+    for (name, with) in [
+        ("payments/salaries.csv", "payments/salaries.toml"),
+        ("payments/loans.csv", "payments/loans.toml"),
+        ("payments/spreadsheet.csv", "payments/spreadsheet.toml"),
+    ] {
+        let (clean, rules) = (sample(name), rules(with));
+        compare(name, &clean, Sheet::read(&clean).variants(), |bytes| execute_file(&sample_ledger(), bytes, &rules));
+    }
+    let (loans, loan_rules) = (sample("payments/loans.csv"), rules("payments/loans.toml"));
+    let (clean, collect) = (sample("payments/payments.ndjson"), rules("payments/collect.toml"));
+    let mut variants = text_variants(std::str::from_utf8(&clean).unwrap());
+    variants.retain(|(variant, ..)| *variant != "old line ends");
+    compare("payments.ndjson", &clean, variants, |bytes| {
+        let ledger = sample_ledger();
+        execute_file(&ledger, &loans, &loan_rules)?;
+        execute_file(&ledger, bytes, &collect)
+    });
+    for name in ["salaries.xml", "rent.xml", "fees.xml", "fees-2009.xml", "loans.xml"] {
+        let clean = sample(&format!("payments/{name}"));
+        let text = String::from_utf8(clean.clone()).unwrap();
+        let mut variants = text_variants(&text);
+        // Programs that write older encodings say so in the first line.
+        let declared = text.replacen("UTF-8", "ISO-8859-1", 1);
+        let latin1: Option<Vec<u8>> =
+            declared.chars().map(|character| u8::try_from(u32::from(character)).ok()).collect();
+        variants.extend(latin1.map(|bytes| ("a declared encoding", bytes, "")));
+        variants.push((
+            "a comment and an indent",
+            text.replacen("?>", "?>\n<!-- saved again -->\n  ", 1).into_bytes(),
+            "",
+        ));
+        compare(name, &clean, variants, |bytes| execute_file(&sample_ledger(), bytes, &LoadedRules::default()));
+    }
+}
+
+#[test]
+fn resaved_rates_and_features_parse_identically() {
+    let (clean, yuan) = (sample("gl/rates.csv"), Currency::from_code("CNY").unwrap());
+    compare("rates.csv", &clean, Sheet::read(&clean).variants(), |bytes| {
+        Rates::parse(yuan, bytes).map_err(|errors| errors.join("\n"))
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let (file, model) = (directory.path().join("features.csv"), examples().join("decisions/berka/risk.txt"));
+    let rows = String::from_utf8(sample("decisions/berka/features.csv")).unwrap();
+    let clean: String = rows.split_inclusive('\n').take(4).collect();
+    compare("features.csv", clean.as_bytes(), Sheet::read(clean.as_bytes()).variants(), |bytes| {
+        fs::write(&file, bytes).unwrap();
+        let scored = run(
+            &["model", "score", text(&model), "--features", text(&file), "--expected", "score", "--json"],
+            b"",
+        );
+        let scores: Vec<Value> = out(&scored)
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).unwrap()["score"].clone())
+            .collect();
+        if code(&scored) == 0 { Ok(scores) } else { Err(out(&scored) + &err(&scored)) }
+    });
+}
+
+/// An account's export as `docs/import.md` has it.
+const ACCOUNT: &str = "Buchungstag;Verwendungszweck;Buchungstext;Betrag;Saldo;Nummer\n\
+                       02.03.2026;Miete März;Dauerauftrag;-650,00;1350,00;7001\n\
+                       05.03.2026;Gehalt;Gehalt;2100,50;3450,50;7002\n";
+
+const MAPPING: &str = "namespace = \"bank\"\nkey = [\"Nummer\"]\n[file]\nencoding = \"windows-1252\"\n[ledger]\nnumber = 978\n\
+                       [date]\ncolumn = \"Buchungstag\"\nformat = \"%d.%m.%Y\"\n[amount]\ncolumn = \"Betrag\"\ndecimals = 2\n\
+                       [account]\nname = \"DE89 3704 0044 0532 0130 00\"\ncode = 1\n[[contra]]\nname = \"others\"\nnumber = 1\n\
+                       code = 100\n[[code]]\nnumber = 1\n[balance]\ncolumn = \"Saldo\"\nopening = \"from the first row\"\n";
+
+#[test]
+fn resaved_imports_give_the_same_ledger() {
+    let directory = tempfile::tempdir().unwrap();
+    let (file, map) = (directory.path().join("account.csv"), directory.path().join("map.toml"));
+    fs::write(&map, MAPPING).unwrap();
+    compare("account.csv", ACCOUNT.as_bytes(), Sheet::read(ACCOUNT.as_bytes()).variants(), |bytes| {
+        fs::write(&file, bytes).unwrap();
+        let imported = run(&["import", text(&file), "--map", text(&map), "--json"], b"");
+        if code(&imported) != 0 {
+            return Err(err(&imported));
+        }
+        Ok(serde_json::from_str::<Value>(&out(&imported)).unwrap()["digest"].clone())
+    });
+}
+
+#[test]
+fn resaved_settings_parse_identically() {
+    let mut directories = vec![examples()];
+    let mut count = 0;
+    while let Some(directory) = directories.pop() {
+        for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                directories.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "toml") {
+                let (name, clean) = (text(&path), fs::read(&path).unwrap());
+                let variants = text_variants(std::str::from_utf8(&clean).unwrap());
+                count += 1;
+                compare(name, &clean, variants, |bytes| {
+                    let text = read_document(bytes).map_err(|error| error.to_string())?;
+                    toml::from_str::<toml::Value>(&text).map_err(|error| error.to_string())
+                });
+            }
+        }
+    }
+    assert!(count > 20, "the samples are there");
+    for name in ["decisions/scorecard.toml", "decisions/berka/risk.txt"] {
+        let clean = sample(name);
+        compare(name, &clean, text_variants(std::str::from_utf8(&clean).unwrap()), |bytes| {
+            Model::read(bytes)
+                .map(|model| format!("{:?} {}", model.features(), model.trees()))
+                .map_err(|error| error.to_string())
+        });
+    }
+}

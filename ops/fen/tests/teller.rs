@@ -1,0 +1,343 @@
+//! Plain commands, as a clerk types them: accounts, payments, reservations, loans, products, customers; and that what one prints
+//! as the next step can be pasted.
+
+#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+
+use crate::fen;
+
+use fen::{code, err, out, run, text};
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// Books where paths need quotes, as on many a desk.
+struct Fixture {
+    directory: tempfile::TempDir,
+}
+
+impl Fixture {
+    /// Two accounts, one of them with 1,000.00; the bank's cash; a product.
+    fn new() -> Self {
+        let fixture = Self { directory: tempfile::tempdir().unwrap() };
+        fixture.run_ok("account open 1 --currency CNY --bank --code 1001");
+        fixture.run_ok("account open 1001 --currency CNY");
+        fixture.run_ok("account open 1002 --currency cny --overdraft 500.00");
+        fixture.run_ok("pay 1 1001 1000.00");
+        let product = format!("{}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR"));
+        fixture.run_ok(&format!("product {product}"));
+        fixture
+    }
+
+    fn data(&self) -> std::path::PathBuf {
+        self.directory.path().join("the bank's books")
+    }
+
+    fn try_run(&self, command: &str) -> (i32, String) {
+        let data = self.data();
+        let arguments: Vec<&str> = command.split(' ').chain(["--data", text(&data)]).collect();
+        let output = run(&arguments, b"");
+        (code(&output), out(&output) + &err(&output))
+    }
+
+    fn run_ok(&self, command: &str) -> String {
+        let (exit, printed) = self.try_run(command);
+        assert_eq!(exit, 0, "{command}: {printed}");
+        printed
+    }
+
+    fn run_json(&self, command: &str) -> Value {
+        serde_json::from_str(&self.run_ok(&format!("{command} --json"))).unwrap()
+    }
+
+    fn balance(&self, account: u32) -> String {
+        let position = self.run_json(&format!("account {account}"));
+        let account = &position["position"]["account"];
+        let sum = |field: &str| account[field].as_str().unwrap().parse::<i64>().unwrap();
+        (sum("credits_posted") - sum("debits_posted")).to_string()
+    }
+}
+
+/// Pastes the command that a line names into a shell.
+fn paste(printed: &str, step: &str) -> String {
+    let line = printed
+        .lines()
+        .find(|line| line.trim_start().starts_with(step))
+        .unwrap_or_else(|| panic!("{step} in {printed}"));
+    let command = line.split_once(": fen ").unwrap().1;
+    let program = Path::new(env!("CARGO_BIN_EXE_fen"));
+    let output = std::process::Command::new("sh")
+        .args(["-c", &format!("{} {command}", text(program))])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn payment_is_reversed_by_the_printed_command() {
+    let fixture = Fixture::new();
+    let printed = fixture.run_ok("pay 1001 1002 250.00");
+    assert!(printed.starts_with("Paid 250.00 CNY from 1001 to 1002.\n"), "{printed}");
+    assert_eq!((fixture.balance(1001), fixture.balance(1002)), ("75000".into(), "25000".into()));
+    let reversed = paste(&printed, "to take it back");
+    assert!(reversed.starts_with("Paid 250.00 CNY back from 1002 to 1001."), "{reversed}");
+    assert!(paste(&printed, "to take it back").contains("done before"), "it is taken back once");
+    assert_eq!(fixture.balance(1001), "100000");
+
+    let paid = fixture.run_json("pay 1001 1002 1.5 --id 77");
+    assert_eq!((&paid["id"], &paid["status"]), (&json!("77"), &json!("created")));
+    assert_eq!(fixture.run_json("pay 1001 1002 1.5 --id 77")["status"], "exists");
+    assert_eq!(fixture.balance(1002), "150");
+}
+
+#[test]
+fn closed_stdout_is_not_an_error() {
+    let fixture = Fixture::new();
+    for command in ["account 1001", "statement 1001", "export", "export --what loans", "trial-balance --json"]
+    {
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        let program = std::process::Command::new(env!("CARGO_BIN_EXE_fen"))
+            .args(command.split(' '))
+            .args(["--data", text(&fixture.data())])
+            .stdout(writer)
+            .output()
+            .unwrap();
+        assert_eq!((code(&program), err(&program)), (0, String::new()), "{command}");
+    }
+}
+
+#[test]
+fn reservation_is_partly_posted_or_released() {
+    let fixture = Fixture::new();
+    let printed = fixture.run_ok("reserve 1001 1002 400.00 --hours 48");
+    let (exit, rejected) = fixture.try_run("pay 1001 1002 700.00");
+    assert!(exit == 1 && rejected.contains("exceeds credits") && rejected.contains("reserved"), "{rejected}");
+    let reservation =
+        printed.lines().find_map(|line| line.trim().strip_prefix("reservation ")).unwrap().to_owned();
+    let posted = fixture.run_ok(&format!("post {reservation} 120.00"));
+    assert!(posted.starts_with("Paid 120.00 CNY from 1001 to 1002. Released 280.00 CNY."), "{posted}");
+    assert_eq!(fixture.balance(1001), "88000");
+    let (exit, rejected) = fixture.try_run(&format!("void {reservation}"));
+    assert!(exit == 1, "what is paid is not released: {rejected}");
+    paste(&posted, "to take it back");
+    assert_eq!(fixture.balance(1001), "100000");
+
+    let released = paste(&fixture.run_ok("reserve 1001 1002 400.00"), "to release it");
+    assert_eq!(released, "Released 400.00 CNY of 1001.\n");
+    fixture.run_ok("pay 1001 1002 1000.00");
+}
+
+#[test]
+fn invalid_commands_are_rejected_without_posting() {
+    let fixture = Fixture::new();
+    for (command, exit, reason) in [
+        ("pay 1001 1002 1,000.00", 2, "invalid amount '1,000.00' of CNY"),
+        ("pay 1001 1002 0", 2, "the amount is nothing"),
+        ("pay 1001 9 5.00", 1, "there is no account 9"),
+        ("pay 1001 1001 5.00", 1, "accounts must be different"),
+        ("pay 1001 1002 1000.01", 1, "exceeds credits"),
+        ("post 5", 1, "there is no reservation 5"),
+        ("reverse 5", 1, "there is no payment and no loan event 5"),
+        ("loan repay 5 due", 1, "there is no loan 5"),
+        ("customer 5", 1, "there is no customer 5"),
+        ("loan disburse 1001 1000.00 --product 102 --on 2026-09-01", 1, "state --periods"),
+        ("product show 5", 1, "there is no product 5"),
+        ("account open --currency XYZ", 2, "not an ISO 4217 code"),
+        ("account open --currency BGN", 2, "BGN was replaced by EUR"),
+    ] {
+        let (code, printed) = fixture.try_run(command);
+        assert!(code == exit && printed.contains(reason), "{command}: {code} {printed}");
+    }
+    assert_eq!(fixture.balance(1001), "100000");
+}
+
+/// A loan of 30,000.00 at 12 % a year over twelve months, of which the treasury bears a part, on its 43rd day.
+fn disburse_loan(fixture: &Fixture) {
+    let printed = fixture.run_ok(
+        "loan disburse 1001 30000.00 --product 102 --loan 5 --annual-rate 12 --periods 12 --on 2026-09-01",
+    );
+    assert!(
+        printed.starts_with("Paid out 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
+        "{printed}"
+    );
+    assert!(paste(&printed, "to look at it").starts_with("loan 5 of product 102"));
+    fixture.run_ok("day-end run --through 2026-10-12");
+}
+
+#[test]
+fn loan_shows_its_cost_and_consistent_totals() {
+    let fixture = Fixture::new();
+    disburse_loan(&fixture);
+    let loan = fixture.run_json("loan 5");
+    assert_eq!((&loan["rate"], &loan["rate_per"]), (&json!("12"), &json!("year")));
+    // As a spreadsheet's XIRR has it for what the borrower pays, one point a year less than the contract's interest.
+    assert_eq!(loan["annual_cost"], "11.60");
+    let owed = &loan["owed_today"];
+    assert_eq!((&owed["principal"], &owed["interest"]), (&json!("2763454"), &json!("9806")));
+    assert_eq!(loan["payoff"], "2773260");
+    let printed = fixture.run_ok("loan 5");
+    for line in ["12 % a year; annualised cost 11.60 %", "borne by others"] {
+        assert!(printed.contains(line), "{line} in {printed}");
+    }
+    let owed = printed.lines().find(|line| line.contains("interest owed")).unwrap();
+    assert!(owed.ends_with(" 98.06"), "{owed}");
+    let row = printed.lines().find(|line| line.contains("2026-10-01")).unwrap();
+    let amounts: Vec<&str> = row.split_whitespace().collect();
+    assert_eq!(
+        amounts[3..9],
+        ["2,365.46", "300.00", "0.00", "0.00", "25.00", "2,640.46"],
+        "due less borne is paid"
+    );
+
+    let customer = fixture.run_ok("customer 1001");
+    assert!(customer.contains("annualised cost 11.60 %") && customer.contains("2026-11-01"), "{customer}");
+    assert_eq!(fixture.run_json("customer 1001")["loans"][0]["id"], "5");
+    let statement = fixture.run_ok("statement 1001");
+    for expected in ["loan 5 disbursed, principal", "loan 5 repaid, principal", "loan 5 repaid, interest"] {
+        assert!(statement.contains(expected), "{expected} in {statement}");
+    }
+}
+
+#[test]
+fn repayment_and_write_off_can_be_reversed() {
+    let fixture = Fixture::new();
+    disburse_loan(&fixture);
+    let printed = fixture.run_ok("loan repay 5 2642.44");
+    assert!(printed.contains("Repaid 2,642.44 CNY of loan 5: principal 2,389.11, interest 253.33."), "{printed}");
+    paste(&printed, "to take it back");
+    assert_eq!(fixture.run_json("loan 5")["balances"]["principal"], "2763454");
+
+    let printed = fixture.run_ok("loan write-off 5");
+    assert!(printed.starts_with("Wrote off loan 5: principal 27,634.54, interest 98.06, in CNY."), "{printed}");
+    let loan = fixture.run_ok("loan 5");
+    for line in ["written off on 2026-10-13: 0 days past due then, loss, stage 3", "principal given up"] {
+        assert!(loan.contains(line), "{line} in {loan}");
+    }
+    let loan = fixture.run_json("loan 5");
+    assert_eq!((&loan["state"], &loan["given_up"]["principal"]), (&json!("written_off"), &json!("2763454")));
+    paste(&printed, "to take it back");
+    assert_eq!(fixture.run_json("loan 5")["state"], "active");
+    let written_off = fixture.run_ok("loan write-off 5");
+    let recovered = fixture.run_ok("loan recover 5 100.00");
+    assert!(recovered.starts_with("Took 100.00 CNY of loan 5."), "{recovered}");
+    paste(&recovered, "to take it back");
+    paste(&written_off, "to take it back");
+
+    // Who pays more than all that is owed today pays no interest of days to come, and gets the rest back.
+    let settled = fixture.run_ok("loan repay 5 27740.00");
+    assert!(settled.contains("principal 27,634.54, interest 98.06, more than was owed 7.40."), "{settled}");
+    paste(&settled, "to take it back");
+    let all = fixture.run_ok("loan repay 5 all");
+    assert!(all.contains("left to settle it today: 0.00"), "{all}");
+    let more = fixture.run_ok("loan repay 5 7.50");
+    assert!(more.contains("7.50 CNY is owed to the customer"), "{more}");
+    assert!(paste(&more, "7.50 CNY is owed").starts_with("Paid 7.50 CNY of loan 5 back to 1001."));
+}
+
+#[test]
+fn loan_modifications_can_be_reversed() {
+    let fixture = Fixture::new();
+    disburse_loan(&fixture);
+    let before = fixture.run_json("loan 5")["balances"].clone();
+    let charged = fixture.run_ok("loan charge 5 20.00");
+    assert!(charged.starts_with("Charged a fee of 20.00 CNY on loan 5."), "{charged}");
+    let with_fee = fixture.run_json("loan 5");
+    for (command, expected) in [
+        ("loan waive 5 20.00", "Waived a fee of 20.00 CNY on loan 5."),
+        ("loan prepay 5 1000.00", "Repaid 1,000.00 CNY of loan 5 early."),
+        ("loan reschedule 5 --due 2026-11-01 --to 2026-11-15", "Rescheduled loan 5"),
+        ("loan reschedule 5 --rate 9.5", "Rescheduled loan 5"),
+        ("loan sell 5 7001", "Sold loan 5 to 7001."),
+    ] {
+        let printed = fixture.run_ok(command);
+        assert!(printed.starts_with(expected), "{command}: {printed}");
+        assert_ne!(fixture.run_json("loan 5"), with_fee, "{command}");
+        paste(&printed, "to take it back");
+    }
+    paste(&charged, "to take it back");
+    assert_eq!(fixture.run_json("loan 5")["balances"], before);
+    assert!(
+        fixture.run_ok("account limit 1001 500.00").starts_with("Account 1001 may be overdrawn by 500.00 CNY.")
+    );
+}
+
+#[test]
+fn printed_product_terms_can_be_registered_again() {
+    let fixture = Fixture::new();
+    let printed = fixture.run_ok("product show 102");
+    for line in
+        ["rate_per = \"year\"", "# Not stated, so taken by default:", "in_advance = \"next_instalments\""]
+    {
+        assert!(printed.contains(line), "{line} in {printed}");
+    }
+    let file = fixture.directory.path().join("again.toml");
+    std::fs::write(&file, &printed).unwrap();
+    assert!(fixture.run_ok(&format!("product {}", text(&file))).ends_with("was in force already, just so\n"));
+    assert_eq!(fixture.run_json("product show 102")["product_version"], 1);
+
+    std::fs::write(&file, "id = \"200\"\nledger = 156\nrate_max = \"24\"\n").unwrap();
+    let printed = fixture.run_ok(&format!("product {}", text(&file)));
+    for line in [
+        "not stated, so taken by default: ",
+        "; penalty_multiple = \"1.5\"",
+        "left to each loan: annual_rate or daily_rate (a loan that states none bears no interest)",
+        "warning",
+        "rate_per = \"year\"",
+    ] {
+        assert!(printed.contains(line), "{line} in {printed}");
+    }
+}
+
+#[test]
+fn trial_balance_is_dated_and_rejects_future_dates() {
+    let fixture = Fixture::new();
+    let new = fixture.try_run("trial-balance --as-of 2126-01-01");
+    assert!(new.0 == 1 && new.1.contains("still to come: the calendar date is 20"), "{new:?}");
+    disburse_loan(&fixture);
+    assert!(fixture.run_ok("trial-balance").starts_with("trial balance as it stands, business date 2026-10-13\n"));
+    assert!(
+        fixture.run_ok("trial-balance --as-of 2026-09-30").starts_with("trial balance at the end of 2026-09-30\n")
+    );
+    assert_eq!(fixture.run_json("trial-balance --as-of 2026-09-30")["as_of"], "2026-09-30");
+    let (exit, printed) = fixture.try_run("trial-balance --as-of 2026-10-14");
+    assert!(exit == 1 && printed.contains("still to come: the business date is 2026-10-13"), "{printed}");
+}
+
+#[test]
+fn customers_are_imported_found_changed_and_erased() {
+    let fixture = Fixture::new();
+    let file = fixture.directory.path().join("customers.csv");
+    std::fs::write(&file, "客户号;姓名;拼音;手机\n1001;王伟;Wang Wei;138 0013 8000\n1003;李娜;;\nx;y;;\n")
+        .unwrap();
+    let data = fixture.data();
+    let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
+    assert_eq!((code(&imported), out(&imported).as_str()), (1, "Entered 2 customers, refused 1 rows.\n"));
+    assert!(err(&imported).contains("line 4: 'x' is no customer's number"), "{}", err(&imported));
+    let found = fixture.run_json("customer find wei");
+    assert_eq!(found["customers"][0]["customer"], "1001");
+    let printed = fixture.run_ok("customer 1001 --email wang@example.com");
+    assert!(printed.starts_with("customer 1001, 王伟\n") && printed.contains("wang@example.com"), "{printed}");
+    assert_eq!(fixture.run_json("customer 1001")["details"]["phone"], "138 0013 8000");
+    assert!(fixture.run_ok("customer 1003").contains("李娜"), "who has no account yet");
+    let (exit, rejected) = fixture.try_run("customer erase 1001");
+    assert!(exit == 1 && rejected.contains("account 1001 is not settled"), "{rejected}");
+    fixture.run_ok("customer erase 1003");
+    assert_eq!(fixture.try_run("customer find 李娜").0, 1);
+    let log = std::fs::read_dir(data.join("log")).map(|log| log.flatten().map(|file| file.path()).collect());
+    for file in log.unwrap_or_else(|_| vec![data.join("log")]) {
+        let bytes = std::fs::read(&file).unwrap();
+        assert!(!bytes.windows(6).any(|part| part == "王伟".as_bytes()), "{}", file.display());
+    }
+}
+
+#[test]
+fn day_end_starts_a_ledger_and_repeated_open_shows_current_limit() {
+    let fixture = Fixture { directory: tempfile::tempdir().unwrap() };
+    assert_eq!(fixture.try_run("day-end run").0, 3, "there are no books yet, and no day is named");
+    fixture.run_ok("day-end run --through 2026-10-11");
+    let status = fixture.run_ok("day-end status");
+    assert_eq!(status, "The business date is 2026-10-12, the first of these books.\n");
+    fixture.run_ok("account open 1002 --currency CNY --overdraft 500.00");
+    let again = fixture.run_ok("account open 1002 --currency CNY --overdraft 700.00");
+    assert!(again.contains("may be overdrawn by 500.00 CNY: `fen account limit` changes that"), "{again}");
+}

@@ -1,0 +1,52 @@
+//! How `fen-relay` ends: exit codes as those of `fen`, and the sentence that goes to standard error.
+
+use fen_api::ClientError;
+use std::fmt;
+use std::process::ExitCode;
+
+/// Why it stopped.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct RelayError {
+    exit_code: u8,
+    message: String,
+}
+
+impl RelayError {
+    /// The cluster or an endpoint says no.
+    pub(crate) fn rejected(message: impl Into<String>) -> Self {
+        Self { exit_code: 1, message: message.into() }
+    }
+
+    /// The configuration or an argument is wrong.
+    pub(crate) fn usage(message: impl Into<String>) -> Self {
+        Self { exit_code: 2, message: message.into() }
+    }
+
+    /// Something cannot be reached, read or written.
+    pub(crate) fn unreachable(message: impl Into<String>) -> Self {
+        Self { exit_code: 3, message: message.into() }
+    }
+
+    /// How the process ends because of it.
+    pub(crate) fn exit_code(&self) -> ExitCode {
+        ExitCode::from(self.exit_code)
+    }
+}
+
+impl fmt::Display for RelayError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl From<ClientError> for RelayError {
+    fn from(error: ClientError) -> Self {
+        match error {
+            ClientError::Refused(reason) => Self::rejected(format!("the cluster refuses: {reason}")),
+            ClientError::Setup(reason) => Self::usage(reason),
+            ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
+                Self::unreachable(error.to_string())
+            }
+        }
+    }
+}

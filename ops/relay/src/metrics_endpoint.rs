@@ -1,0 +1,71 @@
+//! What a running relay shows: `/metrics` for Prometheus and `/status`, which `fen relay status` reads.
+
+use crate::error::RelayError;
+use crate::status::{RelayReport, StatusBoard, TargetReport};
+use axum::Router;
+use axum::http::header::CONTENT_TYPE;
+use axum::routing::get;
+use http_body_util::{BodyExt as _, Empty};
+use hyper::Uri;
+use hyper::body::Bytes;
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::TokioExecutor;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Shows it for as long as the process runs.
+pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Result<(), RelayError> {
+    let bind_error = |error| RelayError::unreachable(format!("watch_address {address}: {error}"));
+    let listener = TcpListener::bind(address).await.map_err(bind_error)?;
+    let (metrics, status) = (board.clone(), board);
+    let metrics = move || async move { ([(CONTENT_TYPE, "text/plain; version=0.0.4")], metrics.metrics()) };
+    let status = move || async move {
+        let report = serde_json::to_string(&status.report()).unwrap_or_default();
+        ([(CONTENT_TYPE, "application/json")], report)
+    };
+    let router = Router::new().route("/metrics", get(metrics)).route("/status", get(status));
+    tokio::spawn(async move {
+        if let Err(error) = axum::serve(listener, router).await {
+            tracing::error!(%error, "metrics are shown no more");
+        }
+    });
+    Ok(())
+}
+
+/// Asks the relay that runs.
+pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, RelayError> {
+    let no_response = |reason: String| {
+        RelayError::unreachable(format!("no relay answers at {address}, its watch_address: {reason}"))
+    };
+    let url: Uri = format!("http://{address}/status").parse().map_err(|_| no_response("it is none".to_owned()))?;
+    let client = Client::builder(TokioExecutor::new()).build_http::<Empty<Bytes>>();
+    let request = async {
+        let response = client.get(url).await.map_err(|error| error.to_string())?;
+        let body = response.into_body().collect().await.map_err(|error| error.to_string())?;
+        serde_json::from_slice(&body.to_bytes()).map_err(|error| error.to_string())
+    };
+    let result = tokio::time::timeout(STATUS_TIMEOUT, request).await;
+    result.unwrap_or_else(|_elapsed| Err("nothing in time".to_owned())).map_err(no_response)
+}
+
+/// The same for people.
+pub(crate) fn format_report(report: &RelayReport) -> String {
+    if !report.active {
+        return "it waits: another relay delivers, and this one takes over when that ends\n".to_owned();
+    }
+    let targets = report.targets.iter().map(|target| {
+        let TargetReport { target: name, up_to_date, lag_seconds, delivered, set_aside, position, .. } =
+            target;
+        let lag = if *up_to_date { "up to date".to_owned() } else { format!("{lag_seconds} s behind") };
+        let error_line = target.trouble.as_ref().map(|error_line| format!("\n  trouble: {error_line}"));
+        let dead_letter_line = (*set_aside > 0)
+            .then(|| format!("\n  {set_aside} events are set aside: `fen relay replay --webhook {name}`"));
+        let lines = [error_line, dead_letter_line].into_iter().flatten().collect::<String>();
+        format!("{name}: {lag}, {delivered} events delivered{lines}\n  position {position}\n")
+    });
+    targets.collect()
+}

@@ -1,0 +1,102 @@
+//! Marks on balances: which transfer moved a balance over one.
+//!
+//! Nothing is kept about them. What an account had before the first transfer that a stream tells of it, its statement says; from there on the
+//! transfers are added up. So a mark follows from history alone, and is the same when it is told again.
+
+use crate::config::{ThresholdConfig, Threshold};
+use fen_api::{Client, ClientError};
+use fen_book::movement::Movement;
+use fen_ledger::{AccountId, Amount, Direction, Period, Timestamp, StatementQuery, Transfer};
+use std::collections::BTreeMap;
+
+/// The marks, and what their accounts have as far as it is known: by which shard, and how much.
+#[derive(Clone)]
+pub(crate) struct ThresholdTracker {
+    client: Client,
+    marks: Vec<(String, Threshold)>,
+    balances: BTreeMap<u128, (u32, i128)>,
+}
+
+/// A mark that a balance has passed.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct CrossedThreshold {
+    pub(crate) name: String,
+    pub(crate) level: Threshold,
+    pub(crate) balance: i128,
+}
+
+fn signed(amount: Amount) -> i128 {
+    i128::try_from(amount.get()).unwrap_or(i128::MAX)
+}
+
+/// Those of an account's marks that lie between two balances.
+fn crossed_thresholds(marks: &[(String, Threshold)], account: u128, before: i128, after: i128) -> Vec<CrossedThreshold> {
+    let of_account = marks.iter().filter(|(_, level)| level.account == account);
+    let crossed_thresholds = of_account.filter(|(_, level)| !level.is_breached_by(before) && level.is_breached_by(after));
+    crossed_thresholds.map(|(name, level)| CrossedThreshold { name: name.clone(), level: *level, balance: after }).collect()
+}
+
+impl ThresholdTracker {
+    /// For one stream of events.
+    pub(crate) fn new(client: Client, marks: &[ThresholdConfig]) -> Self {
+        let marks = marks.iter().filter_map(|mark| Some((mark.name.clone(), mark.level().ok()?)));
+        Self { client, marks: marks.collect(), balances: BTreeMap::new() }
+    }
+
+    /// Which marks a transfer has moved its accounts over. It may be asked again where it fails.
+    pub(crate) async fn apply_transfer(
+        &mut self,
+        shard: u32,
+        record: &Transfer,
+    ) -> Result<Vec<CrossedThreshold>, ClientError> {
+        let delta = signed(Movement::of(record.flags, record.amount, Amount::default()).posted);
+        let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
+        let is_marked = |account: u128| self.marks.iter().any(|(_, level)| level.account == account);
+        let sides: Vec<_> =
+            sides.into_iter().filter(|(account, delta)| *delta != 0 && is_marked(*account)).collect();
+        let mut crossed = Vec::new();
+        let mut balances = Vec::new();
+        for (account, delta) in sides {
+            let balance_before = match self.balances.get(&account) {
+                Some((known_shard, balance)) if *known_shard == shard => *balance,
+                _ => self.balance_before(account, record.timestamp).await?,
+            };
+            let after = balance_before.saturating_add(delta);
+            crossed.extend(crossed_thresholds(&self.marks, account, balance_before, after));
+            balances.push((account, (shard, after)));
+        }
+        self.balances.extend(balances);
+        Ok(crossed)
+    }
+
+    /// What an account had before a stamp: credits less debits.
+    async fn balance_before(&self, account: u128, timestamp: Timestamp) -> Result<i128, ClientError> {
+        let max = Timestamp::new(timestamp.get().saturating_sub(1));
+        let request = StatementQuery {
+            account_id: AccountId::new(account),
+            period: Period::Stamps { min: max, max },
+            direction: Direction::NewestFirst,
+            after: None,
+            limit: 1,
+        };
+        let closing = self.client.statement(&request, "").await?.and_then(|(statement, _)| statement.closing);
+        let closing = closing.ok_or(ClientError::Garbled("no statement tells what a marked account had"))?;
+        Ok(signed(closing.credits_posted) - signed(closing.debits_posted))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn threshold_fires_once_per_breach() {
+        let level = Threshold { account: 5, ledger: 156, minor: 100, is_above: false };
+        let marks = [("low".to_owned(), level), ("other".to_owned(), Threshold { account: 6, ..level })];
+        let fired: Vec<bool> = [120, 99, 50, 100, 99]
+            .windows(2)
+            .map(|pair| !crossed_thresholds(&marks, 5, pair[0], pair[1]).is_empty())
+            .collect();
+        assert_eq!(fired, [true, false, false, true]);
+    }
+}
